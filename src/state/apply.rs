@@ -5,20 +5,21 @@ use std::time::Duration;
 
 use super::fault_log::{FaultKey, GRPC_OK};
 use super::join_tracker::FinishedJoin;
+use super::kubeadm_run::subcommand_of;
 use super::member_tracking::SAMPLE_INTERVAL;
 use super::{
     ClusterState, Downtime, JoinSpan, LeaderTerm, NodeMilestone, Observation, OperationRecord,
     RecordedSpan, learner_slot,
 };
 use crate::event::{
-    CallKind, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, KubeadmCall, MemberId,
-    MemberMilestone, NodeChange, Notice, Operation, Role,
+    CallKind, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, KubeadmCall, Member,
+    MemberId, MemberMilestone, NodeChange, Notice, Operation, Role,
 };
 use crate::sys::clock::Stamp;
 
 impl ClusterState {
-    /// Updates the cluster's state with the next event. Returns the events that can be derived from it: the milestones of members that it
-    /// is the first to show, and how the time was spent in a join that it completes.
+    /// Updates the cluster's state with the next event. Returns the events that follow from it: new milestones of
+    /// members, and the timing of a join that has just finished.
     pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
         self.now = entry.time;
         if entry.event.begins_cluster() {
@@ -182,11 +183,8 @@ impl ClusterState {
     /// Records a call from a node's kubeadm. A `MemberAdd` that etcd refused is also noted on the running kubeadm command.
     fn record_proxied_call(&mut self, seq: u64, node: &str, call: &KubeadmCall) {
         let was_refused = call.status_code.is_some_and(|code| code != GRPC_OK);
-        if call.method == "MemberAdd"
-            && was_refused
-            && let Some(run) = self.node_mut(node).kubeadm_runs.last_mut()
-            && run.ended.is_none()
-        {
+        let is_refused_add = call.method == "MemberAdd" && was_refused;
+        if is_refused_add && let Some(run) = self.node_mut(node).running_kubeadm_mut() {
             run.add_was_refused = true;
         }
         self.faults.record_call(seq, node, call);
@@ -198,7 +196,10 @@ impl ClusterState {
         match &entry.event {
             Event::EtcdSampled { node, sample } => {
                 self.record_sample_on_node(entry.seq, node, sample);
-                self.track_voters(sample);
+                if let Some(members) = &sample.members {
+                    self.track_max_voters(members);
+                    self.track_unstarted_voters(members, sample.observed_at);
+                }
                 self.apply_sample(entry.seq, node, sample)
             }
             Event::MetricsSampled {
@@ -345,8 +346,7 @@ impl ClusterState {
         self.disturbed_at = Some(self.now);
     }
 
-    /// Begins a downtime for each member that a fault takes down. The member is "released" when nothing keeps it down any more: at once
-    /// if it can come back by itself, as after a kill, and otherwise when the fault is healed.
+    /// Begins a downtime for each member that a fault takes down, and records when the member is free to come back.
     fn track_fault_downtimes(&mut self, fault: &FaultKey, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered {
@@ -355,34 +355,30 @@ impl ClusterState {
                 lasts_until_healed,
                 ..
             } => {
-                let released = if *lasts_until_healed {
-                    None
-                } else {
-                    Some(self.now)
-                };
                 for node in down_nodes {
-                    self.downtimes.push(Downtime {
-                        node: node.clone(),
-                        start: *began,
-                        released,
-                        recovered: None,
-                        fault: Some(fault.clone()),
-                    });
-                }
-            }
-            FaultStatus::Healed => {
-                for downtime in &mut self.downtimes {
-                    if downtime.fault.as_ref() == Some(fault) {
-                        downtime.released.get_or_insert(self.now);
+                    let mut downtime = Downtime::caused_by_fault(node, *began, fault);
+                    // after a kill, for example, nothing keeps the member from restarting
+                    if !lasts_until_healed {
+                        downtime.release(self.now);
                     }
+                    self.downtimes.push(downtime);
                 }
             }
+            FaultStatus::Healed => self.release_members_held_by(fault),
             _ => {}
         }
     }
 
-    /// Applies a change that no sample shows. When a step stops a member, a downtime begins; starting it again releases the member from
-    /// that downtime, but not from one that a fault has caused.
+    /// Records that a healed fault no longer keeps any member down.
+    fn release_members_held_by(&mut self, fault: &FaultKey) {
+        for downtime in &mut self.downtimes {
+            if downtime.fault.as_ref() == Some(fault) {
+                downtime.release(self.now);
+            }
+        }
+    }
+
+    /// Applies a change of a node that no sample shows.
     fn apply_node_change(&mut self, node: &str, change: &NodeChange) {
         match change {
             NodeChange::AgentLost { reason } => self.mark_lost(node, reason),
@@ -390,19 +386,19 @@ impl ClusterState {
                 self.measurements.forget_latest_usage(node);
                 self.node_mut(node).mark_removed();
             }
-            NodeChange::EtcdStopped { began } => self.downtimes.push(Downtime {
-                node: node.to_owned(),
-                start: *began,
-                released: None,
-                recovered: None,
-                fault: None,
-            }),
-            NodeChange::EtcdStarted => {
-                for downtime in &mut self.downtimes {
-                    if downtime.node == node && downtime.fault.is_none() {
-                        downtime.released.get_or_insert(self.now);
-                    }
-                }
+            NodeChange::EtcdStopped { began } => {
+                self.downtimes.push(Downtime::caused_by_step(node, *began));
+            }
+            NodeChange::EtcdStarted => self.release_stopped_member(node),
+        }
+    }
+
+    /// Records that a step has started the member on `node` again. A fault may still keep the member down.
+    fn release_stopped_member(&mut self, node: &str) {
+        for downtime in &mut self.downtimes {
+            let was_stopped_by_step = downtime.fault.is_none();
+            if downtime.node == node && was_stopped_by_step {
+                downtime.release(self.now);
             }
         }
     }
@@ -423,34 +419,31 @@ impl ClusterState {
                     self.disturbed_at = Some(time);
                 }
             }
-            _ => {
-                if let Some(milestone) = NodeMilestone::from_notice(notice) {
-                    self.node_mut(node).record_milestone(milestone, time, seq);
-                }
-            }
+            _ => {}
+        }
+
+        if let Some(milestone) = NodeMilestone::from_notice(notice) {
+            self.node_mut(node).record_milestone(milestone, time, seq);
         }
     }
 
-    /// Records that kubeadm has started on a node with this command line, whose second word is the command, such as `join`. `seq` is
-    /// the number of the event. Joins are counted, and a `reset` is noted as a disturbance of etcd, because it removes a member.
+    /// Records that kubeadm has started on a node with the command line `argv`. `seq` is the number of the event.
     fn start_kubeadm(&mut self, seq: u64, node: &str, argv: &[String]) {
-        let command = match argv.get(1) {
-            Some(command) if !command.is_empty() => command.as_str(),
-            _ => "kubeadm",
-        };
+        let command = subcommand_of(argv).unwrap_or("kubeadm");
         let now = self.now;
         self.node_mut(node).record_kubeadm_start(command, now, seq);
 
         self.has_kubeadm = true;
         match command {
             "join" => self.join_count += 1,
+            // a reset removes the node's member from etcd
             "reset" => self.disturbed_at = Some(now),
             _ => {}
         }
     }
 
-    /// Records that an etcd member has reached a milestone, such as being added as a learner (`Announced`), started or promoted. If that
-    /// milestone is known already, its first observation is kept. In a cluster without kubeadm, this also counts the joins.
+    /// Records that an etcd member has reached a milestone, such as being started or promoted. If the milestone is
+    /// known already, its first observation is kept.
     fn apply_milestone(
         &mut self,
         id: MemberId,
@@ -458,7 +451,18 @@ impl ClusterState {
         milestone: MemberMilestone,
         observation: Observation,
     ) {
-        // there is no `kubeadm join` to count then, so adding a learner and promoting it count as one join each
+        self.count_join_without_kubeadm(milestone);
+
+        let member = self.members.entry(id).or_default();
+        if !name.is_empty() {
+            member.set_name(name);
+        }
+        member.milestones.entry(milestone).or_insert(observation);
+    }
+
+    /// A cluster without kubeadm has no `kubeadm join` to count. There, adding a learner (`Announced`) and promoting it
+    /// count as one join each.
+    fn count_join_without_kubeadm(&mut self, milestone: MemberMilestone) {
         let changes_membership = matches!(
             milestone,
             MemberMilestone::Announced | MemberMilestone::Promoted
@@ -466,12 +470,6 @@ impl ClusterState {
         if !self.has_kubeadm && changes_membership {
             self.join_count += 1;
         }
-
-        let member = self.members.entry(id).or_default();
-        if !name.is_empty() {
-            member.set_name(name);
-        }
-        member.milestones.entry(milestone).or_insert(observation);
     }
 
     /// Adds a sample to its node. If the node's member has just stopped answering, or answers again, etcd counts as disturbed, since
@@ -486,21 +484,21 @@ impl ClusterState {
         }
     }
 
-    /// Updates from a sample's member list the largest number of voters so far, and whether there is a voter that has not started.
-    fn track_voters(&mut self, sample: &EtcdSample) {
-        let Some(members) = &sample.members else {
-            return;
-        };
-        let voters: Vec<_> = members.iter().filter(|member| !member.is_learner).collect();
-        self.max_voters = self.max_voters.max(voters.len());
+    fn track_max_voters(&mut self, members: &[Member]) {
+        let voter_count = members.iter().filter(|member| !member.is_learner).count();
+        self.max_voters = self.max_voters.max(voter_count);
+    }
 
-        // Such a voter counts for the quorum without voting, which disturbs etcd. When it has started or is gone, the end of that
-        // disturbance is noted, so that etcd gets some time to recover.
-        let has_unstarted_voter = voters.iter().any(|voter| !voter.has_started());
-        let has_disturbance_ended = self.has_unstarted_voter && !has_unstarted_voter;
-        if has_disturbance_ended {
-            self.disturbed_at = Some(sample.observed_at);
+    /// Records whether a voter has not started yet. Such a voter counts for the quorum, but cannot vote.
+    fn track_unstarted_voters(&mut self, members: &[Member], observed_at: Stamp) {
+        let had_unstarted_voter = self.has_unstarted_voter;
+        self.has_unstarted_voter = members
+            .iter()
+            .any(|member| !member.is_learner && !member.has_started());
+
+        // the voter has disturbed etcd until now, so etcd's time to recover counts from here
+        if had_unstarted_voter && !self.has_unstarted_voter {
+            self.disturbed_at = Some(observed_at);
         }
-        self.has_unstarted_voter = has_unstarted_voter;
     }
 }

@@ -91,20 +91,20 @@ impl Bus {
         stream.publish(spans.into());
     }
 
-    /// Passes the events of a case that has run elsewhere on to the listeners, with their own times, and numbered from here on.
+    /// Passes the events of a case that has run elsewhere on to the listeners. The events keep their times, and are
+    /// renumbered to follow the last event of this bus.
     pub(crate) fn append_case(&self, events: Vec<EventRecord>) {
         let mut stream = self.lock_stream();
-        let first_old_number = events.first().map_or(0, |first| first.seq);
-        let first_new_number = stream.seq + 1;
-        let renumber = |old: u64| (first_new_number + old).saturating_sub(first_old_number);
+        let Some(first_event) = events.first() else {
+            return;
+        };
+        let renumbering = Renumbering {
+            old_first_seq: first_event.seq,
+            new_first_seq: stream.seq + 1,
+        };
 
         for mut entry in events {
-            entry.seq = renumber(entry.seq);
-            if let Event::Judged { judgement, .. } = &mut entry.event {
-                for number in &mut judgement.evidence {
-                    *number = renumber(*number);
-                }
-            }
+            renumbering.apply_to(&mut entry);
             stream.seq = entry.seq;
             stream.send_to_listeners(entry);
         }
@@ -117,6 +117,28 @@ impl Bus {
 
     fn lock_stream(&self) -> MutexGuard<'_, Stream> {
         lock(&self.0)
+    }
+}
+
+/// Shifts the numbers of a series of events, so that the series starts at another number.
+struct Renumbering {
+    old_first_seq: u64,
+    new_first_seq: u64,
+}
+
+impl Renumbering {
+    /// Changes the event's own number, and the numbers of the events that it cites as evidence.
+    fn apply_to(&self, entry: &mut EventRecord) {
+        entry.seq = self.new_seq(entry.seq);
+        if let Event::Judged { judgement, .. } = &mut entry.event {
+            for cited_seq in &mut judgement.evidence {
+                *cited_seq = self.new_seq(*cited_seq);
+            }
+        }
+    }
+
+    fn new_seq(&self, old_seq: u64) -> u64 {
+        (self.new_first_seq + old_seq).saturating_sub(self.old_first_seq)
     }
 }
 

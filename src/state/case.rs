@@ -11,6 +11,9 @@ use crate::event::{
 };
 use crate::sys::clock::Stamp;
 
+/// Invariants belong to no task, and are recorded under this index. Real tasks count from 1.
+const INVARIANTS_TASK_INDEX: usize = 0;
+
 #[derive(Clone, Debug, Default)]
 pub struct Case {
     /// Counts from 1.
@@ -165,20 +168,22 @@ impl Case {
         })
     }
 
-    /// The result of the case so far. It comes from the event that ended the case and from its tasks, so it is also available for a
-    /// case that still runs or whose record breaks off.
+    /// The result of the case so far. It is also available while the case runs, and if its record breaks off.
     pub fn status(&self) -> CaseStatus {
         let recorded_end = self.recorded_end.unwrap_or_default();
+        let has_failed = recorded_end.failed || self.tasks.iter().any(TaskRecord::failed);
+        let has_unfinished_task = self.tasks.iter().any(TaskRecord::is_unfinished);
+        let has_leftovers = recorded_end.has_leftovers || !self.leftovers.is_empty();
 
         if recorded_end.stopped {
             CaseStatus::Stopped
-        } else if recorded_end.failed || self.tasks.iter().any(TaskRecord::failed) {
+        } else if has_failed {
             CaseStatus::Failed
-        } else if self.tasks.iter().any(TaskRecord::is_unfinished) {
+        } else if has_unfinished_task {
             CaseStatus::Stopped
         } else if self.is_inconclusive() {
             CaseStatus::Inconclusive
-        } else if recorded_end.has_leftovers || !self.leftovers.is_empty() {
+        } else if has_leftovers {
             CaseStatus::PassedWithLeftovers
         } else {
             CaseStatus::Passed
@@ -323,19 +328,21 @@ impl Case {
         judgement: &Judgement,
         time_origin: Stamp,
     ) {
-        let mut verdict = self.evidence.explain(judgement, time_origin);
+        let verdict = self.evidence.explain(judgement, time_origin);
 
-        // real tasks count from 1; invariants belong to no task, and are recorded under a made-up task 0
-        let is_invariant = task_index == 0 && task_name == INVARIANTS_TASK;
-        if is_invariant {
-            // early versions of joinder recorded "inconclusive" where "not applicable" was meant
-            if self.is_old_record {
-                verdict.judgement = verdict.judgement.adjust_for_old_record();
-            }
-            self.invariants.push(verdict);
+        if task_index == INVARIANTS_TASK_INDEX && task_name == INVARIANTS_TASK {
+            self.record_invariant_verdict(verdict);
         } else {
             self.task_mut(task_index, task_name).record_verdict(verdict);
         }
+    }
+
+    fn record_invariant_verdict(&mut self, mut verdict: ExplainedVerdict) {
+        // old records say "inconclusive" where "not applicable" is meant
+        if self.is_old_record {
+            verdict.judgement = verdict.judgement.adjust_for_old_record();
+        }
+        self.invariants.push(verdict);
     }
 
     /// Adds the duration of an operation on the whole cluster to the total for its kind. `target` is the name of the cluster or of the

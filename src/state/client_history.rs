@@ -200,8 +200,8 @@ impl ClientHistory {
         }
     }
 
-    fn last_restore_time(&self) -> Option<Stamp> {
-        self.undone.last().map(|range| range.end)
+    fn was_restored_after(&self, time: Stamp) -> bool {
+        self.undone.last().is_some_and(|undone| time < undone.end)
     }
 
     /// Whether a restore has undone what was written at this time.
@@ -275,7 +275,8 @@ impl ClientHistory {
     /// kept, to check at the end that etcd still has it. `seq` is the number of the call's event.
     fn record_unique_key_call(&mut self, seq: u64, key: UniqueKey<'_>, call: &ClientCall) {
         self.reserve_write_number(&call.client, key.number);
-        if call.kind != CallKind::Write || call.outcome != CallOutcome::Ok {
+        let is_acknowledged_write = call.kind == CallKind::Write && call.outcome == CallOutcome::Ok;
+        if !is_acknowledged_write {
             return;
         }
 
@@ -310,8 +311,8 @@ impl ClientHistory {
         *next = (*next).max(number + 1);
     }
 
-    /// Each writer numbers its writes, and puts the number into the value. This remembers the write with the highest number that each
-    /// writer has reported, and when it began. That need not be the last one reported, because results can arrive out of order.
+    /// Remembers each writer's write with the highest number, which is part of the written value. Results can arrive
+    /// out of order, so the latest call need not have the highest number.
     fn track_last_write(&mut self, call: &ClientCall) {
         if call.kind != CallKind::Write {
             return;
@@ -338,20 +339,15 @@ impl ClientHistory {
     /// Adds a call to the history of its register (a key that all writers overwrite), which is later checked for linearizability.
     /// Calls that can neither have changed the register nor have shown its value are left out.
     fn record_register_call(&mut self, seq: u64, call: &ClientCall) {
-        let ended = match (&call.outcome, call.kind) {
-            (CallOutcome::Ok, _) => Some(call.ended),
-            // it has no end, because it may still take effect at any later time
-            (CallOutcome::Unknown { .. }, CallKind::Write) => None,
-            // a read without result, or a write without effect
-            (CallOutcome::Unknown { .. }, CallKind::Read) | (CallOutcome::Failed { .. }, _) => {
-                return;
-            }
+        let ended = match &call.outcome {
+            CallOutcome::Ok => Some(call.ended),
+            // such a write has no end, because it may still take effect at any later time
+            CallOutcome::Unknown { .. } if call.kind == CallKind::Write => None,
+            CallOutcome::Unknown { .. } | CallOutcome::Failed { .. } => return,
         };
 
         // when etcd is restored from a backup, the history of each register starts again
-        if let Some(restored) = self.last_restore_time()
-            && call.began < restored
-        {
+        if self.was_restored_after(call.began) {
             return;
         }
 
@@ -367,66 +363,83 @@ impl ClientHistory {
         });
     }
 
-    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`.
-    ///
-    /// The writes serve to find gaps, which are times without an acknowledged write. In the thinned part, only gaps that are longer
-    /// than the "resolution" can still be found; `thinned_out` records that duration and where the part ends.
+    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. Gaps between acknowledged
+    /// writes can still be found in that half if they are longer than the resolution.
     fn thin_out_older_writes(&mut self) {
-        let mut resolution = match self.thinned_out {
-            Some(earlier) => earlier.resolution,
-            None => INITIAL_RESOLUTION,
-        };
-
         self.etcd_writes.sort_by_key(|write| write.ended);
         let (older, newer) = self.etcd_writes.split_at(MAX_WRITES / 2);
-        let end_of_older = older.last().map(|write| write.ended);
-        let mut kept = thin_out(older, resolution);
+        let Some(last_of_older) = older.last() else {
+            return;
+        };
 
-        // if that has freed too little, a coarser resolution drops more the next time
-        if kept.len() > older.len() / 2 {
-            resolution *= 2;
+        let resolution = self.current_resolution();
+        let kept = thin_out(older, resolution);
+
+        // a coarser resolution drops more writes the next time
+        let has_freed_too_little = kept.len() > older.len() / 2;
+        let next_resolution = if has_freed_too_little {
+            resolution * 2
+        } else {
+            resolution
+        };
+
+        self.thinned_out = Some(ThinnedWrites {
+            until: last_of_older.ended,
+            resolution: next_resolution,
+        });
+        self.etcd_writes = [kept.as_slice(), newer].concat();
+    }
+
+    fn current_resolution(&self) -> Duration {
+        match self.thinned_out {
+            Some(thinned) => thinned.resolution,
+            None => INITIAL_RESOLUTION,
         }
-
-        kept.extend_from_slice(newer);
-        self.etcd_writes = kept;
-        self.thinned_out = end_of_older.map(|until| ThinnedWrites { until, resolution });
     }
 }
 
 /// Drops most writes, but so that every gap (a time without an acknowledged write) longer than `min_gap` can still be found, and no
 /// false one appears. `writes` must be sorted by their ends.
 fn thin_out(writes: &[WriteAttempt], min_gap: Duration) -> Vec<WriteAttempt> {
-    let acknowledgement_times: Vec<Stamp> = writes
-        .iter()
-        .filter(|write| write.acknowledged)
-        .map(|write| write.ended)
-        .collect();
+    let acknowledgement_times = acknowledgement_times(writes);
 
     let mut kept = Vec::new();
-    let mut last_kept_acknowledgement: Option<Stamp> = None;
     for write in writes {
         let shows_real_gap = is_next_to_gap(write.ended, &acknowledgement_times, min_gap);
-        // where etcd worked well, one acknowledged write per `min_gap` is enough to show that
-        let prevents_false_gap = write.acknowledged
-            && last_kept_acknowledgement.is_none_or(|last| write.ended.since(last) >= min_gap);
-
-        if shows_real_gap || prevents_false_gap {
+        if shows_real_gap || prevents_false_gap(write, &kept, min_gap) {
             kept.push(*write);
-            if write.acknowledged {
-                last_kept_acknowledgement = Some(write.ended);
-            }
         }
     }
     kept
+}
+
+fn acknowledgement_times(writes: &[WriteAttempt]) -> Vec<Stamp> {
+    writes
+        .iter()
+        .filter(|write| write.acknowledged)
+        .map(|write| write.ended)
+        .collect()
+}
+
+/// Whether `write` must follow the `kept` writes to show that etcd worked. That takes one acknowledged write
+/// per `min_gap`.
+fn prevents_false_gap(write: &WriteAttempt, kept: &[WriteAttempt], min_gap: Duration) -> bool {
+    if !write.acknowledged {
+        return false;
+    }
+    match kept.iter().rfind(|earlier| earlier.acknowledged) {
+        Some(last_acknowledged) => write.ended.since(last_acknowledged.ended) >= min_gap,
+        None => true,
+    }
 }
 
 /// Whether no write was acknowledged for longer than `min_gap` right before `time`, or right after it. `acknowledgements` are the
 /// sorted times of all acknowledged writes; one at `time` itself does not count.
 fn is_next_to_gap(time: Stamp, acknowledgements: &[Stamp], min_gap: Duration) -> bool {
     let earlier_count = acknowledgements.partition_point(|other| *other < time);
-    let (earlier, rest) = acknowledgements.split_at(earlier_count);
+    let (earlier, same_or_later) = acknowledgements.split_at(earlier_count);
     let previous = earlier.last();
-    let next = rest.iter().find(|other| **other > time);
+    let next = same_or_later.iter().find(|other| **other > time);
 
     let has_gap_before = previous.is_none_or(|previous| time.since(*previous) > min_gap);
     let has_gap_after = next.is_none_or(|next| next.since(time) > min_gap);

@@ -59,6 +59,14 @@ pub struct RepeatedFailure {
     pub count: u32,
 }
 
+impl RepeatedFailure {
+    fn is_continued_by(&self, failure: &CallSummary, max_pause: Duration) -> bool {
+        let has_same_outcome = self.call.is_result_unknown == failure.is_result_unknown;
+        let follows_closely = failure.began <= self.call.ended.after(max_pause);
+        has_same_outcome && follows_closely
+    }
+}
+
 impl From<&ClientCall> for CallSummary {
     fn from(call: &ClientCall) -> Self {
         let failure_reason = match &call.outcome {
@@ -110,29 +118,35 @@ impl ClientStats {
         self.longest_gap_ns = self.longest_gap_ns.max(to_nanos(gap));
         self.last_success = Some(call.ended);
 
-        let min_gap = if self.call_count < MIN_CALLS_FOR_AVERAGE {
-            MIN_EARLY_GAP
-        } else {
-            MIN_GAP
-        };
-        let is_unusual = gap >= min_gap && gap >= self.longest_normal_pause(call.began);
-        if is_unusual && self.gaps.len() < MAX_GAPS {
+        if gap >= self.shortest_unusual_gap(call.began) && self.gaps.len() < MAX_GAPS {
             self.gaps.push(TimeRange::new(gap_start, call.ended));
         }
     }
 
-    /// Lists a call that did not succeed. A series of such calls becomes one entry with a count, as long as there is no unusual pause
-    /// between them, and they all certainly failed or all have an unknown result.
+    fn shortest_unusual_gap(&self, latest_call_began: Stamp) -> Duration {
+        let is_call_rate_known = self.call_count >= MIN_CALLS_FOR_AVERAGE;
+        let lower_bound = if is_call_rate_known {
+            MIN_GAP
+        } else {
+            MIN_EARLY_GAP
+        };
+        self.longest_normal_pause(latest_call_began)
+            .max(lower_bound)
+    }
+
+    /// Lists a call that did not succeed. A series of similar failures becomes one entry with a count.
     fn record_failure(&mut self, failure: CallSummary) {
         let max_pause = self.longest_normal_pause(failure.began);
 
-        if let Some(previous) = self.failures.last_mut()
-            && previous.call.is_result_unknown == failure.is_result_unknown
-            && failure.began <= previous.call.ended.after(max_pause)
+        if let Some(series) = self.failures.last_mut()
+            && series.is_continued_by(&failure, max_pause)
         {
-            previous.call.ended = previous.call.ended.max(failure.ended);
-            previous.count += 1;
-        } else if self.failures.len() < MAX_FAILURES {
+            series.call.ended = series.call.ended.max(failure.ended);
+            series.count += 1;
+            return;
+        }
+
+        if self.failures.len() < MAX_FAILURES {
             self.failures.push(RepeatedFailure {
                 call: failure,
                 count: 1,
@@ -182,28 +196,30 @@ impl LongestWriteGap {
         }
     }
 
-    /// Updates the longest gap, which is a time in which writes were attempted and etcd acknowledged not one of them. A failed write
-    /// extends the current gap. An acknowledged one ends it, and it is kept if it is the longest so far.
+    /// Records a finished write: an acknowledged write ends the current gap, and any other write extends it.
     pub(super) fn record_write(&mut self, call: &ClientCall) {
-        // the earliest write of the current gap; results can arrive out of order
+        // results can arrive out of order, so this write may be the earliest of the gap
         let first_attempt = match self.first_attempt {
-            Some(earlier_attempt) => earlier_attempt.min(call.began),
+            Some(known_attempt) => known_attempt.min(call.began),
             None => call.began,
         };
-        if call.outcome != CallOutcome::Ok {
+
+        if call.outcome == CallOutcome::Ok {
+            self.end_gap(TimeRange::new(self.gap_start(first_attempt), call.ended));
+        } else {
             self.first_attempt = Some(first_attempt);
             self.last_failure = self.last_failure.max(Some(call.ended));
-            return;
         }
+    }
 
-        let gap = TimeRange::new(self.gap_start(first_attempt), call.ended);
+    /// Keeps a gap that has just ended if it is the longest so far, and starts to measure the next gap.
+    fn end_gap(&mut self, gap: TimeRange) {
         let longest_so_far = self.longest.map_or(Duration::ZERO, TimeRange::duration);
         if gap.duration() > longest_so_far {
             self.longest = Some(gap);
         }
 
-        // the next gap starts from here
-        self.last_acknowledged = self.last_acknowledged.max(Some(call.ended));
+        self.last_acknowledged = self.last_acknowledged.max(Some(gap.end));
         self.first_attempt = None;
         self.last_failure = None;
     }

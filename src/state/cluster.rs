@@ -55,6 +55,38 @@ pub struct Downtime {
     pub(super) fault: Option<FaultKey>,
 }
 
+impl Downtime {
+    pub(super) fn caused_by_step(node: &str, start: Stamp) -> Self {
+        Self {
+            node: node.to_owned(),
+            start,
+            released: None,
+            recovered: None,
+            fault: None,
+        }
+    }
+
+    pub(super) fn caused_by_fault(node: &str, start: Stamp, fault: &FaultKey) -> Self {
+        Self {
+            fault: Some(fault.clone()),
+            ..Self::caused_by_step(node, start)
+        }
+    }
+
+    /// Records that the member is free to come back from `time` on, unless it was released earlier.
+    pub(super) fn release(&mut self, time: Stamp) {
+        self.released.get_or_insert(time);
+    }
+
+    pub(super) fn was_released_before(&self, time: Stamp) -> bool {
+        self.released.is_some_and(|released| released < time)
+    }
+
+    fn has_recovered_before(&self, time: Stamp) -> bool {
+        self.recovered.is_some_and(|recovered| recovered < time)
+    }
+}
+
 /// What the voter on a node has recently answered.
 #[derive(Clone, Copy, Debug)]
 pub struct VoterReport<'a> {
@@ -183,34 +215,38 @@ impl ClusterState {
     /// The name of the node that a member runs on. It is found by the address in the member's peer URL, because a member can have
     /// any name, and has none before it has started.
     pub fn node_of(&self, member: &Member) -> Option<&str> {
-        let nodes_at_address = self.nodes.iter().filter(|(_, node)| {
-            node.address
-                .is_some_and(|address| member.has_address(address))
-        });
-
-        // A removed node may have had the same address. A node named like the member is preferred, then one that still exists.
-        let (name, _) = nodes_at_address.max_by_key(|(name, node)| {
-            let has_members_name = **name == member.name;
-            (has_members_name, !node.is_removed)
-        })?;
-        Some(name)
-    }
-
-    /// The name of the node that a member probably runs on, also where the nodes' addresses are not known. It tries the node with the
-    /// member's peer address, then the node with its name, then the node on which it has answered.
-    pub(super) fn guess_node_of(&self, member: &Member) -> Option<&str> {
-        if let Some(name) = self.node_of(member) {
-            return Some(name);
-        }
-        if let Some((name, _)) = self.nodes.get_key_value(&member.name) {
-            return Some(name);
-        }
-
-        let (name, _) = self
+        let nodes_at_address = self
             .nodes
             .iter()
-            .find(|(_, node)| node.member_id() == Some(member.id))?;
-        Some(name)
+            .filter(|(_name, node)| node.has_address_of(member));
+
+        // A removed node may have had the same address.
+        let (best_name, _node) = nodes_at_address.max_by_key(|(name, node)| {
+            let is_named_like_member = **name == member.name;
+            let still_exists = !node.is_removed;
+            (is_named_like_member, still_exists)
+        })?;
+        Some(best_name)
+    }
+
+    /// The name of the node that a member probably runs on, even if the addresses of the nodes are not known.
+    pub(super) fn guess_node_of(&self, member: &Member) -> Option<&str> {
+        if let Some(node_with_same_address) = self.node_of(member) {
+            return Some(node_with_same_address);
+        }
+        if let Some(node_with_same_name) = self.nodes.keys().find(|name| **name == member.name) {
+            return Some(node_with_same_name);
+        }
+        self.node_where_member_answered(member.id)
+    }
+
+    fn node_where_member_answered(&self, id: MemberId) -> Option<&str> {
+        for (name, node) in &self.nodes {
+            if node.member_id() == Some(id) {
+                return Some(name);
+            }
+        }
+        None
     }
 
     /// Whether the last `kubeadm join` that has ended on this node failed.
@@ -243,15 +279,18 @@ impl ClusterState {
     /// has ever taken down on purpose do not count.
     pub fn unwatched_member(&self) -> Option<(&str, &str)> {
         for (name, node) in &self.nodes {
-            let was_taken_down = self.downtimes.iter().any(|downtime| downtime.node == *name);
-            if node.has_member
-                && !was_taken_down
-                && let Some(reason) = &node.lost_reason
-            {
+            let Some(reason) = &node.lost_reason else {
+                continue;
+            };
+            if node.has_member && !self.was_ever_taken_down(name) {
                 return Some((name, reason));
             }
         }
         None
+    }
+
+    fn was_ever_taken_down(&self, node: &str) -> bool {
+        self.downtimes.iter().any(|downtime| downtime.node == node)
     }
 }
 
@@ -366,7 +405,8 @@ impl ClusterState {
         self.members.get(&report.leader?)?.node.clone()
     }
 
-    /// Whether any member that joinder can still reach named a leader in its last sample, and that sample was not yet too old at `time`.
+    /// Whether any member that joinder can still reach has named a leader in its last sample. Samples that were too old
+    /// at `time` do not count.
     pub fn has_leader_report_at(&self, time: Stamp) -> bool {
         let max_age = self.extend_for_slow_machine(MAX_SAMPLE_AGE);
         self.nodes
@@ -410,8 +450,7 @@ impl ClusterState {
     /// If so, missing answers are no sign of a bug.
     pub fn was_interrupted_since(&self, since: Stamp) -> bool {
         let had_member_down = self.downtimes.iter().any(|downtime| {
-            let recovered_earlier = downtime.recovered.is_some_and(|time| time < since);
-            !recovered_earlier && self.is_still_member(downtime)
+            !downtime.has_recovered_before(since) && self.is_still_member(downtime)
         });
         let has_active_fault = !self.interrupting_faults.is_empty();
         let had_recent_fault = self.interrupted_until.is_some_and(|end| end >= since);
@@ -421,24 +460,24 @@ impl ClusterState {
 
     /// Whether the member that was taken down is still in the member list. A new member that the node has got since does not count.
     fn is_still_member(&self, downtime: &Downtime) -> bool {
-        self.members.values().any(|member| {
-            let existed_before = member
-                .first_observed()
-                .is_some_and(|first| first <= downtime.start);
-            member.is_on_node(&downtime.node) && existed_before && member.is_listed()
-        })
+        self.members
+            .values()
+            .filter(|member| member.is_on_node(&downtime.node))
+            .filter(|member| member.existed_at(downtime.start))
+            .any(MemberHistory::is_listed)
     }
 }
 
-/// Splits the number off the end of a name, so that `control-plane-10` sorts after `control-plane-9`. A name without a number at its
-/// end stays whole.
+/// Splits the number off the end of a name, so that `worker-10` sorts after `worker-9`: `("worker-", 10)`. A name
+/// without a number stays whole: `("lb", 0)`.
 fn natural_sort_key(name: &str) -> (String, u64) {
     let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
     let digits = &name[stem.len()..];
 
+    // `worker-01` stays whole too, since it would otherwise get the key of `worker-1`
+    let has_leading_zero = digits.starts_with('0');
     match digits.parse() {
-        // names that differ only in leading zeros must stay different
-        Ok(number) if !digits.starts_with('0') => (stem.to_owned(), number),
+        Ok(number) if !has_leading_zero => (stem.to_owned(), number),
         _ => (name.to_owned(), 0),
     }
 }

@@ -88,23 +88,30 @@ fn describe_notice(node: &str, notice: &Notice) -> Option<String> {
     }
 }
 
-/// One line for a finished call of one of joinder's own clients. A write to a key that is written only once is described without
-/// key and value: there are very many of those, and equal texts are stored only once.
+/// One line for a finished call of one of joinder's own clients.
 fn describe_call(call: &ClientCall) -> String {
+    let client = &call.client;
+    match &call.outcome {
+        CallOutcome::Ok => describe_successful_call(call),
+        CallOutcome::Failed { reason } => format!("{client}: failed: {reason}"),
+        CallOutcome::Unknown { reason } => format!("{client}: of unknown end: {reason}"),
+    }
+}
+
+fn describe_successful_call(call: &ClientCall) -> String {
     let ClientCall { client, key, .. } = call;
     let value = match call.value {
         Some(value) => value.to_string(),
         None => "nothing".to_owned(),
     };
 
-    match (&call.outcome, call.kind) {
-        (CallOutcome::Ok, CallKind::Write) if UniqueKey::parse(key).is_some() => {
+    match call.kind {
+        // There are very many unique keys. Without key and value, their texts are equal and are stored only once.
+        CallKind::Write if UniqueKey::parse(key).is_some() => {
             format!("{client}: a write is acknowledged")
         }
-        (CallOutcome::Ok, CallKind::Write) => format!("{client} has written {value} into {key}"),
-        (CallOutcome::Ok, CallKind::Read) => format!("{client} has read {value} from {key}"),
-        (CallOutcome::Failed { reason }, _) => format!("{client}: failed: {reason}"),
-        (CallOutcome::Unknown { reason }, _) => format!("{client}: of unknown end: {reason}"),
+        CallKind::Write => format!("{client} has written {value} into {key}"),
+        CallKind::Read => format!("{client} has read {value} from {key}"),
     }
 }
 

@@ -76,24 +76,14 @@ impl EvidenceLog {
     }
 
     /// Looks up the descriptions of the events that a verdict cites.
-    ///
-    /// The expectation `members` requests a member list of its own, so it may cite no event. If it does not pass, the last sampled
-    /// member list is shown with it instead.
     pub(super) fn explain(&self, judgement: &Judgement, time_origin: Stamp) -> ExplainedVerdict {
         let mut evidence: Vec<EvidenceLine> = judgement
             .evidence
             .iter()
             .map(|seq| self.line_for(*seq))
             .collect();
-
-        let needs_fallback = evidence.is_empty()
-            && judgement.name == CheckId::from(ExpectationKey::Members)
-            && judgement.verdict != Verdict::Pass;
-        if needs_fallback && let Some(seq) = self.last_member_list_seq {
-            evidence.push(EvidenceLine {
-                is_fallback: true,
-                ..self.line_for(seq)
-            });
+        if evidence.is_empty() {
+            evidence.extend(self.fallback_evidence(judgement));
         }
 
         ExplainedVerdict {
@@ -101,6 +91,21 @@ impl EvidenceLog {
             evidence,
             time_origin,
         }
+    }
+
+    /// The last sampled member list, to be shown if the expectation `members` has not passed. That expectation requests
+    /// a member list of its own, so it may have no event to cite.
+    fn fallback_evidence(&self, judgement: &Judgement) -> Option<EvidenceLine> {
+        let is_about_members = judgement.name == CheckId::from(ExpectationKey::Members);
+        if !is_about_members || judgement.verdict == Verdict::Pass {
+            return None;
+        }
+
+        let seq = self.last_member_list_seq?;
+        Some(EvidenceLine {
+            is_fallback: true,
+            ..self.line_for(seq)
+        })
     }
 
     fn line_for(&self, seq: u64) -> EvidenceLine {

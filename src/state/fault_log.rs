@@ -103,16 +103,12 @@ impl FaultLog {
 
     /// Keeps and counts a call from the kubeadm on `node`, which a proxy has reported in event `seq`.
     pub(super) fn record_call(&mut self, seq: u64, node: &str, call: &KubeadmCall) {
-        let dropped = push_bounded(
-            &mut self.recent_calls,
-            RecordedCall {
-                seq,
-                node: node.to_owned(),
-                call: call.clone(),
-            },
-            MAX_RECENT_CALLS,
-        );
-        if let Some(dropped) = dropped {
+        let recorded = RecordedCall {
+            seq,
+            node: node.to_owned(),
+            call: call.clone(),
+        };
+        if let Some(dropped) = push_bounded(&mut self.recent_calls, recorded, MAX_RECENT_CALLS) {
             self.calls_dropped_until = Some(dropped.call.ended);
         }
 
@@ -122,25 +118,26 @@ impl FaultLog {
 }
 
 impl FaultHistory {
-    /// Lists a change of the fault's status, and updates when it began and ended. `Confirmed` is reported for each proof that the fault
-    /// has an effect, such as each delayed call, so only the first few of those are listed.
     fn record_status(&mut self, status: &FaultStatus, time: Stamp) {
-        match status {
-            FaultStatus::Triggered { began, .. } => self.began = Some(*began),
-            FaultStatus::Failed { .. } => {
-                // If the fault has begun, it is the healing that has failed, and the fault stays active. Otherwise it could not be injected.
-                let is_still_active = self.began.is_some();
-                self.ended = if is_still_active { None } else { Some(time) };
-            }
-            FaultStatus::Healed
-            | FaultStatus::NeverTriggered
-            | FaultStatus::NotApplicable { .. } => self.ended = Some(time),
-            FaultStatus::Armed | FaultStatus::Confirmed { .. } => {}
-        }
+        self.update_begin_and_end(status, time);
 
+        // `Confirmed` comes with each proof of an effect, such as each delayed call, so only the first few are listed
         let is_proof = matches!(status, FaultStatus::Confirmed { .. });
         if !is_proof || self.status_changes.len() < MAX_STATUS_CHANGES {
             self.status_changes.push((time, status.clone()));
+        }
+    }
+
+    fn update_begin_and_end(&mut self, status: &FaultStatus, time: Stamp) {
+        match status {
+            FaultStatus::Triggered { began, .. } => self.began = Some(*began),
+            // the healing has failed, so the fault stays active
+            FaultStatus::Failed { .. } if self.began.is_some() => self.ended = None,
+            FaultStatus::Failed { .. }
+            | FaultStatus::Healed
+            | FaultStatus::NeverTriggered
+            | FaultStatus::NotApplicable { .. } => self.ended = Some(time),
+            FaultStatus::Armed | FaultStatus::Confirmed { .. } => {}
         }
     }
 }

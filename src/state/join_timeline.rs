@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::event::SpanKind;
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JoinSpan {
@@ -47,11 +48,8 @@ pub(super) struct JoinTimeline {
 impl JoinTimeline {
     /// Records that a line of kubeadm announces a span (a named part of the join's time), unless that span is the current one.
     pub(super) fn add_span_from_output(&mut self, time: Stamp, kind: SpanKind) {
-        if self
-            .spans_in_output
-            .last()
-            .is_none_or(|last| last.kind != kind)
-        {
+        let current_kind = self.spans_in_output.last().map(|span| span.kind);
+        if current_kind != Some(kind) {
             self.spans_in_output.push(SpanStart::new(time, kind));
         }
     }
@@ -66,112 +64,103 @@ impl JoinTimeline {
         })
     }
 
-    /// Divides the time of the join into named spans, in order and without gaps. Each span lasts until the next one starts; empty spans are
-    /// left out, and neighbours of the same kind are merged. The result is empty until a kubeadm command has ended.
+    /// Divides the time of the join into named spans, in order and without gaps. The result is empty until a kubeadm
+    /// command has ended.
     pub(super) fn spans(&self) -> Vec<JoinSpan> {
         let Some(join_end) = self.end() else {
             return Vec::new();
         };
-        let starts = self.span_starts();
 
-        let mut spans: Vec<JoinSpan> = Vec::new();
-        for (index, start) in starts.iter().enumerate() {
-            let end = match starts.get(index + 1) {
-                Some(next) => next.time.min(join_end),
-                None => join_end,
-            };
-            let duration = end.since(start.time);
-            if duration.is_zero() {
-                continue;
-            }
-
-            match spans.last_mut() {
-                Some(previous) if previous.kind == start.kind => previous.duration += duration,
-                _ => spans.push(JoinSpan {
-                    kind: start.kind,
-                    began: start.time,
-                    duration,
-                }),
-            }
-        }
-        spans
+        let mut spans = spans_between(&self.span_starts(), join_end);
+        spans.retain(|span| !span.duration.is_zero());
+        merge_neighbours_of_same_kind(spans)
     }
 
     /// When the join ended: when its last kubeadm command had ended and, if that was observed, its node was Ready.
     fn end(&self) -> Option<Stamp> {
         let kubeadm_end = *self.command_ends.last()?;
-        Some(
-            self.node_ready
-                .map_or(kubeadm_end, |ready| ready.max(kubeadm_end)),
-        )
+        match self.node_ready {
+            Some(ready) => Some(ready.max(kubeadm_end)),
+            None => Some(kubeadm_end),
+        }
     }
 
     /// The moments at which the join went on to another span (a named part of its time), sorted by time.
     fn span_starts(&self) -> Vec<SpanStart> {
         // The order matters: the sort is stable, so of two spans that start at the same time, the one added later gets that time.
         let mut starts = Vec::new();
-        self.add_command_spans(&mut starts);
+        self.add_spans_at_command_starts(&mut starts);
+        self.add_spans_at_command_ends(&mut starts);
         self.add_output_spans(&mut starts);
         self.add_member_spans(&mut starts);
         self.add_api_server_restarts(&mut starts);
         starts.sort_by_key(|start| start.time);
 
-        // after kubeadm has ended, the join only waits for the node to become Ready
-        if let Some(kubeadm_end) = self.command_ends.last() {
-            starts.retain(|start| {
-                start.time < *kubeadm_end || start.kind == SpanKind::WaitForNodeReady
-            });
-        }
+        self.drop_spans_after_kubeadm(&mut starts);
         self.add_csi_node_backoff(&mut starts);
         starts
     }
 
-    /// Splits the wait for Ready, in the sorted `starts`, if the Node object existed for a while without its `CSINode`.
-    fn add_csi_node_backoff(&self, starts: &mut Vec<SpanStart>) {
-        let wait_for_ready = starts
-            .iter()
-            .find(|start| start.kind == SpanKind::WaitForNodeReady);
-        let (Some(wait_for_ready), Some(registered), Some(created)) =
-            (wait_for_ready, self.node_registered, self.csi_node_created)
-        else {
+    /// After kubeadm has ended, the join only waits for the node to become Ready, so no other span starts then.
+    fn drop_spans_after_kubeadm(&self, starts: &mut Vec<SpanStart>) {
+        let Some(&kubeadm_end) = self.command_ends.last() else {
             return;
         };
-        let began = registered.max(wait_for_ready.time);
-        if created <= began {
-            return;
-        }
+        starts.retain(|start| start.time < kubeadm_end || start.kind == SpanKind::WaitForNodeReady);
+    }
 
-        starts.retain(|start| start.time < began || start.time > created);
-        starts.push(SpanStart::new(began, SpanKind::CsiNodeBackoff));
-        starts.push(SpanStart::new(created, SpanKind::WaitForNodeReady));
+    /// Splits the wait for Ready if the Node object existed for a while without its `CSINode`: that while becomes a
+    /// span of its own. `starts` is sorted by time, and stays so.
+    fn add_csi_node_backoff(&self, starts: &mut Vec<SpanStart>) {
+        let Some(backoff) = self.wait_for_csi_node(starts) else {
+            return;
+        };
+
+        starts.retain(|start| !backoff.contains(start.time));
+        starts.push(SpanStart::new(backoff.start, SpanKind::CsiNodeBackoff));
+        starts.push(SpanStart::new(backoff.end, SpanKind::WaitForNodeReady));
         starts.sort_by_key(|start| start.time);
     }
 
-    /// Adds the spans (named parts of the join's time) that begin when a kubeadm command starts or ends.
-    ///
-    /// An ordinary join is one command. A staged join runs kubeadm's phases in three commands: it prepares the node, waits for its turn
-    /// to add a learner to etcd, and then does the rest.
-    fn add_command_spans(&self, starts: &mut Vec<SpanStart>) {
-        for (index, time) in self.command_starts.iter().enumerate() {
-            let is_first_command = index == 0;
-            let kind = if is_first_command {
-                SpanKind::Preflight
-            } else {
-                SpanKind::Prepare
-            };
-            starts.push(SpanStart::new(*time, kind));
-        }
+    /// The part of the wait for Ready in which the node was registered, but its `CSINode` was not created yet.
+    fn wait_for_csi_node(&self, starts: &[SpanStart]) -> Option<TimeRange> {
+        let wait_for_ready = starts
+            .iter()
+            .find(|start| start.kind == SpanKind::WaitForNodeReady)?;
+        let began = self.node_registered?.max(wait_for_ready.time);
+        let ended = self.csi_node_created?;
 
+        if ended <= began {
+            return None;
+        }
+        Some(TimeRange::new(began, ended))
+    }
+
+    /// Adds a span at the start of each kubeadm command. An ordinary join is one command; a staged join has three.
+    fn add_spans_at_command_starts(&self, starts: &mut Vec<SpanStart>) {
+        let Some((first_start, later_starts)) = self.command_starts.split_first() else {
+            return;
+        };
+
+        starts.push(SpanStart::new(*first_start, SpanKind::Preflight));
+        for time in later_starts {
+            starts.push(SpanStart::new(*time, SpanKind::Prepare));
+        }
+    }
+
+    /// Adds a span at the end of each kubeadm command, named after what the join waits for next.
+    ///
+    /// A staged join has three commands. After the first, it waits for its turn, since etcd has only one slot for a
+    /// learner. The pause after the second has no name of its own, and counts as `Rest`.
+    fn add_spans_at_command_ends(&self, starts: &mut Vec<SpanStart>) {
         for (index, time) in self.command_ends.iter().enumerate() {
             let is_first_command = index == 0;
             let is_last_command = Some(time) == self.command_ends.last();
             let kind = if is_last_command {
                 SpanKind::WaitForNodeReady
             } else if is_first_command {
-                // the wait for its turn: etcd has only one "slot" for a learner
                 SpanKind::SlotWait
             } else {
-                // the pause before the last command has no name of its own
                 SpanKind::Rest
             };
             starts.push(SpanStart::new(*time, kind));
@@ -211,16 +200,17 @@ impl JoinTimeline {
             starts.push(SpanStart::new(started.max(added), SpanKind::Promotion));
         }
 
-        if let Some(promoted) = promoted {
-            // A promoted member must publish its name and URLs to the cluster before it serves clients.
-            starts.push(SpanStart::new(promoted.max(added), SpanKind::EtcdPublish));
+        let Some(promoted) = promoted else {
+            return;
+        };
+        // A promoted member must publish its name and URLs to the cluster before it serves clients.
+        starts.push(SpanStart::new(promoted.max(added), SpanKind::EtcdPublish));
 
-            // The time until kubeadm notices that the member serves has no name of its own.
-            if let Some(serving) = self.member_serving
-                && self.was_waiting_for_member_at(serving, promoted)
-            {
-                starts.push(SpanStart::new(serving, SpanKind::Rest));
-            }
+        // The time until kubeadm notices that the member serves has no name of its own.
+        if let Some(serving) = self.member_serving
+            && self.was_waiting_for_member_at(serving, promoted)
+        {
+            starts.push(SpanStart::new(serving, SpanKind::Rest));
         }
     }
 
@@ -230,23 +220,13 @@ impl JoinTimeline {
         earliest(according_to_output, self.member_promoted)
     }
 
-    /// `starts` are the moments at which the named parts (spans) of a join's time begin.
-    ///
-    /// Splits kubeadm's wait for the kubelet's certificate if the node's API server restarted after the wait had begun. The time up to
-    /// the last restart is then put down to the restarts, and only the remainder to the certificate.
+    /// Splits kubeadm's wait for the kubelet's certificate in two if the node's API server restarted after the wait had
+    /// begun. The time up to the last restart becomes the span `ApiServerRestarts`.
     fn add_api_server_restarts(&self, starts: &mut Vec<SpanStart>) {
-        let Some(certificate_wait) = self
-            .spans_in_output
-            .iter()
-            .rfind(|span| span.kind == SpanKind::KubeletCertificate)
-        else {
+        let Some(wait_began) = self.last_shown_in_output(SpanKind::KubeletCertificate) else {
             return;
         };
-        let wait_began = certificate_wait.time;
-
-        // the first start is no restart
-        let mut restarts = self.api_server_starts.iter().copied().skip(1);
-        let Some(last_restart) = restarts.rfind(|restart| *restart > wait_began) else {
+        let Some(last_restart) = self.last_api_server_restart_after(wait_began) else {
             return;
         };
 
@@ -257,6 +237,11 @@ impl JoinTimeline {
         });
         starts.push(SpanStart::new(wait_began, SpanKind::ApiServerRestarts));
         starts.push(SpanStart::new(last_restart, SpanKind::KubeletCertificate));
+    }
+
+    fn last_api_server_restart_after(&self, time: Stamp) -> Option<Stamp> {
+        let (_first_start, restarts) = self.api_server_starts.split_first()?;
+        restarts.iter().copied().rfind(|restart| *restart > time)
     }
 
     /// Whether kubeadm was waiting at `time` for its etcd member to serve clients. That wait (the span `EtcdPublish`) begins when the
@@ -276,6 +261,44 @@ impl JoinTimeline {
         let first = self.spans_in_output.iter().find(|span| span.kind == kind)?;
         Some(first.time)
     }
+
+    /// When kubeadm's output last announced a span of this kind.
+    fn last_shown_in_output(&self, kind: SpanKind) -> Option<Stamp> {
+        let last = self
+            .spans_in_output
+            .iter()
+            .rfind(|span| span.kind == kind)?;
+        Some(last.time)
+    }
+}
+
+/// Makes a span of each start. It lasts until the next start, and at most until `join_end`.
+fn spans_between(starts: &[SpanStart], join_end: Stamp) -> Vec<JoinSpan> {
+    let mut spans = Vec::new();
+    let mut starts = starts.iter().peekable();
+    while let Some(start) = starts.next() {
+        let end = match starts.peek() {
+            Some(next) => next.time.min(join_end),
+            None => join_end,
+        };
+        spans.push(JoinSpan {
+            kind: start.kind,
+            began: start.time,
+            duration: end.since(start.time),
+        });
+    }
+    spans
+}
+
+fn merge_neighbours_of_same_kind(spans: Vec<JoinSpan>) -> Vec<JoinSpan> {
+    let mut merged: Vec<JoinSpan> = Vec::new();
+    for span in spans {
+        match merged.last_mut() {
+            Some(previous) if previous.kind == span.kind => previous.duration += span.duration,
+            _ => merged.push(span),
+        }
+    }
+    merged
 }
 
 fn earliest(first: Option<Stamp>, second: Option<Stamp>) -> Option<Stamp> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::join_timeline::JoinTimeline;
+use super::kubeadm_run::subcommand_of;
 use super::{JoinSpan, MemberHistory};
 use crate::event::upstream::kubeadm;
 use crate::event::{
@@ -37,12 +38,7 @@ impl JoinTracker {
         entry: &EventRecord,
         members: &BTreeMap<MemberId, MemberHistory>,
     ) -> Option<FinishedJoin> {
-        if let Event::KubeadmStarted { node, argv } = &entry.event
-            && argv.get(1).is_some_and(|command| command == "join")
-        {
-            let join = self.joins_by_node.entry(node.clone()).or_default();
-            join.timeline.command_starts.push(entry.time);
-        }
+        self.record_start_of_kubeadm_join(entry);
 
         let node = affected_node(&entry.event, members)?;
         let join = self.joins_by_node.get_mut(node)?;
@@ -52,6 +48,16 @@ impl JoinTracker {
             self.finish(node)
         } else {
             None
+        }
+    }
+
+    /// If the event is the start of `kubeadm join`, adds that command to the node's join, which is opened if it is new.
+    fn record_start_of_kubeadm_join(&mut self, entry: &EventRecord) {
+        if let Event::KubeadmStarted { node, argv } = &entry.event
+            && subcommand_of(argv) == Some("join")
+        {
+            let join = self.joins_by_node.entry(node.clone()).or_default();
+            join.timeline.command_starts.push(entry.time);
         }
     }
 
@@ -139,7 +145,10 @@ impl OpenJoin {
     fn is_finished_by(&self, event: &Event) -> bool {
         let is_complete = self.has_succeeded && self.timeline.node_ready.is_some();
         match event {
-            Event::KubeadmFinished { exit_code, .. } => *exit_code != Some(0) || is_complete,
+            Event::KubeadmFinished { exit_code, .. } => {
+                let has_kubeadm_failed = *exit_code != Some(0);
+                has_kubeadm_failed || is_complete
+            }
             Event::Noticed {
                 notice: Notice::NodeReady,
                 ..

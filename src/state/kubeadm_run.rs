@@ -78,6 +78,17 @@ impl KubeadmRun {
         failed.or(last_announced)
     }
 
+    /// When the command ended. While it runs, this is when its current phase began, or else when the command began.
+    pub(super) fn last_change(&self) -> Stamp {
+        if let Some(ended) = self.ended {
+            return ended;
+        }
+        match self.phases.last() {
+            Some((_phase, phase_began)) => *phase_began,
+            None => self.began,
+        }
+    }
+
     /// Records the end of the command, which `entry` has published. The last lines are only kept to explain a failure.
     pub(super) fn finish(
         &mut self,
@@ -97,29 +108,30 @@ impl KubeadmRun {
         }
     }
 
-    /// Takes a line of the command's output: notes how far the join has come, counts etcd's refusals to add another learner, and keeps
-    /// the line in case the command fails.
+    /// Records a line of the command's output.
     pub(super) fn record_line(&mut self, time: Stamp, line: &str) {
         self.track_progress(time, line);
 
-        // the etcd client's JSON lines between kubeadm's lines only repeat what those say
-        if line.starts_with('{') {
+        // the etcd client's JSON lines only repeat what kubeadm's own lines say
+        let is_json = line.starts_with('{');
+        if is_json {
             return;
         }
 
         if Refusal::find_in(line) == Some(Refusal::TooManyLearners) {
-            let refusals = self.slot_refusals.get_or_insert(SlotRefusals {
-                first: time,
-                count: 0,
-            });
-            refusals.count += 1;
+            self.count_slot_refusal(time);
         }
-
-        // after an error kubeadm prints the stack: functions and files, which have no spaces
-        let is_stack = line.contains('.') && !line.contains(' ');
-        if !is_stack {
+        if !is_stack_trace_line(line) {
             self.last_lines.push(line, MAX_LAST_LINES);
         }
+    }
+
+    fn count_slot_refusal(&mut self, time: Stamp) {
+        let refusals = self.slot_refusals.get_or_insert(SlotRefusals {
+            first: time,
+            count: 0,
+        });
+        refusals.count += 1;
     }
 
     /// Notes what a line of kubeadm shows about a join: which part of it begins, and whether kubeadm tries to add its etcd member or was
@@ -131,10 +143,7 @@ impl KubeadmRun {
         if line.contains(kubeadm::ADDING_MEMBER) {
             self.first_add_attempt.get_or_insert(time);
         }
-        if let Some(
-            Refusal::TooManyLearners | Refusal::UnhealthyCluster | Refusal::NotEnoughStarted,
-        ) = Refusal::find_in(line)
-        {
+        if shows_refusal_to_add_member(line) {
             self.add_was_refused = true;
         }
     }
@@ -145,12 +154,35 @@ impl KubeadmRun {
             return None;
         }
 
-        match (&self.error, self.exit_code) {
-            (Some(error), _) => Some(error.into()),
-            (None, Some(code)) => Some(format!("exit code {code} without an error message").into()),
-            (None, None) => Some("its result was not recorded".into()),
+        if let Some(error) = &self.error {
+            return Some(error.into());
+        }
+
+        match self.exit_code {
+            Some(code) => Some(format!("exit code {code} without an error message").into()),
+            None => Some("its result was not recorded".into()),
         }
     }
+}
+
+/// The subcommand in kubeadm's command line: `join` in `kubeadm join --config …`.
+pub(super) fn subcommand_of(argv: &[String]) -> Option<&str> {
+    match argv {
+        [_program, subcommand, ..] if !subcommand.is_empty() => Some(subcommand),
+        _ => None,
+    }
+}
+
+fn shows_refusal_to_add_member(line: &str) -> bool {
+    matches!(
+        Refusal::find_in(line),
+        Some(Refusal::TooManyLearners | Refusal::UnhealthyCluster | Refusal::NotEnoughStarted)
+    )
+}
+
+/// After an error, kubeadm prints its stack as names of functions and files, such as `runtime.main`.
+fn is_stack_trace_line(line: &str) -> bool {
+    line.contains('.') && !line.contains(' ')
 }
 
 #[cfg(test)]

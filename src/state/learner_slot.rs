@@ -45,16 +45,11 @@ fn describe_wait(
     let occupied_time = holders.iter().map(|holder| holder.duration).sum();
     let free_time = wait.duration.saturating_sub(occupied_time);
 
-    let mut parts: Vec<String> = holders
-        .iter()
-        .map(|holder| {
-            format!(
-                "{} held it for {}",
-                holder.name,
-                human_duration(holder.duration)
-            )
-        })
-        .collect();
+    let mut parts = Vec::new();
+    for holder in &holders {
+        let duration = human_duration(holder.duration);
+        parts.push(format!("{} held it for {duration}", holder.name));
+    }
     // less than a millisecond would be shown as `0ms`
     if free_time >= Duration::from_millis(1) {
         parts.push(format!(
@@ -70,8 +65,7 @@ fn describe_wait(
     )
 }
 
-/// The members of other nodes that were learners during a part of `wait`, in the order in which they were added. A member is a
-/// learner from being added (`Announced`) until it is promoted or removed.
+/// The members of other nodes that were learners during a part of `wait`, in the order in which they were added.
 fn find_holders(
     members: &BTreeMap<MemberId, MemberHistory>,
     waiting_node: &str,
@@ -86,12 +80,7 @@ fn find_holders(
             continue;
         };
 
-        let released = member
-            .observation_of(MemberMilestone::Promoted)
-            .or(member.observation_of(MemberMilestone::Removed));
-        let start = announced.time.max(wait.start);
-        let end = released.map_or(wait.end, |released| released.time.min(wait.end));
-        let duration = end.since(start);
+        let duration = member.time_as_learner_in(wait);
         if !duration.is_zero() {
             holders.push(SlotHolder {
                 announced: announced.time,

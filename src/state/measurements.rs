@@ -74,6 +74,16 @@ pub struct LatestUsage {
     pub cores: Option<f64>,
 }
 
+impl SampleCounts {
+    fn taken_in(&self, range: TimeRange) -> u128 {
+        self.taken.growth_in(range).unwrap_or(0).into()
+    }
+
+    fn missed_in(&self, range: TimeRange) -> u128 {
+        self.missed.growth_in(range).unwrap_or(0).into()
+    }
+}
+
 impl LatestUsage {
     /// How many cores the component used on average from this measurement to the `next`, taken at `time`. `None` if no time has passed,
     /// or if the CPU counter went down because the component restarted.
@@ -105,7 +115,7 @@ pub struct Noise {
 }
 
 impl Measurements {
-    /// Adds a reading of a component's CPU and memory: as its latest usage, and to its values over time.
+    /// Records a reading of a component's CPU and memory.
     pub fn record_usage(
         &mut self,
         node: &str,
@@ -113,18 +123,7 @@ impl Measurements {
         time: Stamp,
         usage: &ResourceUsage,
     ) {
-        let components = self.latest_usage.entry(node.to_owned()).or_default();
-        let cores = components
-            .get(component)
-            .and_then(|previous| previous.cores_until(time, usage));
-        components.insert(
-            component.to_owned(),
-            LatestUsage {
-                observed_at: time,
-                usage: *usage,
-                cores,
-            },
-        );
+        self.update_latest_usage(node, component, time, usage);
 
         self.series_mut(node, component, Measure::Cpu)
             .push(time, usage.cpu_us);
@@ -138,6 +137,26 @@ impl Measurements {
                 self.series_mut(node, component, measure).push(time, bytes);
             }
         }
+    }
+
+    fn update_latest_usage(
+        &mut self,
+        node: &str,
+        component: &str,
+        time: Stamp,
+        usage: &ResourceUsage,
+    ) {
+        let usage_by_component = self.latest_usage.entry(node.to_owned()).or_default();
+        let cores = match usage_by_component.get(component) {
+            Some(previous) => previous.cores_until(time, usage),
+            None => None,
+        };
+        let latest = LatestUsage {
+            observed_at: time,
+            usage: *usage,
+            cores,
+        };
+        usage_by_component.insert(component.to_owned(), latest);
     }
 
     /// Adds a reading of an etcd member's own metrics to the values over time of its node.
@@ -198,9 +217,13 @@ impl Measurements {
         measure: Measure,
         time: Stamp,
     ) -> BTreeMap<String, u64> {
-        self.series_by_node(component, measure)
-            .filter_map(|(node, series)| Some((node.to_owned(), series.value_before(time)?)))
-            .collect()
+        let mut values = BTreeMap::new();
+        for (node, series) in self.series_by_node(component, measure) {
+            if let Some(value) = series.value_before(time) {
+                values.insert(node.to_owned(), value);
+            }
+        }
+        values
     }
 
     /// What a component used in that time, by node: the growth of a counter such as CPU time, or the maximum of any other measure.
@@ -257,13 +280,13 @@ impl Measurements {
     /// Why durations measured in that time are unreliable: too many samples were missed in it, or the disk was already slow before
     /// it. `None` if they are reliable.
     pub fn noise(&self, range: TimeRange) -> Option<Noise> {
-        let missed_samples = self.detect_busy_machine(range);
+        let busy_machine = self.detect_busy_machine(range);
         let Some(slow_disk) = self.describe_slow_disk(range.start) else {
-            return missed_samples;
+            return busy_machine;
         };
 
-        let description = match missed_samples {
-            Some(missed) => format!("{}, and {slow_disk}", missed.description),
+        let description = match busy_machine {
+            Some(busy_machine) => format!("{}, and {slow_disk}", busy_machine.description),
             None => slow_disk,
         };
         Some(Noise {
@@ -276,10 +299,8 @@ impl Measurements {
     /// ("noisy"). Describes the first node on which too many samples were missed during `range`; `None` if there is no such node.
     pub fn detect_busy_machine(&self, range: TimeRange) -> Option<Noise> {
         for (node, counts) in &self.sample_counts {
-            // both are running totals, so their growth is the count within the range
-            let taken = u128::from(counts.taken.growth_in(range).unwrap_or(0));
-            let missed = u128::from(counts.missed.growth_in(range).unwrap_or(0));
-            let total = taken + missed;
+            let missed = counts.missed_in(range);
+            let total = missed + counts.taken_in(range);
             let has_missed_too_many = missed * 100 > total * MAX_MISSED_PERCENT;
             if has_missed_too_many {
                 return Some(Noise {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::event::{Event, MemberId, MemberMilestone};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 /// When something was first observed, and the event that shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,6 +65,26 @@ impl MemberHistory {
             .values()
             .map(|observation| observation.time)
             .min()
+    }
+
+    pub(super) fn existed_at(&self, time: Stamp) -> bool {
+        self.first_observed().is_some_and(|first| first <= time)
+    }
+
+    /// The part of `range` in which the member was a learner, from being added until it was promoted or removed.
+    pub(super) fn time_as_learner_in(&self, range: TimeRange) -> Duration {
+        let Some(added) = self.observation_of(MemberMilestone::Announced) else {
+            return Duration::ZERO;
+        };
+        let promoted = self.observation_of(MemberMilestone::Promoted);
+        let removed = self.observation_of(MemberMilestone::Removed);
+
+        let start = added.time.max(range.start);
+        let end = match promoted.or(removed) {
+            Some(end_as_learner) => end_as_learner.time.min(range.end),
+            None => range.end,
+        };
+        end.since(start)
     }
 
     /// Sets the member's name. While its node is unknown, the node is assumed to have the same name.

@@ -15,6 +15,12 @@ use crate::sys::clock::Stamp;
 pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 const METRICS_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A milestone of a member, and when the member reached it.
+struct TimedMilestone {
+    milestone: MemberMilestone,
+    time: Stamp,
+}
+
 impl ClusterState {
     /// Updates members and leaders from a sample of a node's etcd member, which was published as event `seq`. Returns an event for
     /// each milestone of a member (added, started, promoted, …) that this sample is the first to show.
@@ -36,10 +42,12 @@ impl ClusterState {
             milestones.extend(self.detect_caught_up(status, observation));
         }
         if let Some(list) = &sample.members {
+            let time_since_last_list = match sample.ms_since_last_list {
+                Some(millis) => Duration::from_millis(millis),
+                None => SAMPLE_INTERVAL,
+            };
             let list_observation = Observation {
-                uncertainty: sample
-                    .ms_since_last_list
-                    .map_or(SAMPLE_INTERVAL, Duration::from_millis),
+                uncertainty: time_since_last_list,
                 ..observation
             };
             milestones.extend(self.apply_member_list(node, list, list_observation));
@@ -83,43 +91,49 @@ impl ClusterState {
             self.update_connections(id, &metrics.active_peers, time);
         }
 
-        let mut milestones = Vec::new();
         let ids: Vec<MemberId> = self.members.keys().copied().collect();
-        for id in ids {
-            if let Some((milestone, reached_at)) = self.connection_milestone(id, time)
-                && let Some(member) = self.members.get_mut(&id)
-            {
-                let observation = Observation {
-                    time: reached_at,
-                    uncertainty: METRICS_INTERVAL,
-                    seq,
-                };
-                milestones.extend(member.record_milestone(id, milestone, observation));
-            }
-        }
-        milestones
+        ids.into_iter()
+            .filter_map(|id| self.record_connection_milestone(id, time, seq))
+            .collect()
     }
 
-    /// Ends the current leader's term if members answer, and none of them knows a leader.
-    fn detect_lost_leader(&mut self, time: Stamp) {
-        let statuses: Vec<&MemberStatus> = self
-            .nodes
-            .values()
-            .filter_map(|node| node.last_sample.as_ref()?.status.as_ref())
-            .collect();
-        if statuses.is_empty() || statuses.iter().any(|status| status.knows_leader()) {
-            return;
-        }
+    /// Records the milestone that the connections to a member show. Returns its event, if the milestone is new.
+    fn record_connection_milestone(&mut self, id: MemberId, now: Stamp, seq: u64) -> Option<Event> {
+        let reached = self.connection_milestone(id, now)?;
+        let observation = Observation {
+            time: reached.time,
+            uncertainty: METRICS_INTERVAL,
+            seq,
+        };
+        let member = self.members.get_mut(&id)?;
+        member.record_milestone(id, reached.milestone, observation)
+    }
 
-        if let Some(&current) = self.terms.last()
-            && current.leader.is_some()
-        {
+    /// Ends the current leader's term if the members no longer know a leader.
+    fn detect_lost_leader(&mut self, time: Stamp) {
+        let Some(&current) = self.terms.last() else {
+            return;
+        };
+
+        if current.leader.is_some() && self.do_members_report_no_leader() {
             self.terms.push(LeaderTerm {
                 start: time,
                 leader: None,
                 term: current.term,
             });
         }
+    }
+
+    /// Whether at least one member has answered its last sample, and no such answer names a leader.
+    fn do_members_report_no_leader(&self) -> bool {
+        let answers: Vec<&MemberStatus> = self
+            .nodes
+            .values()
+            .filter_map(|node| node.last_sample.as_ref())
+            .filter_map(|sample| sample.status.as_ref())
+            .collect();
+        let is_leader_known = answers.iter().any(|status| status.knows_leader());
+        !answers.is_empty() && !is_leader_known
     }
 
     fn apply_status(&mut self, node: &str, status: &MemberStatus, observation: Observation) {
@@ -131,10 +145,11 @@ impl ClusterState {
 
     /// Adds an entry to `terms` if a member names a leader of a higher Raft term than the last entry, or another leader in the same term.
     fn detect_new_term(&mut self, status: &MemberStatus, time: Stamp) {
-        let is_new = self.terms.last().is_none_or(|current| {
-            status.term > current.term
-                || (status.term == current.term && status.leader != current.leader)
-        });
+        let is_new = match self.terms.last() {
+            Some(current) if status.term == current.term => status.leader != current.leader,
+            Some(current) => status.term > current.term,
+            None => true,
+        };
         if is_new && status.knows_leader() {
             self.terms.push(LeaderTerm {
                 start: time,
@@ -150,9 +165,10 @@ impl ClusterState {
             .leader_reports
             .iter()
             .rfind(|report| report.reporter == status.id);
-        if previous.is_some_and(|previous| {
-            previous.term == status.term && previous.leader == status.leader
-        }) {
+        if let Some(previous) = previous
+            && previous.term == status.term
+            && previous.leader == status.leader
+        {
             return;
         }
 
@@ -165,14 +181,11 @@ impl ClusterState {
         });
     }
 
-    /// Marks the member on `node` as recovered from its downtimes, because it has answered at `answered`. That only counts for downtimes
-    /// from which the workflow had released it earlier, by starting it again or healing the fault.
+    /// Marks the member on `node` as recovered, because it has answered at `answered`. The answer does not end a
+    /// downtime in which the workflow still kept the member down.
     fn end_downtimes(&mut self, node: &str, answered: Stamp) {
         for downtime in &mut self.downtimes {
-            let was_released = downtime
-                .released
-                .is_some_and(|released| released < answered);
-            if downtime.node == node && was_released {
+            if downtime.node == node && downtime.was_released_before(answered) {
                 downtime.recovered.get_or_insert(answered);
             }
         }
@@ -247,13 +260,7 @@ impl ClusterState {
 
     /// Marks the members that are no longer in the list of any node as removed. Returns an event for each that was not marked before.
     fn detect_removals(&mut self, observation: Observation) -> Vec<Event> {
-        let listed: BTreeSet<MemberId> = self
-            .nodes
-            .values()
-            .filter_map(|node| node.last_list.as_ref())
-            .flatten()
-            .map(|member| member.id)
-            .collect();
+        let listed = self.members_listed_by_any_node();
 
         let mut removals = Vec::new();
         for (id, member) in &mut self.members {
@@ -263,6 +270,15 @@ impl ClusterState {
             }
         }
         removals
+    }
+
+    fn members_listed_by_any_node(&self) -> BTreeSet<MemberId> {
+        self.nodes
+            .values()
+            .filter_map(|node| node.last_list.as_ref())
+            .flatten()
+            .map(|member| member.id)
+            .collect()
     }
 
     /// Records that the member `id` is connected to exactly these `peers` at `time`. Connections that it had before keep their start time.
@@ -288,56 +304,69 @@ impl ClusterState {
     ///
     /// There are two such milestones. First all voters connect to the member. Once it is promoted and those connections are 5 s old,
     /// etcd considers the cluster healthy enough to add the next member.
-    fn connection_milestone(&self, id: MemberId, now: Stamp) -> Option<(MemberMilestone, Stamp)> {
+    fn connection_milestone(&self, id: MemberId, now: Stamp) -> Option<TimedMilestone> {
         let member = self.members.get(&id)?;
         let was_added_as_learner = member.has_reached(MemberMilestone::Announced);
         if !member.is_listed() || !was_added_as_learner {
             return None;
         }
 
+        let Some(connected) = member.observation_of(MemberMilestone::ConnectedToVoters) else {
+            if self.are_all_voters_connected_to(id) {
+                return Some(TimedMilestone {
+                    milestone: MemberMilestone::ConnectedToVoters,
+                    time: now,
+                });
+            }
+            return None;
+        };
+
         let is_promoted = member.has_reached(MemberMilestone::Promoted);
-        match member.observation_of(MemberMilestone::ConnectedToVoters) {
-            None if self.are_all_voters_connected_to(id) => {
-                Some((MemberMilestone::ConnectedToVoters, now))
-            }
-            Some(connected) if is_promoted && now.since(connected.time) >= MIN_CONNECTION_AGE => {
-                let old_enough_at = connected.time.after(MIN_CONNECTION_AGE);
-                Some((MemberMilestone::ConnectionsOldEnough, old_enough_at))
-            }
-            _ => None,
+        if !is_promoted || now.since(connected.time) < MIN_CONNECTION_AGE {
+            return None;
         }
+        Some(TimedMilestone {
+            milestone: MemberMilestone::ConnectionsOldEnough,
+            time: connected.time.after(MIN_CONNECTION_AGE),
+        })
     }
 
     /// Whether every other voter has last reported a connection to the member `peer`.
     fn are_all_voters_connected_to(&self, peer: MemberId) -> bool {
-        let mut other_voters = self
-            .members
-            .iter()
-            .filter(|(id, member)| **id != peer && member.is_voter());
-        other_voters.all(|(id, _)| {
-            self.active_peers
-                .get(id)
-                .is_some_and(|peers| peers.contains(&peer))
-        })
+        for (id, member) in &self.members {
+            let is_other_voter = *id != peer && member.is_voter();
+            if is_other_voter && !self.has_reported_connection(*id, peer) {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn has_reported_connection(&self, reporter: MemberId, peer: MemberId) -> bool {
+        self.active_peers
+            .get(&reporter)
+            .is_some_and(|peers| peers.contains(&peer))
     }
 }
 
-/// The milestones that a member's entry in a member list shows, given its `history` so far. A member that is seen for the first time
-/// is `Announced` if it is a learner, and `Founded` if it is a voter from the start. Milestones that it has reached before may be
-/// among the result.
+/// The milestones that a member's entry in a member list shows, given its `history` so far. The result can include
+/// milestones that the member has reached before.
 fn milestones_shown_by(member: &Member, history: &MemberHistory) -> Vec<MemberMilestone> {
+    let is_new = history.milestones.is_empty();
+    let is_voter = !member.is_learner;
+    let was_added_as_learner = history.has_reached(MemberMilestone::Announced);
+
     let mut milestones = Vec::new();
-    if history.milestones.is_empty() {
-        milestones.push(if member.is_learner {
-            MemberMilestone::Announced
-        } else {
-            MemberMilestone::Founded
-        });
+    if is_new && member.is_learner {
+        milestones.push(MemberMilestone::Announced);
+    }
+    if is_new && is_voter {
+        milestones.push(MemberMilestone::Founded);
     }
     if member.has_started() {
         milestones.push(MemberMilestone::Started);
     }
-    if !member.is_learner && history.has_reached(MemberMilestone::Announced) {
+    if was_added_as_learner && is_voter {
         milestones.push(MemberMilestone::Promoted);
     }
     milestones

@@ -187,42 +187,42 @@ impl Activity<'_> {
 
 impl fmt::Display for Activity<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let run = match self {
-            Self::Booting => return f.write_str("boots"),
-            Self::Up => return f.write_str("up"),
-            Self::Kubeadm(run) => run,
-        };
-
-        let command = &run.command;
-        let is_running = run.ended.is_none();
-        if is_running {
-            match run.phase() {
-                Some(phase) => write!(f, "{command}: {phase}"),
-                None => write!(f, "{command} begins"),
-            }
-        } else if run.passed() {
-            write!(f, "{command} done")
-        } else {
-            let phase = run.phase().unwrap_or("no phase");
-            write!(f, "{command} failed in {phase}")
+        match self {
+            Self::Booting => f.write_str("boots"),
+            Self::Up => f.write_str("up"),
+            Self::Kubeadm(run) => write_kubeadm_progress(f, run),
         }
     }
 }
 
+/// Writes how far a kubeadm command is, as in `join: check-etcd` or `init done`.
+fn write_kubeadm_progress(f: &mut fmt::Formatter<'_>, run: &KubeadmRun) -> fmt::Result {
+    let command = &run.command;
+    let is_running = run.ended.is_none();
+    if is_running {
+        match run.phase() {
+            Some(phase) => write!(f, "{command}: {phase}"),
+            None => write!(f, "{command} begins"),
+        }
+    } else if run.passed() {
+        write!(f, "{command} done")
+    } else {
+        let phase = run.phase().unwrap_or("no phase");
+        write!(f, "{command} failed in {phase}")
+    }
+}
+
 impl NodeState {
-    /// What the node is doing, and since when; `None` before its container is created. Once kubeadm has run on it, that is its last
-    /// kubeadm command, and the time is when the command ended or entered its current phase.
+    /// What the node is doing, and since when; `None` before its container is created.
     pub fn activity(&self) -> Option<(Activity<'_>, Stamp)> {
         if let Some(run) = self.kubeadm_runs.last() {
-            let phase_start = run.phases.last().map(|(_, start)| *start);
-            let since = run.ended.or(phase_start).unwrap_or(run.began);
-            return Some((Activity::Kubeadm(run), since));
+            return Some((Activity::Kubeadm(run), run.last_change()));
         }
-
-        match self.up_since {
-            Some(since) => Some((Activity::Up, since)),
-            None => Some((Activity::Booting, self.created?)),
+        if let Some(up_since) = self.up_since {
+            return Some((Activity::Up, up_since));
         }
+        let created = self.created?;
+        Some((Activity::Booting, created))
     }
 
     /// The time of all operations of one kind on it; `None` if there was none.
@@ -246,6 +246,17 @@ impl NodeState {
     /// The id of the member that last answered on it.
     pub(super) fn member_id(&self) -> Option<MemberId> {
         self.last_status.as_ref().map(|status| status.id)
+    }
+
+    pub(super) fn has_address_of(&self, member: &Member) -> bool {
+        self.address
+            .is_some_and(|address| member.has_address(address))
+    }
+
+    pub(super) fn running_kubeadm_mut(&mut self) -> Option<&mut KubeadmRun> {
+        self.kubeadm_runs
+            .last_mut()
+            .filter(|run| run.ended.is_none())
     }
 
     /// The id of its member's cluster; `None` if that is not known.
@@ -388,16 +399,24 @@ impl NodeState {
     /// Begins an outage when a member that has answered before gives no answer, and ends it at the member's next answer.
     fn track_outages(&mut self, sample: &EtcdSample) {
         let has_answer = sample.members.is_some() || sample.status.is_some();
+        if has_answer {
+            self.end_outage(sample.observed_at);
+        } else if self.has_ever_answered && !self.is_in_outage() {
+            let outage = OpenTimeRange::starting_at(sample.observed_at);
+            self.outages.push(outage);
+        }
+    }
 
-        if let Some(outage) = self.outages.last_mut()
-            && outage.end.is_none()
-        {
-            if has_answer {
-                outage.end = Some(sample.observed_at);
-            }
-        } else if !has_answer && self.has_ever_answered {
-            self.outages
-                .push(OpenTimeRange::starting_at(sample.observed_at));
+    fn is_in_outage(&self) -> bool {
+        self.outages
+            .last()
+            .is_some_and(|outage| outage.end.is_none())
+    }
+
+    /// Ends the last outage at `time`, unless it has ended already.
+    fn end_outage(&mut self, time: Stamp) {
+        if let Some(outage) = self.outages.last_mut() {
+            outage.end.get_or_insert(time);
         }
     }
 }

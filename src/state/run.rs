@@ -72,7 +72,12 @@ impl RunState {
         if let Some(case) = &mut self.current_case {
             case.apply(entry, time_origin);
         }
+        self.apply_run_event(entry, run_began);
+        self.cluster.apply(entry)
+    }
 
+    /// Applies an event that begins or ends the run, a case or a cluster, and keeps notes; other events are ignored.
+    fn apply_run_event(&mut self, entry: &EventRecord, run_began: Stamp) {
         match &entry.event {
             Event::RunStarted {
                 run_id,
@@ -113,8 +118,6 @@ impl RunState {
             Event::Note { text } | Event::Warning { text } => self.record_note(entry, text),
             _ => {}
         }
-
-        self.cluster.apply(entry)
     }
 
     /// The case that the last event ended.

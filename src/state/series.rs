@@ -23,8 +23,8 @@ pub(super) struct Series {
 }
 
 impl Series {
-    /// Adds a measured value. A point stands for a time in which the value did not change, so an unchanged value only extends the last
-    /// point. Each point also has the total growth so far, which is only meaningful if the value is a counter.
+    /// Adds a measured value. A point stands for a time in which the value did not change, so an unchanged value only
+    /// extends the last point.
     pub(super) fn push(&mut self, time: Stamp, value: u64) {
         if self.last_value == Some(value)
             && let Some(point) = self.points.last_mut()
@@ -33,23 +33,28 @@ impl Series {
             return;
         }
 
-        let increase = match self.last_value {
-            Some(last) if last <= value => value - last,
-            // the counter has started from 0: this is its first value, or the process has restarted
-            _ => value,
-        };
-        let earlier_growth = self.points.last().map_or(0, |point| point.total_growth);
         self.points.push(Point {
             start: time,
             end: time,
             max: value,
-            total_growth: earlier_growth.saturating_add(increase),
+            total_growth: self.total_growth_with(value),
         });
         self.last_value = Some(value);
 
         if self.points.len() > MAX_POINTS {
             self.merge_older_points();
         }
+    }
+
+    /// How much a counter has grown in total, across restarts, if `value` is its next value.
+    fn total_growth_with(&self, value: u64) -> u64 {
+        let increase = match self.last_value {
+            Some(last) if last <= value => value - last,
+            // the counter has started from 0: this is its first value, or the process has restarted
+            _ => value,
+        };
+        let earlier_growth = self.points.last().map_or(0, |point| point.total_growth);
+        earlier_growth.saturating_add(increase)
     }
 
     /// The largest value in that time, including the value at its start.
@@ -86,7 +91,7 @@ impl Series {
     /// the counter has grown per second since the previous point.
     pub(super) fn rates(&self) -> Vec<(Stamp, f64)> {
         let mut rates = Vec::new();
-        for (previous, point) in self.points.iter().zip(self.points.iter().skip(1)) {
+        for [previous, point] in self.points.array_windows() {
             let seconds = point.end.since(previous.end).as_secs_f64();
             let growth = point.total_growth.saturating_sub(previous.total_growth);
             if seconds > 0.0 {
@@ -99,7 +104,7 @@ impl Series {
     /// Bounds the memory by merging each two neighbouring points in the older half into one. Maximum and total growth are preserved.
     fn merge_older_points(&mut self) {
         let (older, newer) = self.points.split_at(MAX_POINTS / 2);
-        let (pairs, _) = older.as_chunks::<2>();
+        let (pairs, _no_remainder) = older.as_chunks::<2>();
 
         let mut points = Vec::with_capacity(MAX_POINTS);
         for [first, second] in pairs {
