@@ -44,10 +44,7 @@ pub(crate) fn write_flags_as_lists(document: &mut Value) {
             continue;
         };
 
-        let flags = map.iter().filter(|(_, value)| !value.is_null());
-        let list: Vec<Value> = flags
-            .map(|(name, value)| json!({"name": name, "value": value}))
-            .collect();
+        let list = flag_map_to_list(map);
         if list.is_empty() {
             // An empty map changes nothing in a patch, but an empty list would remove all flags.
             remove_value(document, pointer);
@@ -55,6 +52,14 @@ pub(crate) fn write_flags_as_lists(document: &mut Value) {
             set_value(document, pointer, list.into());
         }
     }
+}
+
+/// Turns `{"v": "5"}` into `[{"name": "v", "value": "5"}]`, and leaves out flags whose value is `null`.
+fn flag_map_to_list(map: &Map<String, Value>) -> Vec<Value> {
+    map.iter()
+        .filter(|(_name, value)| !value.is_null())
+        .map(|(name, value)| json!({"name": name, "value": value}))
+        .collect()
 }
 
 /// Converts each list of flags in a kubeadm document, such as `extraArgs`, to the form of v1beta3: a map from names to
@@ -65,10 +70,12 @@ pub(crate) fn write_flags_as_maps(document: &mut Value) {
             continue;
         };
 
-        let map: Map<String, Value> = list
-            .iter()
-            .filter_map(|flag| Some((flag["name"].as_str()?.to_owned(), flag["value"].clone())))
-            .collect();
+        let mut map = Map::new();
+        for flag in list {
+            if let Some(name) = flag["name"].as_str() {
+                map.insert(name.to_owned(), flag["value"].clone());
+            }
+        }
         set_value(document, pointer, map.into());
     }
 }
@@ -82,8 +89,11 @@ pub(crate) fn remove_value(document: &mut Value, pointer: &str) -> Option<Value>
 /// Sets the value at a JSON pointer such as `/timeouts/discovery`. Each parent on the way that is missing, or is not an
 /// object, is replaced with an empty object first.
 pub(crate) fn set_value(document: &mut Value, pointer: &str, value: Value) {
+    // the pointer begins with a slash, so its first part is empty
+    let keys = pointer.split('/').skip(1);
+
     let mut target = document;
-    for key in pointer.split('/').skip(1) {
+    for key in keys {
         if !target.is_object() {
             *target = json!({});
         }

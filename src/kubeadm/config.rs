@@ -90,8 +90,12 @@ impl ConfiguredNode {
     /// the workflow gives it a host name, which kubeadm then uses.
     pub(crate) fn new(cluster: &Cluster, node: &Node) -> Self {
         let settings = cluster.settings_of(node);
+        let name = match settings.hostname {
+            Some(_) => None,
+            None => Some(node.name.clone()),
+        };
         Self {
-            name: settings.hostname.is_none().then(|| node.name.clone()),
+            name,
             addresses: cluster.network.addresses(Host::node(node.index)),
             patches: settings.kubeadm,
         }
@@ -113,7 +117,7 @@ pub(crate) fn init_documents(
         kubelet_configuration(rules),
         kube_proxy_configuration(),
     ];
-    render(cluster_settings, &node.patches, documents)
+    patch_and_write_yaml(cluster_settings, &node.patches, documents)
 }
 
 /// Builds kubeadm's `ClusterConfiguration`, before the user's patches are applied.
@@ -141,7 +145,18 @@ fn cluster_configuration(cluster_settings: &ClusterSettings, rules: &VersionRule
         cluster["encryptionAlgorithm"] = json!("ECDSA-P256");
     }
 
+    set_controller_manager_and_scheduler_flags(&mut cluster, cluster_settings, rules);
+    set_etcd(&mut cluster, cluster_settings, rules);
+    cluster
+}
+
+fn set_controller_manager_and_scheduler_flags(
+    cluster: &mut Value,
+    cluster_settings: &ClusterSettings,
+    rules: &VersionRules,
+) {
     let lease_flags = lease_flags(cluster_settings);
+
     // joinder assigns the nodes' pod ranges itself
     let mut controller_manager_flags = vec![(ALLOCATE_NODE_CIDRS.to_owned(), "false".to_owned())];
     controller_manager_flags.extend_from_slice(&lease_flags);
@@ -149,19 +164,22 @@ fn cluster_configuration(cluster_settings: &ClusterSettings, rules: &VersionRule
     if !lease_flags.is_empty() {
         cluster["scheduler"]["extraArgs"] = extra_args(rules, &lease_flags);
     }
+}
 
+/// Writes `etcd` into a `ClusterConfiguration`: the URL of an external etcd, or the image and flags of the local one.
+fn set_etcd(cluster: &mut Value, cluster_settings: &ClusterSettings, rules: &VersionRules) {
     if let Some(url) = &cluster_settings.external_etcd {
         cluster["etcd"] = json!({"external": {"endpoints": [url]}});
-    } else {
-        if let Some(tag) = &cluster_settings.etcd_tag {
-            cluster["etcd"]["local"]["imageTag"] = json!(tag);
-        }
-        if !cluster_settings.from_workflow.etcd_args.is_empty() {
-            cluster["etcd"]["local"]["extraArgs"] =
-                extra_args(rules, &cluster_settings.from_workflow.etcd_args);
-        }
+        return;
     }
-    cluster
+
+    if let Some(tag) = &cluster_settings.etcd_tag {
+        cluster["etcd"]["local"]["imageTag"] = json!(tag);
+    }
+    let etcd_flags = &cluster_settings.from_workflow.etcd_args;
+    if !etcd_flags.is_empty() {
+        cluster["etcd"]["local"]["extraArgs"] = extra_args(rules, etcd_flags);
+    }
 }
 
 /// Flags that give the controller manager and the scheduler longer leader leases on a slow machine, where they would otherwise lose their
@@ -255,7 +273,7 @@ pub(crate) fn join_document(
 
     set_timeouts(&mut join, cluster_settings, rules)?;
     set_patches_dir(&mut join, cluster_settings);
-    render(cluster_settings, &node.patches, vec![join])
+    patch_and_write_yaml(cluster_settings, &node.patches, vec![join])
 }
 
 /// Returns the YAML of the `UpgradeConfiguration` for an upgrade to `version`, with the user's patches applied. This kind
@@ -299,7 +317,8 @@ pub(crate) fn upgrade_document(
     }
 
     set_timeouts(&mut upgrade, cluster_settings, rules)?;
-    render(cluster_settings, &[], vec![upgrade])
+    let no_node_patches = [];
+    patch_and_write_yaml(cluster_settings, &no_node_patches, vec![upgrade])
 }
 
 /// On a slow machine, points kubeadm to the folder with joinder's patches for the static pods (`slow_machine_patches`).
@@ -324,13 +343,14 @@ fn set_timeouts(
     let writes_defaults = cluster_settings.is_slow_machine() && rules.has_timeouts();
 
     for timeout in list_timeouts(&cluster_settings.from_workflow) {
-        if timeout.from_workflow.is_some() {
-            rules.check_has_timeouts()?;
-        } else if !writes_defaults {
-            continue;
-        }
-
-        let duration = timeout.from_workflow.unwrap_or(timeout.default);
+        let duration = match timeout.from_workflow {
+            Some(duration) => {
+                rules.check_has_timeouts()?;
+                duration
+            }
+            None if writes_defaults => timeout.default,
+            None => continue,
+        };
         let millis = (duration * cluster_settings.timeout_factor).as_millis();
         document["timeouts"][timeout.key] = json!(format!("{millis}ms"));
     }
@@ -383,7 +403,8 @@ fn list_timeouts(workflow: &KubeadmSettings) -> [KubeadmTimeout; 7] {
 }
 
 fn local_api_endpoint(cluster_settings: &ClusterSettings, node: &ConfiguredNode) -> Value {
-    json!({"advertiseAddress": node.addresses[0], "bindPort": cluster_settings.network.api_port})
+    let primary_address = node.addresses[0];
+    json!({"advertiseAddress": primary_address, "bindPort": cluster_settings.network.api_port})
 }
 
 fn node_registration(rules: &VersionRules, node: &ConfiguredNode) -> Value {
@@ -404,21 +425,21 @@ fn node_registration(rules: &VersionRules, node: &ConfiguredNode) -> Value {
 /// Writes flags in the form of kubeadm's `extraArgs`: a list of names and values in v1beta4, and a map in v1beta3.
 fn extra_args(rules: &VersionRules, flags: &[(String, String)]) -> Value {
     if rules.uses_v1beta4() {
-        let list = flags
+        return flags
             .iter()
-            .map(|(name, value)| json!({"name": name, "value": value}));
-        Value::Array(list.collect())
-    } else {
-        let map: Map<_, _> = flags
-            .iter()
-            .map(|(name, value)| (name.clone(), json!(value)))
+            .map(|(name, value)| json!({"name": name, "value": value}))
             .collect();
-        Value::Object(map)
     }
+
+    let mut map = Map::new();
+    for (name, value) in flags {
+        map.insert(name.clone(), json!(value));
+    }
+    Value::Object(map)
 }
 
 /// Applies the user's changes, and writes the documents as one YAML file.
-fn render(
+fn patch_and_write_yaml(
     cluster_settings: &ClusterSettings,
     node_patches: &[String],
     mut documents: Vec<Value>,

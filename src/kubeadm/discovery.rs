@@ -151,7 +151,7 @@ impl Discovery {
 /// A CA's entry in `caCertHashes`: SHA-256 of its public key in DER.
 fn ca_hash(pem: &[u8]) -> Result<String, DiscoveryError> {
     let der = CertificateDer::from_pem_slice(pem)?;
-    let (_, certificate) = x509_parser::parse_x509_certificate(&der)?;
+    let (_trailing_bytes, certificate) = x509_parser::parse_x509_certificate(&der)?;
 
     let digest = Sha256::digest(certificate.public_key().raw);
     Ok(format!("sha256:{digest:x}"))
@@ -205,7 +205,8 @@ struct Credentials {
 }
 
 impl Credentials {
-    /// Reads the embedded certificate and key of a kubeconfig's first user. Both are empty if the kubeconfig is, as before `kubeadm init`.
+    /// Reads the embedded certificate and key of a kubeconfig's first user. Before `kubeadm init` the
+    /// kubeconfig is empty, which gives empty credentials.
     fn from_kubeconfig(kubeconfig: &str) -> Result<Self, DiscoveryError> {
         if kubeconfig.is_empty() {
             return Ok(Self::default());
@@ -213,11 +214,11 @@ impl Credentials {
 
         let parsed: Value = serde_saphyr::from_str(kubeconfig)
             .map_err(|error| DiscoveryError::KubeconfigNotYaml(Box::new(error)))?;
-        let user = &parsed["users"][0]["user"];
-        let cert = user["client-certificate-data"]
+        let first_user = &parsed["users"][0]["user"];
+        let cert = first_user["client-certificate-data"]
             .as_str()
             .ok_or(DiscoveryError::NoCredentials)?;
-        let key = user["client-key-data"]
+        let key = first_user["client-key-data"]
             .as_str()
             .ok_or(DiscoveryError::NoCredentials)?;
 

@@ -117,7 +117,7 @@ impl Kubeadm {
         self.publish_end(node, known_exit, &transcript, began);
 
         let exit = exit_result?;
-        if exit.code().is_some_and(|code| code != 0) {
+        if exit.has_error_code() {
             // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
             Box::pin(self.inspect_failure(node, start_time, exit, &transcript)).await;
         }
@@ -137,7 +137,7 @@ impl Kubeadm {
         let error = transcript.find_error(Some(exit));
         let collect = self
             .witnesses
-            .collect(node, began, transcript.fold(), error);
+            .collect(node, began, transcript.folded_lines(), error);
 
         if let Some(facts) = self.stop.soft.run_until_cancelled(collect).await {
             self.events.publish(Event::FailureInspected {
@@ -176,8 +176,8 @@ impl Kubeadm {
         argv.into_iter().map(str::to_owned).collect()
     }
 
-    /// Starts kubeadm in the node and waits for its end. Each line is published and added to `transcript`, with the cluster's secrets
-    /// removed. A long line arrives in several pieces; `continues` says that another one follows.
+    /// Starts kubeadm in the node and waits for its end. Each line is published and added to `transcript`, with the
+    /// cluster's secrets removed.
     ///
     /// The first Ctrl-C ends the process, and the second one gives up waiting for that. Both return [`Exit::Stopped`].
     async fn follow_process(
@@ -200,22 +200,25 @@ impl Kubeadm {
                     let redacted_text = line_redactor.apply_to_piece(&raw_text, continues);
                     // phases such as `[certs]` are read from the raw text, because `[redacted]` would look like one
                     self.publish_new_phase(node, &raw_text, time, transcript);
-                    self.events.publish(Event::KubeadmLine {
-                        node: node.name.clone(),
-                        observed_at: time,
-                        line: redacted_text.clone(),
-                    });
+                    self.publish_line(node, &redacted_text, time);
                     transcript.append(pipe, redacted_text, continues);
                 }
-                ProcessEvent::Exited { code, .. } => {
-                    if process.is_stopped() {
-                        return Ok(Exit::Stopped);
-                    }
-                    return Ok(code.map_or(Exit::Killed, Exit::Code));
-                }
+                ProcessEvent::Exited { .. } if process.is_stopped() => return Ok(Exit::Stopped),
+                ProcessEvent::Exited {
+                    code: Some(code), ..
+                } => return Ok(Exit::Code(code)),
+                ProcessEvent::Exited { code: None, .. } => return Ok(Exit::Killed),
             }
         }
         Ok(Exit::Stopped)
+    }
+
+    fn publish_line(&self, node: &Node, line: &str, time: Stamp) {
+        self.events.publish(Event::KubeadmLine {
+            node: node.name.clone(),
+            observed_at: time,
+            line: line.to_owned(),
+        });
     }
 
     /// If this line of kubeadm's output begins another phase than the current one, publishes that phase and notes it in `transcript`.
@@ -283,6 +286,10 @@ impl Exit {
             Self::Killed | Self::Stopped => None,
         }
     }
+
+    fn has_error_code(self) -> bool {
+        self.code().is_some_and(|code| code != 0)
+    }
 }
 
 /// What is remembered of kubeadm's output, to explain a failure.
@@ -308,9 +315,13 @@ impl Transcript {
             self.recent_lines.remove(0);
         }
 
-        // remember whether the next piece on this pipe belongs to the same line
+        self.set_line_unfinished(pipe, continues);
+    }
+
+    /// Records whether the next piece on this pipe belongs to the pipe's last line.
+    fn set_line_unfinished(&mut self, pipe: Pipe, is_unfinished: bool) {
         self.unfinished_pipes.retain(|other| *other != pipe);
-        if continues {
+        if is_unfinished {
             self.unfinished_pipes.push(pipe);
         }
     }
@@ -320,10 +331,12 @@ impl Transcript {
         if !self.unfinished_pipes.contains(&pipe) {
             return None;
         }
-        self.recent_lines
-            .iter_mut()
-            .rfind(|(line_pipe, _)| *line_pipe == pipe)
-            .map(|(_, line)| line)
+        for (line_pipe, line) in self.recent_lines.iter_mut().rev() {
+            if *line_pipe == pipe {
+                return Some(line);
+            }
+        }
+        None
     }
 
     /// Finds kubeadm's error message in its last lines. If kubeadm was killed before it printed one, returns a message
@@ -351,7 +364,7 @@ impl Transcript {
     }
 
     /// Returns kubeadm's last lines, with the repetitions of a line folded into one entry with a count.
-    fn fold(&self) -> Vec<FoldedLine> {
+    fn folded_lines(&self) -> Vec<FoldedLine> {
         let mut log = FoldedLog::default();
         for (_, line) in &self.recent_lines {
             log.push(line, MAX_RECENT_LINES);

@@ -213,34 +213,40 @@ impl KubeadmOverrides {
             .patches_of_kind(INIT_CONFIGURATION)
             .rev()
             .find_map(|patch| patch["localAPIEndpoint"]["bindPort"].as_u64())?;
-        NonZeroU16::new(u16::try_from(port).ok()?)
+        let port = u16::try_from(port).ok()?;
+        NonZeroU16::new(port)
     }
 
     /// Whether kubeadm installs kube-proxy with the user's patches.
     pub(crate) fn has_kube_proxy(&self) -> bool {
         let is_disabled = self.cluster_setting("/proxy/disabled") == Some(&Value::Bool(true));
-        let is_skipped = self
-            .patches_of_kind(INIT_CONFIGURATION)
+        let is_skipped =
+            self.skips_init_phase("addon") || self.skips_init_phase("addon/kube-proxy");
+        !is_disabled && !is_skipped
+    }
+
+    /// Whether any of the user's patches lists this phase of `kubeadm init` in `skipPhases`.
+    fn skips_init_phase(&self, phase: &str) -> bool {
+        self.patches_of_kind(INIT_CONFIGURATION)
             .filter_map(|patch| patch["skipPhases"].as_array())
             .flatten()
-            .any(|phase| phase == "addon" || phase == "addon/kube-proxy");
-        !is_disabled && !is_skipped
+            .any(|skipped| skipped == phase)
     }
 
     /// Checks that the `kind` of each patch is one of `allowed`. This is used for places in a workflow where patches of
     /// other kinds would have no effect.
     pub(crate) fn check_kinds(&self, allowed: &'static [&'static str]) -> Result<(), PatchError> {
-        let mut kinds = self
-            .merges
-            .iter()
-            .filter_map(|patch| patch["kind"].as_str());
-        match kinds.find(|kind| !allowed.contains(kind)) {
-            Some(kind) => Err(PatchError::WrongPlace {
-                kind: kind.to_owned(),
-                allowed,
-            }),
-            None => Ok(()),
+        for patch in &self.merges {
+            if let Some(kind) = patch["kind"].as_str()
+                && !allowed.contains(&kind)
+            {
+                return Err(PatchError::WrongPlace {
+                    kind: kind.to_owned(),
+                    allowed,
+                });
+            }
         }
+        Ok(())
     }
 
     pub(super) fn patches_of_kind(&self, kind: &str) -> impl DoubleEndedIterator<Item = &Value> {
@@ -265,23 +271,28 @@ impl KubeadmOverrides {
     /// Applies the user's flags, and then the user's patches, to a `ClusterConfiguration`.
     fn apply_to_cluster(&self, cluster: &mut Value) {
         if !self.feature_gates.is_empty() {
-            let gates: Map<String, Value> = self
-                .feature_gates
-                .iter()
-                .map(|(name, is_enabled)| (name.clone(), json!(is_enabled)))
-                .collect();
-            cluster["featureGates"] = gates.into();
+            cluster["featureGates"] = self.feature_gates_as_json();
         }
         if let Some(algorithm) = &self.encryption_algorithm {
             cluster["encryptionAlgorithm"] = json!(algorithm);
         }
 
-        let controller_manager_before = cluster.get("controllerManager").cloned();
+        let unpatched_controller_manager = cluster.get("controllerManager").cloned();
         self.merge_patches(cluster, CLUSTER_CONFIGURATION);
-        if cluster.get("controllerManager") != controller_manager_before.as_ref() {
+        let is_controller_manager_patched =
+            cluster.get("controllerManager") != unpatched_controller_manager.as_ref();
+        if is_controller_manager_patched {
             // joinder assigns the nodes' pod ranges itself, whatever the patches say
             keep_node_cidr_allocation_off(cluster);
         }
+    }
+
+    fn feature_gates_as_json(&self) -> Value {
+        let mut gates = Map::new();
+        for (name, is_enabled) in &self.feature_gates {
+            gates.insert(name.clone(), json!(is_enabled));
+        }
+        Value::Object(gates)
     }
 
     /// Applies the user's flags, and then the user's patches, to an `InitConfiguration`. `certificateKey` is removed
@@ -294,15 +305,7 @@ impl KubeadmOverrides {
 
         let joinder_token = init["bootstrapTokens"][0]["token"].clone();
         self.merge_patches(init, INIT_CONFIGURATION);
-        // A patch may have replaced the list with an entry that has no token. kubeadm would then generate one that no
-        // joining node knows, so joinder's token is put back.
-        if let Some(Value::Array(entries)) = init.get_mut("bootstrapTokens")
-            && let Some(entry) = entries
-                .iter_mut()
-                .find(|entry| entry.is_object() && entry["token"].is_null())
-        {
-            entry["token"] = joinder_token;
-        }
+        restore_bootstrap_token(init, joinder_token);
     }
 
     /// Applies the user's flags, and then the user's patches, to a `JoinConfiguration`. `certificateKey` is removed unless kubeadm is to
@@ -331,7 +334,12 @@ impl KubeadmOverrides {
         if self.has_patches_dir {
             document["patches"] = json!({"directory": path::PATCHES_DIR});
         }
-        // A patch for v1beta3 has this timeout in the `ClusterConfiguration`, but v1beta4 expects it here.
+        self.copy_control_plane_timeout(document);
+    }
+
+    /// A patch for v1beta3 sets the timeout for the control plane in the `ClusterConfiguration`. v1beta4 expects it in
+    /// each node's `document` instead, so it is copied there.
+    fn copy_control_plane_timeout(&self, document: &mut Value) {
         if document["apiVersion"] == V1BETA4
             && let Some(timeout) = self.cluster_setting(CONTROL_PLANE_TIMEOUT)
         {
@@ -359,6 +367,21 @@ fn check_patch(patch: &Value) -> Result<(), PatchError> {
         check_key_algorithm(algorithm)?;
     }
     Ok(())
+}
+
+/// Puts `token` into the first entry of `bootstrapTokens` that a patch has left without a token. kubeadm would
+/// otherwise generate a token that no joining node knows.
+fn restore_bootstrap_token(init: &mut Value, token: Value) {
+    let Some(Value::Array(entries)) = init.get_mut("bootstrapTokens") else {
+        return;
+    };
+
+    let entry_without_token = entries
+        .iter_mut()
+        .find(|entry| entry.is_object() && entry["token"].is_null());
+    if let Some(entry) = entry_without_token {
+        entry["token"] = token;
+    }
 }
 
 /// The value of a flag in `extraArgs`, or null if the flag is not there. In v1beta3 `extraArgs` is a map; in v1beta4 it is a list of names
@@ -399,10 +422,8 @@ fn merge_document(document: &mut Value, patch: &Value) {
     let mut patch = patch.clone();
     remove_field(&mut patch, "kind");
     remove_field(&mut patch, "apiVersion");
-    convert(
-        &mut patch,
-        document["apiVersion"].as_str().unwrap_or_default(),
-    );
+    let api_version = document["apiVersion"].as_str().unwrap_or_default();
+    convert(&mut patch, api_version);
     merge(document, &patch);
 }
 
@@ -411,19 +432,33 @@ fn merge_document(document: &mut Value, patch: &Value) {
 /// Unlike in the RFC, two lists whose entries all have a `name`, such as `extraArgs`, are merged too: the patch's entries are appended,
 /// and replace those of the same name.
 pub(crate) fn merge(target: &mut Value, patch: &Value) {
+    if let Value::Object(fields) = patch {
+        merge_fields(target, fields);
+        return;
+    }
+
     if let Value::Array(old_entries) = target
         && let Value::Array(new_entries) = patch
-        && !new_entries.is_empty()
-        && all_have_names(old_entries)
-        && all_have_names(new_entries)
+        && can_merge_by_name(old_entries, new_entries)
     {
-        old_entries.retain(|old| new_entries.iter().all(|new| new["name"] != old["name"]));
-        old_entries.extend_from_slice(new_entries);
-    } else if let Value::Object(fields) = patch {
-        merge_fields(target, fields);
-    } else {
-        patch.clone_into(target);
+        merge_by_name(old_entries, new_entries);
+        return;
     }
+
+    *target = patch.clone();
+}
+
+/// An empty list in a patch is not merged, so that it can remove all entries.
+fn can_merge_by_name(old_entries: &[Value], new_entries: &[Value]) -> bool {
+    !new_entries.is_empty() && all_have_names(old_entries) && all_have_names(new_entries)
+}
+
+/// Appends `new_entries`, and removes the old entries that have the same `name` as a new one.
+fn merge_by_name(entries: &mut Vec<Value>, new_entries: &[Value]) {
+    for new_entry in new_entries {
+        entries.retain(|old_entry| old_entry["name"] != new_entry["name"]);
+    }
+    entries.extend_from_slice(new_entries);
 }
 
 /// Merges the fields of a JSON merge patch (RFC 7386) into `target`, which becomes an object if it is something else. A field that is

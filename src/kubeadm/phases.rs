@@ -60,6 +60,10 @@ const UPLOAD_CERTS: Invocation = Invocation {
     command: "init phase upload-certs",
     flags: &["--upload-certs"],
 };
+const INIT_WITH_UPLOAD_OF_CERTS: Invocation = Invocation {
+    command: "init",
+    flags: &["--upload-certs"],
+};
 const INIT_ETCD: Invocation = Invocation::without_flags("init phase etcd local");
 const JOIN_PREFLIGHT: Invocation = Invocation::without_flags("join phase preflight");
 const CONTROL_PLANE_PREPARE: Invocation =
@@ -75,18 +79,17 @@ pub(crate) fn init_commands(
     upload_certs: bool,
     stacked_etcd: bool,
 ) -> Vec<Invocation> {
-    if !in_phases {
-        let flags: &[&str] = if upload_certs {
-            &["--upload-certs"]
-        } else {
-            &[]
-        };
-        return vec![Invocation {
-            command: "init",
-            flags,
-        }];
+    if in_phases {
+        init_phases(upload_certs, stacked_etcd)
+    } else if upload_certs {
+        vec![INIT_WITH_UPLOAD_OF_CERTS]
+    } else {
+        vec![Invocation::without_flags("init")]
     }
+}
 
+/// One command for each phase of `kubeadm init` that the cluster needs.
+fn init_phases(upload_certs: bool, stacked_etcd: bool) -> Vec<Invocation> {
     let mut phases = INIT_PHASES.to_vec();
     if !upload_certs {
         phases.retain(|phase| *phase != UPLOAD_CERTS);

@@ -25,22 +25,32 @@ pub(crate) struct SubnetList {
 }
 
 impl SubnetList {
-    /// Parses a list such as `10.244.0.0/16,fd00::/56`. Returns `None` if an entry is not a subnet, or is the second one of its version
-    /// of IP, which kubeadm refuses.
+    /// Parses a list such as `10.244.0.0/16,fd00::/56`. Returns `None` if an entry is not a subnet, or if two subnets
+    /// have the same version of IP, which kubeadm refuses.
     fn parse_subnets(list: &str) -> Option<Vec<IpNet>> {
-        let mut subnets: Vec<IpNet> = Vec::new();
+        let mut subnets = Vec::new();
+        let mut seen_versions = Vec::new();
         for entry in list.split(',') {
             let subnet: IpNet = entry.trim().parse().ok()?;
-            if subnets
-                .iter()
-                .any(|other| version_of(other) == version_of(&subnet))
-            {
+            let version = version_of(&subnet);
+            if seen_versions.contains(&version) {
                 return None;
             }
+
+            seen_versions.push(version);
             // `trunc` clears the host bits: 172.29.3.0/20 becomes 172.29.0.0/20
             subnets.push(subnet.trunc());
         }
         Some(subnets)
+    }
+
+    /// The list for a key that the user has not set.
+    fn unset(key: &'static str) -> Self {
+        Self {
+            key,
+            given_json: String::new(),
+            subnets: Vec::new(),
+        }
     }
 
     fn find(&self, version: IpVersion) -> Option<IpNet> {
@@ -63,17 +73,19 @@ impl SubnetList {
     }
 
     /// Returns a warning for each subnet that cannot be routed, because the nodes do not have its version of IP.
-    fn describe_unrouted(&self, family: IpFamily) -> impl Iterator<Item = String> {
-        self.subnets
-            .iter()
-            .filter(move |subnet| !family.versions().contains(&version_of(subnet)))
-            .map(move |subnet| {
-                format!(
-                    "networking.{}: {subnet} is not routed: the nodes have only {}; `ipFamily: dual` gives them both",
-                    self.key,
-                    family.primary().name()
-                )
-            })
+    fn describe_unrouted(&self, family: IpFamily) -> Vec<String> {
+        let key = self.key;
+        let version_of_nodes = family.primary().name();
+
+        let mut warnings = Vec::new();
+        for subnet in &self.subnets {
+            if !family.versions().contains(&version_of(subnet)) {
+                warnings.push(format!(
+                    "networking.{key}: {subnet} is not routed: the nodes have only {version_of_nodes}; `ipFamily: dual` gives them both"
+                ));
+            }
+        }
+        warnings
     }
 }
 
@@ -93,28 +105,37 @@ impl KubeadmOverrides {
         // Even in a dual-stack cluster, Services only need a subnet for the primary version of IP.
         services.check_has(family.primary())?;
 
-        let mut subnets = PodSubnets(Vec::new());
+        let mut subnet_of_each_version = Vec::new();
         for &version in family.versions() {
             pods.check_has(version)?;
             let default = PodSubnet::default_for(version);
-            subnets.0.push(PodSubnet {
+            subnet_of_each_version.push(PodSubnet {
                 pods: pods.find(version).unwrap_or(default.pods),
                 services: services.find(version).unwrap_or(default.services),
                 node_prefix: self.node_prefix(&default, family)?,
             });
         }
+        let subnets = PodSubnets(subnet_of_each_version);
 
-        let mut warnings: Vec<String> = pods.describe_unrouted(family).collect();
+        let mut warnings = Vec::new();
+        warnings.extend(pods.describe_unrouted(family));
         warnings.extend(services.describe_unrouted(family));
-        let allocate_node_cidrs = self.controller_manager_flag(ALLOCATE_NODE_CIDRS);
-        if allocate_node_cidrs.is_some_and(|value| value != "false") {
-            warnings.push(format!(
-                "{ALLOCATE_NODE_CIDRS} stays false: joinder gives each Node its podCIDR from {}",
-                subnets.list_pods()
-            ));
-        }
+        warnings.extend(self.describe_ignored_cidr_allocation(&subnets));
 
         Ok(PodSettings { subnets, warnings })
+    }
+
+    /// Returns a warning if the user's patches turn `--allocate-node-cidrs` on, because joinder keeps that flag off.
+    fn describe_ignored_cidr_allocation(&self, subnets: &PodSubnets) -> Option<String> {
+        let flag_value = self.controller_manager_flag(ALLOCATE_NODE_CIDRS)?;
+        if flag_value == "false" {
+            return None;
+        }
+
+        Some(format!(
+            "{ALLOCATE_NODE_CIDRS} stays false: joinder gives each Node its podCIDR from {}",
+            subnets.list_pods()
+        ))
     }
 
     /// Reads the subnets under `networking.KEY` in the user's patches of `ClusterConfiguration`. The list is empty if the
@@ -123,43 +144,51 @@ impl KubeadmOverrides {
     /// # Errors
     /// If the value is not a list of subnets, or has two of one version of IP.
     pub(crate) fn subnet_list(&self, key: &'static str) -> Result<SubnetList, PodSubnetError> {
-        let mut list = SubnetList {
-            key,
-            given_json: String::new(),
-            subnets: Vec::new(),
-        };
         let value = match self.cluster_setting(&format!("/networking/{key}")) {
             Some(value) if *value != "" => value,
-            _ => return Ok(list),
+            _ => return Ok(SubnetList::unset(key)),
         };
 
-        list.given_json = value.to_string();
-        match value.as_str().and_then(SubnetList::parse_subnets) {
-            Some(subnets) => Ok(SubnetList { subnets, ..list }),
-            None => Err(PodSubnetError::NotASubnet {
+        let given_json = value.to_string();
+        let Some(subnets) = value.as_str().and_then(SubnetList::parse_subnets) else {
+            return Err(PodSubnetError::NotASubnet {
                 key,
-                given: list.given_json,
-            }),
-        }
+                given: given_json,
+            });
+        };
+        Ok(SubnetList {
+            key,
+            given_json,
+            subnets,
+        })
     }
 
-    /// The prefix length of each node's pod range, from the controller manager's flags in the user's patches, or else that of `default`.
+    /// The prefix length of each node's pod range, such as 24. The user's patches can set it with a flag of the
+    /// controller manager; otherwise it is taken from `default`.
     fn node_prefix(&self, default: &PodSubnet, family: IpFamily) -> Result<u8, PodSubnetError> {
-        let version = version_of(&default.pods).name().to_lowercase();
-        let mut flag_value =
-            self.controller_manager_flag(&format!("node-cidr-mask-size-{version}"));
-        // With dual-stack, the controller manager only reads the flags that name a version.
-        if flag_value.is_none() && family.versions().len() == 1 {
-            flag_value = self.controller_manager_flag("node-cidr-mask-size");
-        }
-
-        let Some(text) = flag_value else {
+        let Some(text) = self.node_cidr_mask_size(version_of(&default.pods), family) else {
             return Ok(default.node_prefix);
         };
         text.parse().map_err(|_| PodSubnetError::BadNodePrefix {
             given: format!("{text:?}"),
             max: default.max_node_prefix(),
         })
+    }
+
+    /// The user's value of the controller manager's `--node-cidr-mask-size-ipv4` or `-ipv6`. A cluster with only one
+    /// version of IP can also use `--node-cidr-mask-size`.
+    fn node_cidr_mask_size(&self, version: IpVersion, family: IpFamily) -> Option<String> {
+        let suffix = version.name().to_lowercase();
+        if let Some(size) = self.controller_manager_flag(&format!("node-cidr-mask-size-{suffix}")) {
+            return Some(size);
+        }
+
+        let is_single_stack = family.versions().len() == 1;
+        if is_single_stack {
+            self.controller_manager_flag("node-cidr-mask-size")
+        } else {
+            None
+        }
     }
 
     /// The value of a flag of the controller manager in the last of the user's patches that sets it. A YAML number or boolean becomes text.

@@ -154,10 +154,12 @@ fn build_situation(
     let now = Stamp::now();
 
     // if no linearizable member list could be read, the newest list in the samples takes its place
-    let member_list_error = member_list.as_ref().err().map(ToString::to_string);
-    let members = match member_list {
-        Ok(members) => members,
-        Err(_) => state.newest_member_list().cloned().unwrap_or_default(),
+    let (members, member_list_error) = match member_list {
+        Ok(members) => (members, None),
+        Err(error) => {
+            let sampled_members = state.newest_member_list().cloned().unwrap_or_default();
+            (sampled_members, Some(error.to_string()))
+        }
     };
 
     let mut nodes = Vec::new();
@@ -265,8 +267,12 @@ impl<'a> QueriedNode<'a> {
 
 /// Whether the metrics of the node's etcd were read, and lack the one that shows to which peers it is connected.
 fn lacks_peer_metric(state: &ClusterState, node: &str) -> bool {
-    let last_reading = state.nodes.get(node).and_then(|node| node.metrics.as_ref());
-    last_reading.is_some_and(|(_time, metrics)| metrics.lacks_active_peers)
+    if let Some(node_state) = state.nodes.get(node)
+        && let Some((_read_at, metrics)) = &node_state.metrics
+    {
+        return metrics.lacks_active_peers;
+    }
+    false
 }
 
 /// The output of [`NODE_FACTS_SCRIPT`].
@@ -285,16 +291,15 @@ impl NodeFacts {
             .lines()
             .filter_map(|line| line.strip_prefix("etcd "))
             .collect();
-        let version = output
+        let kubeadm_version = output
             .lines()
-            .find_map(|line| line.strip_prefix("version "));
+            .find_map(|line| line.strip_prefix("version "))
+            .filter(|version| !version.is_empty());
 
         Self {
             max_learners: parse_max_learners(&etcd_argv),
             kubeadm_runs: output.lines().any(|line| line == "kubeadm"),
-            kubeadm_version: version
-                .filter(|version| !version.is_empty())
-                .map(str::to_owned),
+            kubeadm_version: kubeadm_version.map(str::to_owned),
         }
     }
 }
@@ -313,19 +318,23 @@ fn parse_max_learners(etcd_argv: &[&str]) -> Result<usize, UnknownLearnerLimit> 
     }
 }
 
-/// Finds the value of a flag with one of these names in a command line: `--NAME=VALUE` or `--NAME VALUE`. As in Go, a single dash works
-/// too, and the last one counts.
+/// Finds the value of a flag with one of these names in a command line: `--NAME=VALUE` or `--NAME VALUE`. As in Go, a
+/// single dash works too, and the last occurrence counts.
 fn last_flag_value<'a>(argv: &[&'a str], names: &[&str]) -> Option<&'a str> {
     for (index, arg) in argv.iter().enumerate().rev() {
         if !arg.starts_with('-') {
             continue;
         }
-
         let flag = arg.trim_start_matches('-');
-        match flag.split_once('=') {
-            Some((name, value)) if names.contains(&name) => return Some(value),
-            None if names.contains(&flag) => return argv.get(index + 1).copied(),
-            _ => {}
+
+        if let Some((name, value)) = flag.split_once('=')
+            && names.contains(&name)
+        {
+            return Some(value);
+        }
+        if names.contains(&flag) {
+            let next_arg = argv.get(index + 1);
+            return next_arg.copied();
         }
     }
     None

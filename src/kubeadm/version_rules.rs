@@ -115,6 +115,7 @@ impl VersionRules {
     ///
     /// kubernetes/kubernetes#138403 changed that from each voter to a majority in 1.37, and #138538 to #138541 backported the change.
     pub fn etcd_health_check(&self) -> HealthCheck {
+        // the backports are in 1.33.12, 1.34.8, 1.35.5 and 1.36.1
         let has_backport = matches!(
             (self.version.minor, self.version.patch),
             (33, 12..) | (34, 8..) | (35, 5..) | (36, 1..)

@@ -63,35 +63,40 @@ impl Witnesses {
         kubeadm_output: Vec<FoldedLine>,
         kubeadm_error: Option<String>,
     ) -> FailureFacts {
-        // The user's configuration may have sent kubeadm to another endpoint than the cluster's own, so the address in
-        // its error takes precedence.
-        let called_address = kubeadm_error
-            .as_deref()
-            .and_then(kubeadm::called_api_server);
-        let endpoint = match called_address {
-            Some(address) => address.to_string(),
-            None => self.endpoint.clone(),
-        };
-
+        let endpoint = self.endpoint_called_by_kubeadm(kubeadm_error.as_deref());
         let mut targets = self.targets.clone();
         targets.extend(endpoint_target(&endpoint));
 
-        let other_nodes = self
-            .control_planes
-            .iter()
-            .map(Arc::as_ref)
-            .filter(|node| node.name != failed_node.name);
-        let requests = other_nodes.chain([failed_node]).map(async |node| {
+        let nodes = self.nodes_to_ask(failed_node);
+        let requests = nodes.iter().map(async |node| {
             let facts = collect_node_facts(node, kubeadm_start, &targets).await;
             (node.name.clone(), facts)
         });
+        let facts_by_node = join_all(requests).await.into_iter().collect();
 
         FailureFacts {
             endpoint,
             kubeadm_output,
             kubeadm_error,
-            nodes: join_all(requests).await.into_iter().collect(),
+            nodes: facts_by_node,
         }
+    }
+
+    /// The API server's address in kubeadm's error, or the cluster's endpoint if the error has no address. They can
+    /// differ, because the user's configuration may send kubeadm elsewhere.
+    fn endpoint_called_by_kubeadm(&self, kubeadm_error: Option<&str>) -> String {
+        match kubeadm_error.and_then(kubeadm::called_api_server) {
+            Some(address) => address.to_string(),
+            None => self.endpoint.clone(),
+        }
+    }
+
+    /// The failed node and all control planes, each of them once.
+    fn nodes_to_ask<'a>(&'a self, failed_node: &'a Node) -> Vec<&'a Node> {
+        let mut nodes: Vec<&Node> = self.control_planes.iter().map(Arc::as_ref).collect();
+        nodes.retain(|node| node.name != failed_node.name);
+        nodes.push(failed_node);
+        nodes
     }
 }
 

@@ -3,7 +3,7 @@
 use super::advice::{Advice, Answer, Check, Finding, START_VOTERS_REMEDY};
 use super::connection_check::check_connections;
 use super::rules::{self, Rule};
-use super::situation::{MemberReply, Situation};
+use super::situation::{ControlPlaneProbe, MemberReply, Situation};
 use crate::event::Member;
 use crate::event::upstream::etcd::Alarm;
 use crate::kubeadm::version_rules::HealthCheck;
@@ -44,14 +44,7 @@ fn check_quorum(situation: &Situation) -> Finding {
     let observation =
         format!("no linearizable member list: {error}; {answering} of {voters} voters answer");
 
-    let has_leader = situation
-        .answering_voters()
-        .any(|voter| voter.status.knows_leader());
-    let was_nobody_asked = situation
-        .nodes
-        .iter()
-        .all(|node| matches!(node.reply, MemberReply::NotAsked(_)));
-    if has_leader || was_nobody_asked {
+    if situation.has_leader() || situation.was_no_member_asked() {
         return check.cannot_tell(
             observation,
             "ask again, or watch the members with `joinder watch`",
@@ -187,22 +180,15 @@ fn check_alarms(situation: &Situation) -> Finding {
 
     let observation = format!("{with_errors} of {started} voters report {first_error}");
     let remedy = remedy_for_status_error(first_error);
-    let health_check = situation.health_check();
-    if health_check == Some(HealthCheck::Each) {
-        return check.yes(format!("{observation}, which this kubeadm ignores"));
-    }
-    if has_healthy_majority {
-        return check.yes(format!("{observation}, the others nothing"));
-    }
-
-    let is_kubeadm_version_unknown = health_check.is_none();
-    if is_kubeadm_version_unknown {
-        return check.cannot_tell(
+    match situation.health_check() {
+        Some(HealthCheck::Each) => check.yes(format!("{observation}, which this kubeadm ignores")),
+        _ if has_healthy_majority => check.yes(format!("{observation}, the others nothing")),
+        Some(HealthCheck::Majority) => check.no(observation, remedy),
+        None => check.cannot_tell(
             format!("{observation}; whether this kubeadm ignores it is not known"),
             remedy,
-        );
+        ),
     }
-    check.no(observation, remedy)
 }
 
 fn remedy_for_status_error(error: &str) -> &'static str {
@@ -220,9 +206,7 @@ fn check_learner_limit(situation: &Situation) -> Finding {
         rules: &[rules::LEARNER_LIMIT],
     };
     let learners: Vec<LearnerReport> = situation
-        .members
-        .iter()
-        .filter(|member| member.is_learner)
+        .learners()
         .map(|learner| report_learner(situation, learner))
         .collect();
     if learners.is_empty() {
@@ -233,19 +217,20 @@ fn check_learner_limit(situation: &Situation) -> Finding {
     let descriptions = combine_descriptions(&learners);
     let remedy = combine_remedies(&learners);
 
-    match situation.max_learners() {
-        Ok(limit) => {
-            let observation = format!("{count} learners, at most {limit} allowed: {descriptions}");
-            if count < limit {
-                check.yes(observation)
-            } else {
-                check.no(observation, &remedy)
-            }
+    let limit = match situation.max_learners() {
+        Ok(limit) => limit,
+        Err(error) => {
+            let observation =
+                format!("{count} learners: {descriptions}; the limit is not known: {error}");
+            return check.cannot_tell(observation, &remedy);
         }
-        Err(error) => check.cannot_tell(
-            format!("{count} learners: {descriptions}; the limit is not known: {error}"),
-            &remedy,
-        ),
+    };
+
+    let observation = format!("{count} learners, at most {limit} allowed: {descriptions}");
+    if count < limit {
+        check.yes(observation)
+    } else {
+        check.no(observation, &remedy)
     }
 }
 
@@ -260,13 +245,7 @@ struct LearnerReport {
 /// asks for its promotion.
 fn report_learner(situation: &Situation, learner: &Member) -> LearnerReport {
     let node = situation.node_of(learner);
-    let name = if learner.has_started() {
-        format!("{} (started)", learner.label())
-    } else if let Some(node) = node {
-        format!("{} of {} (not started)", learner.id, node.name)
-    } else {
-        format!("{} (not started)", learner.label())
-    };
+    let name = name_learner(learner, node);
     let remove_command = format!("`etcdctl member remove {}`", learner.id);
 
     match node {
@@ -285,6 +264,17 @@ fn report_learner(situation: &Situation, learner: &Member) -> LearnerReport {
             description: format!("{name}, of no node of this cluster: it will not be promoted"),
             remedy: Some(format!("remove it with {remove_command}")),
         },
+    }
+}
+
+/// Names a learner, and says whether it has started. A learner has no name before its start, so its node is named then.
+fn name_learner(learner: &Member, node: Option<&ControlPlaneProbe>) -> String {
+    if learner.has_started() {
+        return format!("{} (started)", learner.label());
+    }
+    match node {
+        Some(node) => format!("{} of {} (not started)", learner.id, node.name),
+        None => format!("{} (not started)", learner.label()),
     }
 }
 

@@ -6,7 +6,8 @@ use super::advice::{Check, Finding, START_VOTERS_REMEDY};
 use super::rules;
 use super::situation::{AnsweringVoter, Situation};
 use crate::event::upstream::etcd::{self, MIN_CONNECTION_AGE};
-use crate::sys::clock::human_duration;
+use crate::state::ObservedSince;
+use crate::sys::clock::{Stamp, human_duration};
 
 /// Advises whether etcd would accept a new member now. A voter only does so if it has been connected to enough other voters for 5 s.
 ///
@@ -22,15 +23,19 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
     if answering == 0 {
         return check.cannot_tell("no voter answers", START_VOTERS_REMEDY);
     }
-    if tally.accepting == answering {
-        return match situation.voters().count() {
-            1 => check.yes("a single voter adds members at any time"),
-            _ => check.yes(format!(
-                "{answering} voters have been connected to enough others for 5 s"
-            )),
-        };
+
+    let all_accept = tally.accepting == answering;
+    let all_refuse = tally.refusals.len() == answering;
+    let has_single_voter = situation.voters().count() == 1;
+    if all_accept && has_single_voter {
+        return check.yes("a single voter adds members at any time");
     }
-    if tally.refusals.len() == answering {
+    if all_accept {
+        return check.yes(format!(
+            "{answering} voters have been connected to enough others for 5 s"
+        ));
+    }
+    if all_refuse {
         return check.no(tally.refusals.join("; "), START_VOTERS_REMEDY);
     }
     advise_without_agreement(&check, &tally)
@@ -145,15 +150,11 @@ fn predict_acceptance(situation: &Situation, voter: &AnsweringVoter<'_>) -> Acce
         ));
     }
 
-    match connections.time_until_old_enough(needed) {
-        Some(wait) if wait.is_zero() => Acceptance::Now,
-        Some(wait) if connections.of_unknown_age == 0 => Acceptance::After(wait),
-        // the connections of unknown age may be old enough already, or not
-        _ => Acceptance::Unknown,
-    }
+    connections.acceptance_by_age(needed)
 }
 
 /// The connections of one voter.
+#[derive(Default)]
 struct Connections {
     /// For each connection of known age, the time until it is 5 s old; the shortest first.
     times_until_old_enough: Vec<Duration>,
@@ -170,32 +171,50 @@ impl Connections {
     fn to_other_voters(situation: &Situation, voter: &AnsweringVoter<'_>) -> Option<Self> {
         let connected_since_by_peer = voter.node.connections.as_ref()?;
 
+        let mut connections = Self::default();
         // a member always counts as connected to itself, without a wait
-        let mut times_until_old_enough = vec![Duration::ZERO];
-        let mut of_unknown_age = 0;
-        let mut missing = Vec::new();
-        for peer in situation.voters().filter(|peer| peer.id != voter.member.id) {
-            let Some(connected_since) = connected_since_by_peer.get(&peer.id) else {
-                missing.push(peer.label());
-                continue;
-            };
+        connections.times_until_old_enough.push(Duration::ZERO);
 
-            let observed_age = situation.now.since(connected_since.time);
-            let time_until_old_enough = MIN_CONNECTION_AGE.saturating_sub(observed_age);
-            if time_until_old_enough.is_zero() || connected_since.is_start_observed {
-                times_until_old_enough.push(time_until_old_enough);
-            } else {
-                // it already existed when the observation began, so it may be older than it seems
-                of_unknown_age += 1;
+        let other_voters = situation.voters().filter(|peer| peer.id != voter.member.id);
+        for peer in other_voters {
+            match connected_since_by_peer.get(&peer.id) {
+                Some(connected_since) => connections.add(*connected_since, situation.now),
+                None => connections.missing.push(peer.label()),
             }
         }
 
-        times_until_old_enough.sort();
-        Some(Self {
-            times_until_old_enough,
-            of_unknown_age,
-            missing,
-        })
+        connections.times_until_old_enough.sort();
+        Some(connections)
+    }
+
+    /// Adds a connection. If its start was not observed, it may be older than it seems, so its age counts as unknown
+    /// until it has been watched for [`MIN_CONNECTION_AGE`].
+    fn add(&mut self, connected_since: ObservedSince, now: Stamp) {
+        let observed_age = now.since(connected_since.time);
+        let is_old_enough = observed_age >= MIN_CONNECTION_AGE;
+
+        if is_old_enough || connected_since.is_start_observed {
+            let time_left = MIN_CONNECTION_AGE.saturating_sub(observed_age);
+            self.times_until_old_enough.push(time_left);
+        } else {
+            self.of_unknown_age += 1;
+        }
+    }
+
+    /// When the voter accepts a new member, given that `needed` of its connections must be 5 s old.
+    fn acceptance_by_age(&self, needed: usize) -> Acceptance {
+        let Some(wait) = self.time_until_old_enough(needed) else {
+            return Acceptance::Unknown;
+        };
+
+        if wait.is_zero() {
+            Acceptance::Now
+        } else if self.of_unknown_age > 0 {
+            // a connection of unknown age may be old enough already
+            Acceptance::Unknown
+        } else {
+            Acceptance::After(wait)
+        }
     }
 
     /// How many voters it is connected to, itself included.

@@ -126,31 +126,30 @@ impl fmt::Display for Prediction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let total = self.before.joiners;
         let took = self.took;
+        let is_single_join = total == 1;
+        let do_all_fail = *self.successes.end() == 0;
 
-        let Some(failure) = &self.failure else {
-            return match total {
-                1 => write!(f, "joins in {took}"),
-                _ => write!(f, "all {total} join, each in {took}"),
-            };
-        };
-        if total == 1 {
-            return write!(f, "fails with {failure}");
+        match &self.failure {
+            None if is_single_join => write!(f, "joins in {took}"),
+            None => write!(f, "all {total} join, each in {took}"),
+            Some(failure) if is_single_join => write!(f, "fails with {failure}"),
+            Some(failure) if do_all_fail => write!(f, "all {total} fail with {failure}"),
+            Some(failure) => {
+                let successes = describe_range(&self.successes);
+                write!(
+                    f,
+                    "{successes} of {total} join, each in {took}; the others fail with {failure}"
+                )
+            }
         }
+    }
+}
 
-        let min_successes = *self.successes.start();
-        let max_successes = *self.successes.end();
-        if max_successes == 0 {
-            return write!(f, "all {total} fail with {failure}");
-        }
-
-        let successes = if min_successes == max_successes {
-            min_successes.to_string()
-        } else {
-            format!("{min_successes} to {max_successes}")
-        };
-        write!(
-            f,
-            "{successes} of {total} join, each in {took}; the others fail with {failure}"
-        )
+/// Writes `2..=4` as `2 to 4`, and `2..=2` as `2`.
+fn describe_range(range: &RangeInclusive<usize>) -> String {
+    if range.start() == range.end() {
+        range.start().to_string()
+    } else {
+        format!("{} to {}", range.start(), range.end())
     }
 }

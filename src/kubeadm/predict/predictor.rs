@@ -32,18 +32,9 @@ const MEMBER_ADD_ATTEMPT_TIME: Duration = Duration::from_secs(2);
 /// If the rules of these versions are not known, or a fact that decides the result was not observed.
 pub fn predict(nodes: Vec<String>, before: JoinPreconditions) -> Result<Prediction, Unpredictable> {
     let mut predictor = Predictor::for_versions(&before)?;
-    if before.joiners == 0 {
-        return Err(Unpredictable::NoJoiner);
-    }
+    check_joiners(&before)?;
 
-    let several_join = before.joiners > 1;
-    let is_one_already_member = before.membership != ExistingMembership::Nothing;
-    if several_join && is_one_already_member {
-        // `before` does not say which of them it is
-        return Err(Unpredictable::JoinerIsMember { member: None });
-    }
-
-    let must_queue = several_join && before.in_parallel;
+    let must_queue = before.joiners > 1 && before.in_parallel;
     let mut prediction = predictor.predict_in_sequence(nodes, before)?;
     if must_queue && prediction.failure.is_none() {
         predictor.apply_learner_queue(&mut prediction);
@@ -53,6 +44,19 @@ pub fn predict(nodes: Vec<String>, before: JoinPreconditions) -> Result<Predicti
     prediction.rules = predictor.applied_rules;
     prediction.rules.dedup();
     Ok(prediction)
+}
+
+/// Checks that a node joins at all, and that a node which is a member of etcd already joins alone.
+fn check_joiners(before: &JoinPreconditions) -> Result<(), Unpredictable> {
+    if before.joiners == 0 {
+        return Err(Unpredictable::NoJoiner);
+    }
+
+    let is_any_joiner_a_member = before.membership != ExistingMembership::Nothing;
+    if before.joiners > 1 && is_any_joiner_a_member {
+        return Err(Unpredictable::JoinerIsMember { member: None });
+    }
+    Ok(())
 }
 
 /// How one join ends.
@@ -131,16 +135,24 @@ impl Predictor {
         })
     }
 
-    /// Predicts one join in two parts: up to the point where the node's member is in etcd's list, and then how that member starts.
-    ///
-    /// The second part is special if the node was a member before and has lost its data (`Wiped`). If that member has followed the current
-    /// leader, the leader still counts on its old log, which makes it crash at each start. A newer leader sends it the whole log instead.
+    /// Predicts one join in two parts: up to the point where the node's member is in etcd's list, and then how that
+    /// member starts.
     fn predict_one_join(&mut self, before: &JoinPreconditions) -> Result<Outcome, Unpredictable> {
-        let health_check_time = match self.predict_until_member_added(before) {
-            Ok(health_check_time) => health_check_time,
-            Err(failure) => return Ok(Outcome::Fails(failure)),
-        };
+        match self.predict_until_member_added(before) {
+            Ok(health_check_time) => self.predict_member_start(before, health_check_time),
+            Err(failure) => Ok(Outcome::Fails(failure)),
+        }
+    }
 
+    /// Predicts the rest of a join, once the node's member is in etcd's list.
+    ///
+    /// A `Wiped` member has run before, and has lost its data. If it has followed the current leader, the leader still
+    /// counts on its old log, which makes the member crash at each start. A newer leader sends it the whole log.
+    fn predict_member_start(
+        &mut self,
+        before: &JoinPreconditions,
+        health_check_time: Duration,
+    ) -> Result<Outcome, Unpredictable> {
         let ExistingMembership::Wiped {
             is_learner,
             followed_leader,
@@ -150,9 +162,7 @@ impl Predictor {
             return Ok(self.predict_new_member(before, health_check_time));
         };
 
-        let Some(has_followed_current_leader) = followed_leader else {
-            return Err(Unpredictable::UnknownOldLeader);
-        };
+        let has_followed_current_leader = followed_leader.ok_or(Unpredictable::UnknownOldLeader)?;
         if !has_followed_current_leader {
             self.cite_rules(&[rules::NEW_LEADER_SENDS_WHOLE_LOG]);
             return Ok(Outcome::Joins(JoinDuration::with_waits(health_check_time)));
@@ -202,7 +212,7 @@ impl Predictor {
         before: &JoinPreconditions,
     ) -> Result<Duration, PredictedFailure> {
         let wait_for_one = before.timeouts.etcd_api_call;
-        let wait_for_all = wait_for_one * u32::try_from(before.down_voters).unwrap_or(u32::MAX);
+        let wait_for_all = repeat_duration(wait_for_one, before.down_voters);
 
         match self.health_check {
             HealthCheck::Each if before.down_voters > 0 => {
@@ -278,15 +288,13 @@ impl Predictor {
         was_in_sync: bool,
         health_check_time: Duration,
     ) -> Outcome {
-        let call_timeout = before.timeouts.etcd_api_call;
-
         if !was_in_sync {
             self.cite_rules(&[
                 rules::LEADER_REMEMBERS_LOST_LOG,
                 rules::PROMOTION_TRUSTS_LEADERS_MEMORY,
             ]);
             // kubeadm retries the promotion until its timeout
-            let waits = health_check_time + call_timeout;
+            let waits = health_check_time + before.timeouts.etcd_api_call;
             let failure = PredictedFailure::with_error(Refusal::NotInSync.message_part(), waits);
             return Outcome::Fails(failure.leaving_in_etcd(Residue::NamedLearner));
         }
@@ -295,17 +303,28 @@ impl Predictor {
             return Outcome::Fails(self.predict_crashing_voter(before, health_check_time));
         }
 
-        // With a single other voter, the promotion costs the leader its quorum. It steps down and leads again in a new term, in which it
-        // sends the whole log. The member recovers during one of the attempts of kubeadm's health check after the promotion.
+        Outcome::Joins(self.predict_recovery_with_single_voter(before, health_check_time))
+    }
+
+    /// Predicts how long a join takes whose crashing learner is promoted in a cluster with a single voter.
+    ///
+    /// The promotion costs the leader its quorum. The leader steps down, and sends the whole log once it leads again.
+    /// So the member recovers while kubeadm retries its health check.
+    fn predict_recovery_with_single_voter(
+        &mut self,
+        before: &JoinPreconditions,
+        health_check_time: Duration,
+    ) -> JoinDuration {
         self.cite_rules(&[
             rules::LEADER_REMEMBERS_LOST_LOG,
             rules::PROMOTION_TRUSTS_LEADERS_MEMORY,
             rules::NEW_LEADER_SENDS_WHOLE_LOG,
         ]);
-        let longest_recovery = (call_timeout + HEALTH_RETRY_INTERVAL) * HEALTH_ATTEMPTS;
+
+        let longest_attempt = before.timeouts.etcd_api_call + HEALTH_RETRY_INTERVAL;
         let mut duration = JoinDuration::with_waits(health_check_time);
-        duration.max += longest_recovery;
-        Outcome::Joins(duration)
+        duration.max += longest_attempt * HEALTH_ATTEMPTS;
+        duration
     }
 
     /// Predicts how a join fails whose voter crashes at each start, because it has lost the log that the leader remembers.
@@ -352,32 +371,26 @@ impl Predictor {
         }
     }
 
-    /// How many parallel joins get their turn as etcd's only learner before kubeadm's `etcdAPICall` timeout, at least and at most.
-    ///
-    /// The first join gets it at once. Each other one waits for the turns of all before it, each of which lasts between
-    /// [`Self::shortest_turn`] and [`LONGEST_TURN`].
+    /// How many parallel joins get their turn as etcd's only learner before kubeadm's `etcdAPICall` timeout, at least
+    /// and at most. Each join waits for the turns of all joins before it.
     fn count_turns_in_time(&self, before: &JoinPreconditions) -> RangeInclusive<usize> {
-        let call_timeout = before.timeouts.etcd_api_call;
-        let mut shortest_wait = Duration::ZERO;
-        let mut longest_wait = Duration::ZERO;
-        let mut certain_successes = 1;
-        let mut possible_successes = 1;
+        count_joins_with_longest_turns(before)..=self.count_joins_with_shortest_turns(before)
+    }
 
+    /// How many parallel joins get their turn in time if each turn is as short as possible.
+    fn count_joins_with_shortest_turns(&self, before: &JoinPreconditions) -> usize {
+        // kubeadm's last attempt may begin just before the timeout, and still succeed
+        let max_wait = before.timeouts.etcd_api_call + MEMBER_ADD_ATTEMPT_TIME;
+
+        let mut wait = Duration::ZERO;
         for earlier_joins in 1..before.joiners {
             // each earlier join has added a voter
-            let voters = before.voters + earlier_joins;
-            shortest_wait += self.shortest_turn(voters);
-            longest_wait += LONGEST_TURN;
-
-            // kubeadm's last attempt may begin just before the timeout, and still succeed
-            if shortest_wait <= call_timeout + MEMBER_ADD_ATTEMPT_TIME {
-                possible_successes += 1;
-            }
-            if longest_wait <= call_timeout {
-                certain_successes += 1;
+            wait += self.shortest_turn(before.voters + earlier_joins);
+            if wait > max_wait {
+                return earlier_joins;
             }
         }
-        certain_successes..=possible_successes
+        before.joiners
     }
 
     /// Returns the shortest time between the additions of two learners, if the cluster has this many voters when the
@@ -398,6 +411,21 @@ impl Predictor {
 fn range_covering_all(durations: Vec<JoinDuration>) -> JoinDuration {
     let union = durations.into_iter().reduce(JoinDuration::union);
     union.unwrap_or(JoinDuration::with_waits(Duration::ZERO))
+}
+
+/// How many parallel joins get their turn in time if each turn takes [`LONGEST_TURN`].
+fn count_joins_with_longest_turns(before: &JoinPreconditions) -> usize {
+    for earlier_joins in 1..before.joiners {
+        let wait = repeat_duration(LONGEST_TURN, earlier_joins);
+        if wait > before.timeouts.etcd_api_call {
+            return earlier_joins;
+        }
+    }
+    before.joiners
+}
+
+fn repeat_duration(duration: Duration, times: usize) -> Duration {
+    duration * u32::try_from(times).unwrap_or(u32::MAX)
 }
 
 fn voters_up(before: &JoinPreconditions) -> usize {

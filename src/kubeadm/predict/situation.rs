@@ -106,6 +106,22 @@ impl Situation {
         self.members.iter().filter(|member| !member.is_learner)
     }
 
+    pub(super) fn learners(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.is_learner)
+    }
+
+    /// Whether any voter that answers knows a leader.
+    pub(super) fn has_leader(&self) -> bool {
+        self.answering_voters()
+            .any(|voter| voter.status.knows_leader())
+    }
+
+    pub(super) fn was_no_member_asked(&self) -> bool {
+        self.nodes
+            .iter()
+            .all(|node| matches!(node.reply, MemberReply::NotAsked(_)))
+    }
+
     /// Returns the voters that have started at least once. kubeadm's etcd client only asks these.
     pub(super) fn started_voters(&self) -> impl Iterator<Item = &Member> {
         self.voters().filter(|voter| voter.has_started())
@@ -214,7 +230,7 @@ impl Situation {
             stale_learners,
         } = self.find_leftovers(joining)?;
 
-        // Without stale learners any limit leaves room for a join, so it is no error then if the real limit is not known.
+        // Without stale learners every limit leaves room for a join, so the real limit need not be known.
         let max_learners = if stale_learners > 0 {
             self.max_learners()?
         } else {
@@ -308,27 +324,33 @@ impl Situation {
         };
 
         for member in &self.members {
-            let node = self.node_of(member);
-
-            if let Some(node) = node
-                && joining.contains(&node.name)
-            {
-                if joining.len() > 1 {
-                    return Err(Unpredictable::JoinerIsMember {
-                        member: Some(member.label()),
-                    });
-                }
+            if let Some(node) = self.joining_node_of(member, joining) {
+                check_joins_alone(member, joining)?;
                 leftovers.membership = self.old_membership(member, node);
             } else if member.is_learner {
-                if node.is_some_and(|node| node.kubeadm_runs) {
-                    return Err(Unpredictable::OtherJoinRunning {
-                        member: member.label(),
-                    });
-                }
+                self.check_join_has_ended(member)?;
                 leftovers.stale_learners += 1;
             }
         }
         Ok(leftovers)
+    }
+
+    /// The node of this member, if that node is among the `joining` ones.
+    fn joining_node_of(&self, member: &Member, joining: &[String]) -> Option<&ControlPlaneProbe> {
+        self.node_of(member)
+            .filter(|node| joining.contains(&node.name))
+    }
+
+    /// Checks that no kubeadm runs on this learner's node, since that kubeadm could still promote the learner.
+    fn check_join_has_ended(&self, learner: &Member) -> Result<(), Unpredictable> {
+        if let Some(node) = self.node_of(learner)
+            && node.kubeadm_runs
+        {
+            return Err(Unpredictable::OtherJoinRunning {
+                member: learner.label(),
+            });
+        }
+        Ok(())
     }
 
     /// Describes the member that an earlier join of this node has left in etcd's list: a learner that never started, or a member whose
@@ -382,4 +404,14 @@ impl Situation {
         let has_safe_margin = learner.raft_index * 100 >= leader_index * CERTAINLY_IN_SYNC_PERCENT;
         if has_safe_margin { Some(true) } else { None }
     }
+}
+
+/// The join of a node that is a `member` already can only be predicted if no other node joins with it.
+fn check_joins_alone(member: &Member, joining: &[String]) -> Result<(), Unpredictable> {
+    if joining.len() > 1 {
+        return Err(Unpredictable::JoinerIsMember {
+            member: Some(member.label()),
+        });
+    }
+    Ok(())
 }
