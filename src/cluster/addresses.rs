@@ -33,21 +33,9 @@ impl Default for NetworkOptions {
 }
 
 impl NetworkOptions {
-    /// Reads the network options from a workflow's `cluster`, and fills in the defaults. A cluster with several control
-    /// planes gets a load balancer by default.
+    /// Reads the network options from a workflow's `cluster`, and fills in the defaults.
     pub(crate) fn from_spec(spec: &ClusterSpec) -> Self {
-        let has_several_control_planes = spec.control_planes.is_some_and(|count| count > 1);
-        let wants_load_balancer = spec.load_balancer.unwrap_or(has_several_control_planes);
-        let is_etcd_only = spec.etcd.members.is_some();
-        let endpoint = if is_etcd_only {
-            Endpoint::FirstNode
-        } else if let Some(chosen_endpoint) = spec.endpoint {
-            chosen_endpoint
-        } else if wants_load_balancer {
-            Endpoint::LoadBalancer
-        } else {
-            Endpoint::FirstNode
-        };
+        let endpoint = choose_endpoint(spec);
 
         let ports = spec.ports.unwrap_or_default();
         let api_port = ports.api_server.map_or(path::API_PORT, NonZeroU16::get);
@@ -80,6 +68,25 @@ impl NetworkOptions {
     }
 }
 
+/// How the nodes reach an API server. By default, a cluster with several control planes gets a load balancer.
+fn choose_endpoint(spec: &ClusterSpec) -> Endpoint {
+    let is_etcd_only = spec.etcd.members.is_some();
+    if is_etcd_only {
+        return Endpoint::FirstNode;
+    }
+    if let Some(chosen_endpoint) = spec.endpoint {
+        return chosen_endpoint;
+    }
+
+    let has_several_control_planes = spec.control_planes.is_some_and(|count| count > 1);
+    let wants_load_balancer = spec.load_balancer.unwrap_or(has_several_control_planes);
+    if wants_load_balancer {
+        Endpoint::LoadBalancer
+    } else {
+        Endpoint::FirstNode
+    }
+}
+
 /// A machine in a cluster's network, by the last byte of its addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Host(u8);
@@ -106,13 +113,15 @@ impl Host {
 
     /// The machine with this address.
     pub(crate) fn with_address(address: std::net::Ipv4Addr) -> Self {
-        Self(address.octets()[3])
+        let [.., last_byte] = address.octets();
+        Self(last_byte)
     }
 
     pub(crate) fn address(self, subnet: Subnet, version: IpVersion) -> IpAddr {
+        let Self(last_byte) = self;
         match version {
-            IpVersion::V4 => subnet.address(self.0).into(),
-            IpVersion::V6 => subnet.ipv6_address(self.0).into(),
+            IpVersion::V4 => subnet.address(last_byte).into(),
+            IpVersion::V6 => subnet.ipv6_address(last_byte).into(),
         }
     }
 }
@@ -159,7 +168,9 @@ impl ClusterNetwork {
     /// cluster's own subnet: `10.213.7.0/24` gives `10.214.7.0/24`.
     pub(crate) fn second_subnet(&self) -> Option<Subnet> {
         self.options.second_interface?;
-        match second_address(self.subnet.address(0).into()) {
+
+        let network_address = self.subnet.address(0);
+        match second_address(network_address.into()) {
             IpAddr::V4(address) => Some(Subnet::containing(address)),
             IpAddr::V6(_) => None,
         }
@@ -168,20 +179,21 @@ impl ClusterNetwork {
     /// Lists the engine's networks that a machine is connected to, each with the machine's addresses in it. The cluster's
     /// own network comes first, followed by its second network if it has one.
     pub(super) fn attachments(&self, host: Host) -> Vec<NetworkAttachment> {
-        let mut networks = vec![(self.name.clone(), self.subnet)];
+        let mut attachments = vec![self.attachment(host, self.name.clone(), self.subnet)];
         if let Some(subnet) = self.second_subnet() {
-            networks.push((second_network_name(&self.name), subnet));
+            attachments.push(self.attachment(host, second_network_name(&self.name), subnet));
         }
+        attachments
+    }
 
+    fn attachment(&self, host: Host, network: String, subnet: Subnet) -> NetworkAttachment {
+        let Host(last_byte) = host;
         let has_ipv6 = self.options.ip_family.has_ipv6();
-        networks
-            .into_iter()
-            .map(|(network, subnet)| NetworkAttachment {
-                network,
-                address: subnet.address(host.0),
-                ipv6_address: has_ipv6.then(|| subnet.ipv6_address(host.0)),
-            })
-            .collect()
+        NetworkAttachment {
+            network,
+            address: subnet.address(last_byte),
+            ipv6_address: has_ipv6.then(|| subnet.ipv6_address(last_byte)),
+        }
     }
 
     /// Returns a DNS name in the cluster's own domain. `.test` is reserved, so no public name server answers for it.
@@ -223,10 +235,11 @@ impl ClusterNetwork {
     ///
     /// Pods in the node's network, such as kube-proxy, cannot ask the engine's name server, but get a copy of that file.
     pub(super) fn hosts_entries(&self) -> BTreeMap<String, IpAddr> {
-        let entry = self
-            .endpoint_name()
-            .map(|name| (name, self.address(Host::ENDPOINT)));
-        entry.into_iter().collect()
+        let mut entries = BTreeMap::new();
+        if let Some(name) = self.endpoint_name() {
+            entries.insert(name, self.address(Host::ENDPOINT));
+        }
+        entries
     }
 }
 

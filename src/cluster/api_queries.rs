@@ -138,10 +138,15 @@ impl Cluster {
         object: &NodeObject,
         all_objects: &[NodeObject],
     ) -> Option<&Arc<Node>> {
-        self.nodes.iter().find(|node| {
-            NodeObject::find_for_container(all_objects, &node.name, node.address)
-                .is_some_and(|object_of_node| object_of_node.name == object.name)
-        })
+        for node in &self.nodes {
+            if let Some(object_of_node) =
+                NodeObject::find_for_container(all_objects, &node.name, node.address)
+                && object_of_node.name == object.name
+            {
+                return Some(node);
+            }
+        }
+        None
     }
 
     /// The name of a node in Kubernetes, which also ends the names of its static pods. If the node has no Node object, this is the name

@@ -54,26 +54,11 @@ impl NewControlPlane<'_> {
 
     /// Asks joinder's agent in the node what kubeadm has set up there.
     ///
-    /// After a join, the agent also makes "probes": it tries whether these things work. The other control planes then add theirs, by
-    /// connecting to the URLs that the node advertises.
+    /// After a join, the result also has `probes`, which are tests of whether the node works. For these, the other
+    /// control planes try to connect to the URLs that the node advertises.
     async fn collect(&self, events: &Bus) -> Collected<Box<Inspection>> {
         let retry_for = choose_retry_time(events);
-        let etcd_access = if self.has_member {
-            Some(self.node.etcd_access())
-        } else {
-            None
-        };
-        let own_hostname = self.cluster.settings_of(self.node).hostname;
-        let options = InspectOptions {
-            host_name: own_hostname
-                .map_or_else(|| self.node.name.clone(), |name| name.to_lowercase()),
-            address: self.node.address,
-            config: path::KUBEADM_CONFIG.to_owned(),
-            kubeadm_start: self.began.wall,
-            etcd: etcd_access,
-            probes: self.operation == Operation::Join,
-            retry_for,
-        };
+        let options = self.inspect_options(retry_for);
 
         let reply = call_agent(self.node, Call::Inspect { options }).await?;
         let CallResult::Inspected { mut inspection } = reply else {
@@ -85,6 +70,28 @@ impl NewControlPlane<'_> {
             probes.neighbours = self.probe_from_neighbours(&urls, retry_for, events).await;
         }
         Ok(inspection)
+    }
+
+    fn inspect_options(&self, retry_for: Duration) -> InspectOptions {
+        let host_name = match self.cluster.settings_of(self.node).hostname {
+            Some(name_in_workflow) => name_in_workflow.to_lowercase(),
+            None => self.node.name.clone(),
+        };
+        let etcd_access = if self.has_member {
+            Some(self.node.etcd_access())
+        } else {
+            None
+        };
+
+        InspectOptions {
+            host_name,
+            address: self.node.address,
+            config: path::KUBEADM_CONFIG.to_owned(),
+            kubeadm_start: self.began.wall,
+            etcd: etcd_access,
+            probes: self.operation == Operation::Join,
+            retry_for,
+        }
     }
 
     /// Lets the other working control planes connect to the URLs that this node advertises, in parallel. Returns the result of each by its
@@ -105,26 +112,28 @@ impl NewControlPlane<'_> {
         join_all(probes).await.into_iter().collect()
     }
 
-    /// The other control planes that work: with stacked etcd those whose members answer as voters, with an external etcd those whose API
-    /// servers are ready.
+    /// The other control planes that work.
     async fn working_neighbours(&self, events: &Bus) -> Vec<&Node> {
         let answering_voters = events.read_state(|state| state.cluster.answering_voter_nodes());
 
         let mut neighbours = Vec::new();
-        for other in self.cluster.control_planes() {
-            if other.name == self.node.name {
-                continue;
-            }
-            let is_working = if self.has_member {
-                answering_voters.contains(&other.name)
-            } else {
-                self.cluster.check_api_server(other).await.is_ok()
-            };
-            if is_working {
-                neighbours.push(other.as_ref());
+        for node in self.cluster.control_planes() {
+            if node.name != self.node.name && self.is_working(node, &answering_voters).await {
+                neighbours.push(node.as_ref());
             }
         }
         neighbours
+    }
+
+    /// With stacked etcd, a control plane works if its member answers as a voter. With an external etcd, its API server
+    /// must be ready.
+    async fn is_working(&self, node: &Node, answering_voters: &BTreeSet<String>) -> bool {
+        let has_stacked_etcd = self.has_member;
+        if has_stacked_etcd {
+            answering_voters.contains(&node.name)
+        } else {
+            self.cluster.check_api_server(node).await.is_ok()
+        }
     }
 }
 

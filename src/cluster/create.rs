@@ -44,7 +44,8 @@ impl PartialCluster {
     /// Creates the network and the containers of a cluster like [`create`], but only the first of its nodes.
     pub(crate) async fn create(options: &CreateOptions<'_>) -> Result<Self, CreateError> {
         let began = Stamp::now();
-        let cluster = create_with_nodes(options, &options.topology.nodes[..1]).await?;
+        let only_first_node = &options.topology.nodes[..1];
+        let cluster = create_with_nodes(options, only_first_node).await?;
         Ok(Self { cluster, began })
     }
 
@@ -61,8 +62,9 @@ impl PartialCluster {
 
         let provisioner =
             Provisioner::new(options, &self.cluster.network, &self.cluster.pod_ranges);
-        let other_nodes = provisioner.create_nodes(&topology.nodes[1..]).await?;
-        cluster.nodes.extend(other_nodes);
+        let all_but_first_node = &topology.nodes[1..];
+        let new_nodes = provisioner.create_nodes(all_but_first_node).await?;
+        cluster.nodes.extend(new_nodes);
 
         options
             .events
@@ -179,20 +181,33 @@ struct Containers {
     host_port: u16,
 }
 
+/// A different port on the host for each container of a new cluster.
+struct ContainerPorts {
+    nodes: Vec<u16>,
+    load_balancer: u16,
+}
+
+impl ContainerPorts {
+    async fn find_free(node_count: usize) -> Result<Self, CreateError> {
+        let mut ports = free_ports(node_count + 1).await?;
+        let load_balancer = ports.remove(node_count);
+        Ok(Self {
+            nodes: ports,
+            load_balancer,
+        })
+    }
+}
+
 /// Creates these nodes and, if the topology has them, the load balancer and the external etcd, all in parallel.
 async fn create_containers(
     planned_nodes: &[PlannedNode],
     provisioner: &Provisioner<'_>,
 ) -> Result<Containers, CreateError> {
-    let node_count = planned_nodes.len();
-    // one port for each node, and one for the load balancer
-    let host_ports = free_ports(node_count + 1).await?;
-    let node_ports = &host_ports[..node_count];
-    let load_balancer_port = host_ports[node_count];
+    let ports = ContainerPorts::find_free(planned_nodes.len()).await?;
 
-    let node_tasks = provisioner.spawn_nodes(planned_nodes, node_ports)?;
+    let node_tasks = provisioner.spawn_nodes(planned_nodes, &ports.nodes)?;
     let (load_balancer_result, external_etcd_result, nodes_result) = tokio::join!(
-        provisioner.create_load_balancer_if_planned(load_balancer_port),
+        provisioner.create_load_balancer_if_planned(ports.load_balancer),
         provisioner.create_external_etcd_if_planned(),
         join_nodes(node_tasks)
     );
@@ -200,10 +215,10 @@ async fn create_containers(
     let load_balancer = load_balancer_result?;
     let external_etcd_url = external_etcd_result?;
 
-    let first = nodes.first().ok_or(CreateError::Stopped)?;
+    let first_node = nodes.first().ok_or(CreateError::Stopped)?;
     let host_port = match &load_balancer {
         Some(started) => started.host_port,
-        None => first.host_port,
+        None => first_node.host_port,
     };
 
     Ok(Containers {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
-use crate::workflow::ClusterSpec;
+use crate::workflow::{ClusterSpec, OrderedMap, Scalar};
 
 /// A flag's name without dashes, and its value.
 pub(super) type Flag = (String, String);
@@ -16,17 +16,17 @@ const RAFT_TIMING_DEFAULTS: [(&str, u32); 2] =
 
 /// The flags for etcd's members: those under `etcd.args` in the user's description of the cluster.
 ///
-/// On a slow machine (`timeout_factor` above 1), flags are added that multiply etcd's default heartbeat interval and election timeout, so
+/// On a slow machine, etcd's default heartbeat interval and election timeout are multiplied by `timeout_factor`, so
 /// that late heartbeats cause no elections. The user's own values for these take precedence.
 pub(super) fn from_spec(spec: &ClusterSpec, timeout_factor: u32) -> Vec<Flag> {
     let mut flags = user_flags(spec);
-    if timeout_factor <= 1 {
+    let is_slow_machine = timeout_factor > 1;
+    if !is_slow_machine {
         return flags;
     }
 
     for (name, default_ms) in RAFT_TIMING_DEFAULTS {
-        let is_given = flags.iter().any(|(given_name, _)| given_name == name);
-        if !is_given {
+        if !has_flag(&flags, name) {
             let longer_ms = default_ms * timeout_factor;
             flags.push((name.to_owned(), longer_ms.to_string()));
         }
@@ -34,32 +34,43 @@ pub(super) fn from_spec(spec: &ClusterSpec, timeout_factor: u32) -> Vec<Flag> {
     flags
 }
 
+fn has_flag(flags: &[Flag], wanted_name: &str) -> bool {
+    flags.iter().any(|(name, _value)| name == wanted_name)
+}
+
 /// The flags under `etcd.args`, without the dashes that users often copy with their names.
 fn user_flags(spec: &ClusterSpec) -> Vec<Flag> {
+    let OrderedMap(args) = &spec.etcd.args;
+
     let mut flags = Vec::new();
-    for (name, value) in &spec.etcd.args.0 {
-        flags.push((name.trim_start_matches('-').to_owned(), value.0.clone()));
+    for (name, Scalar(value)) in args {
+        flags.push((name.trim_start_matches('-').to_owned(), value.clone()));
     }
     flags
 }
 
-/// How many learners etcd accepts at a time when it runs with these flags and this environment.
-///
-/// As in etcd, the last flag counts, and a flag takes precedence over the environment. Without a valid value, this is etcd's default.
+/// How many learners etcd accepts at a time when it runs with these flags and this environment. Without a valid value,
+/// this is etcd's default.
 pub(super) fn max_learners(flags: &[Flag], env: &BTreeMap<String, String>) -> usize {
-    let last_flag = flags
-        .iter()
-        .rfind(|(name, _)| MAX_LEARNERS_FLAGS.contains(&name.as_str()));
-    let value = match last_flag {
-        Some((_, value)) => Some(value),
-        None => MAX_LEARNERS_FLAGS
-            .iter()
-            .find_map(|flag| env.get(&env_name(flag))),
-    };
+    match find_setting(&MAX_LEARNERS_FLAGS, flags, env) {
+        Some(value) => value.parse().unwrap_or(DEFAULT_MAX_LEARNERS),
+        None => DEFAULT_MAX_LEARNERS,
+    }
+}
 
-    value
-        .and_then(|value| value.parse().ok())
-        .unwrap_or(DEFAULT_MAX_LEARNERS)
+/// The value of a setting that has these alternative `names`. As in etcd, the last flag counts, and the environment
+/// only counts if there is no flag.
+fn find_setting<'a>(
+    names: &[&str],
+    flags: &'a [Flag],
+    env: &'a BTreeMap<String, String>,
+) -> Option<&'a String> {
+    for (name, value) in flags.iter().rev() {
+        if names.contains(&name.as_str()) {
+            return Some(value);
+        }
+    }
+    names.iter().find_map(|name| env.get(&env_name(name)))
 }
 
 /// The environment variable that etcd reads if a flag is not given.

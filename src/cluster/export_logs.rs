@@ -48,14 +48,29 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("images.txt", &["crictl", "images"]),
 ];
 
-/// Folders that are copied: the name of the copy, and the path in the node.
-const FOLDERS: &[(&str, &str)] = &[
-    ("pods", "/var/log/pods"),
-    ("manifests", "/etc/kubernetes/manifests"),
+/// A folder in a node that is copied.
+struct LogFolder {
+    copy_name: &'static str,
+    node_path: &'static str,
+}
+
+/// The folders of a Kubernetes node.
+const FOLDERS: &[LogFolder] = &[
+    LogFolder {
+        copy_name: "pods",
+        node_path: "/var/log/pods",
+    },
+    LogFolder {
+        copy_name: "manifests",
+        node_path: "/etc/kubernetes/manifests",
+    },
 ];
 
-/// The same for a node that runs etcd alone.
-const ETCD_ONLY_FOLDERS: &[(&str, &str)] = &[("etcd", path::ETCD_LOG_DIR)];
+/// The folders of a node that runs etcd alone.
+const ETCD_ONLY_FOLDERS: &[LogFolder] = &[LogFolder {
+    copy_name: "etcd",
+    node_path: path::ETCD_LOG_DIR,
+}];
 
 #[derive(Debug, Error)]
 enum ExportError {
@@ -104,19 +119,41 @@ async fn export_node(node: &Node, dir: PathBuf, redactor: &Redactor) -> Vec<Stri
         return vec![format!("{}: {error}", dir.display())];
     }
 
-    let (commands, folders) = match node.role {
+    match node.role {
         // such a node has neither systemd nor containerd to ask
-        Role::Etcd => ([].as_slice(), ETCD_ONLY_FOLDERS),
-        Role::ControlPlane | Role::Worker => (COMMANDS, FOLDERS),
-    };
+        Role::Etcd => export_folders(node, ETCD_ONLY_FOLDERS, &dir, redactor).await,
+        Role::ControlPlane | Role::Worker => {
+            let mut failures = export_command_outputs(node, &dir, redactor).await;
+            failures.extend(export_folders(node, FOLDERS, &dir, redactor).await);
+            failures
+        }
+    }
+}
 
+/// Writes the output of each of the [`COMMANDS`] to its file in `dir`. Returns a message for each failure.
+async fn export_command_outputs(node: &Node, dir: &Path, redactor: &Redactor) -> Vec<String> {
     let mut failures = Vec::new();
-    for (file_name, argv) in commands {
+    for (file_name, argv) in COMMANDS {
         if let Err(error) = export_output(node, argv, &dir.join(file_name), redactor).await {
             failures.push(format!("{}/{file_name}: {error}", node.name));
         }
     }
-    for (copy_name, node_path) in folders {
+    failures
+}
+
+/// Copies folders of the node into `dir`. Returns a message for each failure.
+async fn export_folders(
+    node: &Node,
+    folders: &[LogFolder],
+    dir: &Path,
+    redactor: &Redactor,
+) -> Vec<String> {
+    let mut failures = Vec::new();
+    for LogFolder {
+        copy_name,
+        node_path,
+    } in folders
+    {
         if let Err(error) = export_folder(node, node_path, &dir.join(copy_name), redactor).await {
             failures.push(format!("{}:{node_path}: {error}", node.name));
         }
@@ -162,26 +199,33 @@ fn unpack_redacted(tar: &[u8], dir: &Path, redactor: &Redactor) -> io::Result<()
             continue;
         }
 
-        // the first component is the folder itself
-        let relative: PathBuf = entry.path()?.components().skip(1).collect();
-        let stays_inside = relative
-            .components()
-            .all(|component| matches!(component, Component::Normal(_)));
-        if !stays_inside {
-            continue;
+        if let Some(relative_path) = path_inside_folder(&entry.path()?) {
+            write_redacted(&mut entry, &dir.join(relative_path), redactor)?;
         }
-
-        let file = dir.join(relative);
-        let Some(parent) = file.parent() else {
-            continue;
-        };
-        fs::create_dir_all(parent)?;
-
-        let mut contents = Vec::new();
-        entry.read_to_end(&mut contents)?;
-        fs::write(&file, redactor.apply(&String::from_utf8_lossy(&contents)))?;
     }
     Ok(())
+}
+
+/// Removes the archived folder from the path of an entry: `pods/a/0.log` becomes `a/0.log`. Returns `None` if the path
+/// could lead out of the folder, as with `..`.
+fn path_inside_folder(entry_path: &Path) -> Option<PathBuf> {
+    let relative_path: PathBuf = entry_path.components().skip(1).collect();
+    let stays_inside = relative_path
+        .components()
+        .all(|component| matches!(component, Component::Normal(_)));
+    stays_inside.then_some(relative_path)
+}
+
+/// Writes the text from `source` to `file` without secrets, and creates the file's folder if it is missing.
+fn write_redacted(source: &mut impl Read, file: &Path, redactor: &Redactor) -> io::Result<()> {
+    let Some(parent) = file.parent() else {
+        return Ok(());
+    };
+    fs::create_dir_all(parent)?;
+
+    let mut contents = Vec::new();
+    source.read_to_end(&mut contents)?;
+    fs::write(file, redactor.apply(&String::from_utf8_lossy(&contents)))
 }
 
 #[cfg(test)]

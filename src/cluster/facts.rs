@@ -51,49 +51,67 @@ impl Cluster {
     }
 
     /// Describes etcd's members, and whether etcd has a quorum.
-    ///
-    /// The member list comes from the first member that has a quorum. If no member has one, it comes from the first
-    /// member that answers at all.
     async fn member_facts(&self) -> Collected<Facts> {
-        for node in self.member_nodes() {
-            if let Ok(members) = member_list(node, QUORUM_TIMEOUT).await {
-                let mut facts = self.describe_members(&members);
-                facts.insert(HAS_QUORUM.to_owned());
-                return Ok(facts);
-            }
+        if let Some(members) = self.member_list_with_quorum().await {
+            let mut facts = self.describe_members(&members);
+            facts.insert(HAS_QUORUM.to_owned());
+            return Ok(facts);
         }
 
-        for node in self.member_nodes() {
-            if let Some(members) = own_member_list(node).await {
-                return Ok(self.describe_members(&members));
-            }
+        match self.local_member_list().await {
+            Some(members) => Ok(self.describe_members(&members)),
+            None => Err(NotCollected::from_error("no member answers")),
         }
-        Err(NotCollected::from_error("no member answers"))
     }
 
-    /// Describes each etcd member in a sentence such as "cp2 is a learner that has not started".
-    fn describe_members(&self, members: &[Member]) -> Facts {
-        let describe = |member: &Member| {
-            let node = self
-                .nodes
-                .iter()
-                .find(|node| member.has_address(node.address));
-            let name = match node {
-                Some(node) => self.short_name(node),
-                None => member.label(),
-            };
-            let role = if member.is_learner {
-                "learner"
-            } else {
-                "voter"
-            };
-            if member.has_started() {
-                format!("{name} is a {role}")
-            } else {
-                format!("{name} is a {role} that has not started")
+    /// The member list of the first member that has a quorum.
+    async fn member_list_with_quorum(&self) -> Option<Vec<Member>> {
+        for node in self.member_nodes() {
+            if let Ok(members) = member_list(node, QUORUM_TIMEOUT).await {
+                return Some(members);
             }
+        }
+        None
+    }
+
+    /// The local copy of the member list on the first member that answers. Reading it needs no quorum.
+    async fn local_member_list(&self) -> Option<Vec<Member>> {
+        for node in self.member_nodes() {
+            if let Some(members) = own_member_list(node).await {
+                return Some(members);
+            }
+        }
+        None
+    }
+
+    fn describe_members(&self, members: &[Member]) -> Facts {
+        members
+            .iter()
+            .map(|member| self.describe_member(member))
+            .collect()
+    }
+
+    /// Describes an etcd member in a sentence such as "cp2 is a learner that has not started".
+    fn describe_member(&self, member: &Member) -> String {
+        let node = self
+            .nodes
+            .iter()
+            .find(|node| member.has_address(node.address));
+        let name = match node {
+            Some(node) => self.short_name(node),
+            None => member.label(),
         };
-        members.iter().map(describe).collect()
+        let role = if member.is_learner {
+            "learner"
+        } else {
+            "voter"
+        };
+
+        if member.has_started() {
+            format!("{name} is a {role}")
+        } else {
+            format!("{name} is a {role} that has not started")
+        }
     }
 
     /// Asks an API server for all Node objects, and describes their labels, annotations and taints.
@@ -108,14 +126,19 @@ impl Cluster {
 
         let mut facts = Facts::new();
         for object in objects {
-            let object_name = object["metadata"]["name"].as_str().unwrap_or_default();
-            let shown_name = match self.nodes.iter().find(|node| node.name == object_name) {
-                Some(node) => self.short_name(node),
-                None => object_name.to_owned(),
-            };
-            facts.extend(describe_node_object(&shown_name, object));
+            let name = self.short_name_of_object(object);
+            facts.extend(describe_node_object(&name, object));
         }
         Ok(facts)
+    }
+
+    /// The short name of the node that a Node object is named after, or the object's own name if there is no such node.
+    fn short_name_of_object(&self, object: &Value) -> String {
+        let object_name = object["metadata"]["name"].as_str().unwrap_or_default();
+        match self.nodes.iter().find(|node| node.name == object_name) {
+            Some(node) => self.short_name(node),
+            None => object_name.to_owned(),
+        }
     }
 
     /// Returns the short name by which a workflow selects this node, such as `cp2`.
@@ -131,27 +154,37 @@ impl Cluster {
     }
 }
 
-/// Describes a Node object in one sentence for each of its labels, kubeadm's annotations, and taints. Taints that follow
-/// the node's conditions are left out, because they come and go by themselves.
+/// Describes a Node object in one sentence for each of its labels, kubeadm's annotations, and lasting taints.
 fn describe_node_object(name: &str, object: &Value) -> Facts {
     let mut facts = Facts::from([format!("{name} has a Node")]);
 
     for label in keys(&object["metadata"]["labels"]) {
         facts.insert(format!("{name} has the label {label}"));
     }
-    for annotation in keys(&object["metadata"]["annotations"]) {
-        if annotation.starts_with(KUBEADM_ANNOTATION_PREFIX) {
-            facts.insert(format!("{name} has the annotation {annotation}"));
-        }
+    for annotation in kubeadm_annotations(object) {
+        facts.insert(format!("{name} has the annotation {annotation}"));
     }
-    for taint in object["spec"]["taints"].as_array().into_iter().flatten() {
-        if let Some(key) = taint["key"].as_str()
-            && !key.starts_with(CONDITION_TAINT_PREFIX)
-        {
-            facts.insert(format!("{name} has the taint {key}"));
-        }
+    for taint in lasting_taints(object) {
+        facts.insert(format!("{name} has the taint {taint}"));
     }
     facts
+}
+
+fn kubeadm_annotations(node_object: &Value) -> impl Iterator<Item = &String> {
+    keys(&node_object["metadata"]["annotations"])
+        .filter(|annotation| annotation.starts_with(KUBEADM_ANNOTATION_PREFIX))
+}
+
+/// The keys of a Node's taints. Those that follow the node's conditions are left out, because they come and go.
+fn lasting_taints(node_object: &Value) -> Vec<&str> {
+    let Some(taints) = node_object["spec"]["taints"].as_array() else {
+        return Vec::new();
+    };
+    taints
+        .iter()
+        .filter_map(|taint| taint["key"].as_str())
+        .filter(|key| !key.starts_with(CONDITION_TAINT_PREFIX))
+        .collect()
 }
 
 fn keys(map: &Value) -> impl Iterator<Item = &String> {

@@ -16,7 +16,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use super::addresses::NetworkOptions;
-use super::api_queries::ApiError;
+use super::api_queries::{ApiError, NodeReadiness};
 use super::cluster_images::ClusterImages;
 use super::fork_readiness::RestartedCluster;
 use super::node::{Node, NodeError, Role, copy_from_container, path, saved_file};
@@ -83,12 +83,12 @@ struct SavedNode {
 
 impl SavedNode {
     /// Describes a node whose archive does not exist yet. Its size is set once it is written.
-    fn without_archive(node: &Node, is_ready: bool) -> Self {
+    fn without_archive(node: &Node, readiness: &NodeReadiness) -> Self {
         Self {
             name: node.name.clone(),
             role: node.role,
             index: node.index,
-            ready: is_ready,
+            ready: readiness.ready.contains(&node.name),
             bytes: 0,
         }
     }
@@ -220,16 +220,20 @@ impl SavedCluster {
             return Err(ForkError::cannot_save(cluster, SaveRefusal::ImageRemoved));
         };
 
-        let mut nodes = Vec::new();
-        for node in &cluster.nodes {
-            let is_ready = readiness.ready.contains(&node.name);
-            nodes.push(SavedNode::without_archive(node, is_ready));
-        }
+        let nodes = cluster
+            .nodes
+            .iter()
+            .map(|node| SavedNode::without_archive(node, &readiness))
+            .collect();
         let saved_at = read_node_time(cluster).await?;
         let network_address = cluster.subnet().address(0);
+        let format = match &spec {
+            Some(spec) => oldest_format_for(spec),
+            None => FORMAT_WITHOUT_SPEC,
+        };
 
         Ok(Self {
-            format: spec.as_ref().map_or(FORMAT_WITHOUT_SPEC, oldest_format_for),
+            format,
             name: cluster.name.clone(),
             kubernetes: cluster.kubernetes.clone(),
             time: saved_at,
@@ -310,7 +314,8 @@ impl SavedCluster {
         }
 
         let saved: Self = serde_json::from_value(json)?;
-        if saved.nodes.is_empty() || !saved.nodes.iter().all(SavedNode::has_valid_index) {
+        let are_indexes_valid = saved.nodes.iter().all(SavedNode::has_valid_index);
+        if saved.nodes.is_empty() || !are_indexes_valid {
             return Err(io::Error::other("its list of nodes is invalid"));
         }
         Ok(saved)
@@ -338,13 +343,19 @@ impl SavedCluster {
             return Ok(image);
         }
 
-        let image = self.image.clone();
-        let Some(original_id) = self.unpacked_from.clone() else {
-            let id = self.image_id.clone();
-            return Err(ForkError::ImageMissing { image, id });
+        let Some(original_id) = &self.unpacked_from else {
+            return Err(ForkError::ImageMissing {
+                image: self.image.clone(),
+                id: self.image_id.clone(),
+            });
         };
-        let copy = engine.inspect_image(&image).await?;
-        copy.ok_or(ForkError::UnpackedImageMissing { image, original_id })
+        match engine.inspect_image(&self.image).await? {
+            Some(copy_with_same_name) => Ok(copy_with_same_name),
+            None => Err(ForkError::UnpackedImageMissing {
+                image: self.image.clone(),
+                original_id: original_id.clone(),
+            }),
+        }
     }
 
     /// Plans a fork: a new cluster that starts from the saved files. Its certificates and etcd's member list contain names and addresses,

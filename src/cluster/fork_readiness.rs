@@ -144,10 +144,7 @@ impl RestartedCluster<'_> {
         };
 
         for pod in pods {
-            let is_on_expected_node = node_names
-                .iter()
-                .any(|name| pod["spec"]["nodeName"] == *name);
-            if is_on_expected_node && !is_ready_again(pod, self.saved_at) {
+            if runs_on_one_of(pod, node_names) && !is_ready_again(pod, self.saved_at) {
                 return Err(NotReady::Dns);
             }
         }
@@ -193,13 +190,19 @@ async fn delete_leader_leases(control_plane: &Node) {
     let _ = control_plane.run(&argv, KUBECTL_TIMEOUT).await;
 }
 
+fn runs_on_one_of(pod: &Value, node_names: &[String]) -> bool {
+    let node_of_pod = &pod["spec"]["nodeName"];
+    node_names.iter().any(|name| node_of_pod == name)
+}
+
 /// Whether the pod's container is ready and has started after the cluster was saved. An earlier start shows that this is only the saved
 /// status.
 fn is_ready_again(pod: &Value, saved_at: Timestamp) -> bool {
     let container = &pod["status"]["containerStatuses"][0];
-    let started_at = parse_time(&container["state"]["running"]["startedAt"]);
-
-    container["ready"] == true && started_at.is_some_and(|started_at| started_at > saved_at)
+    let Some(started_at) = parse_time(&container["state"]["running"]["startedAt"]) else {
+        return false;
+    };
+    container["ready"] == true && started_at > saved_at
 }
 
 fn renew_time(lease: &str) -> Option<Timestamp> {

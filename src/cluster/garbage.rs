@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use super::remove::remove_by_labels;
 use crate::engine::label::{self, Labels};
 use crate::engine::ownership::owner_liveness;
-use crate::engine::{ContainerEngine, EngineError};
+use crate::engine::{Container, ContainerEngine, EngineError, Network, Volume};
 use crate::sys::owner::{Liveness, Uncertainty};
 
 /// The result of [`collect_garbage`].
@@ -44,19 +44,11 @@ pub async fn collect_garbage(
     limit: Duration,
     hard_stop: &CancellationToken,
 ) -> Result<GarbageReport, EngineError> {
-    let owner_filter = [label::OWNER.to_owned()];
-    let containers = engine.list_containers(&owner_filter).await?;
-    let volumes = engine.list_volumes(&owner_filter).await?;
-    let networks = engine.list_networks(&owner_filter).await?;
-
-    let mut object_labels: Vec<&Labels> = Vec::new();
-    object_labels.extend(containers.iter().map(|container| &container.labels));
-    object_labels.extend(volumes.iter().map(|volume| &volume.labels));
-    object_labels.extend(networks.iter().map(|network| &network.labels));
+    let objects = OwnedObjects::list(engine).await?;
 
     let mut report = GarbageReport::default();
-    for (run, labels) in find_distinct_runs(object_labels) {
-        match owner_liveness(labels, &containers) {
+    for (run, labels) in find_distinct_runs(objects.labels()) {
+        match owner_liveness(labels, &objects.containers) {
             Some(Liveness::Ended) => {
                 let removal =
                     remove_by_labels(engine, &run.label_filters(), limit, hard_stop).await;
@@ -73,6 +65,33 @@ pub async fn collect_garbage(
         }
     }
     Ok(report)
+}
+
+/// The containers, volumes and networks that have an owner label.
+struct OwnedObjects {
+    containers: Vec<Container>,
+    volumes: Vec<Volume>,
+    networks: Vec<Network>,
+}
+
+impl OwnedObjects {
+    async fn list(engine: &dyn ContainerEngine) -> Result<Self, EngineError> {
+        let owner_filter = [label::OWNER.to_owned()];
+        Ok(Self {
+            containers: engine.list_containers(&owner_filter).await?,
+            volumes: engine.list_volumes(&owner_filter).await?,
+            networks: engine.list_networks(&owner_filter).await?,
+        })
+    }
+
+    /// The labels of each object.
+    fn labels(&self) -> Vec<&Labels> {
+        let mut labels = Vec::new();
+        labels.extend(self.containers.iter().map(|container| &container.labels));
+        labels.extend(self.volumes.iter().map(|volume| &volume.labels));
+        labels.extend(self.networks.iter().map(|network| &network.labels));
+        labels
+    }
 }
 
 /// A run, and the process that owns its objects. The id alone is not unique: builds are named after their process ids, which repeat on other machines.

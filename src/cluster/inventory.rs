@@ -23,6 +23,16 @@ pub(super) const LOAD_BALANCER_ROLE: &str = "external-load-balancer";
 /// The role label of an external etcd, as in kinder.
 pub(super) const EXTERNAL_ETCD_ROLE: &str = "external-etcd";
 
+/// The host port of a cluster whose endpoint is not published on the host.
+const NO_HOST_PORT: u16 = 0;
+
+/// How an existing cluster is reached.
+struct ClusterAccess {
+    network: ClusterNetwork,
+    /// The port on the host that leads to an API server.
+    host_port: u16,
+}
+
 /// The containers of an existing cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExistingCluster {
@@ -75,47 +85,63 @@ impl ExistingCluster {
     }
 
     /// Returns the workflow settings that this cluster was created from, which its nodes keep in a label.
-    ///
-    /// joinder 0.2.0 did not write that label, so for its clusters the result only says whether there is a load balancer.
     pub(crate) fn spec(&self) -> ClusterSpec {
-        self.nodes
-            .first()
-            .and_then(stored_spec)
-            .unwrap_or_else(|| ClusterSpec {
-                load_balancer: Some(self.load_balancer.is_some()),
-                ..ClusterSpec::default()
-            })
+        if let Some(first_node) = self.nodes.first()
+            && let Some(spec) = stored_spec(first_node)
+        {
+            return spec;
+        }
+
+        // the nodes of joinder 0.2.0 have no such label
+        ClusterSpec {
+            load_balancer: Some(self.load_balancer.is_some()),
+            ..ClusterSpec::default()
+        }
     }
 
-    /// Finds the cluster's network, and the port on the host that leads to an API server. That port is 0 if the container does not
-    /// publish one.
-    async fn find_network_and_host_port(
+    /// Finds the cluster's network, and the port on the host that leads to an API server.
+    async fn find_access(
         &self,
         first_node: &Node,
         engine: &dyn ContainerEngine,
-    ) -> Result<(ClusterNetwork, u16), EngineError> {
+    ) -> Result<ClusterAccess, EngineError> {
         // Unlike a listed container, an inspected one has its address and ports.
         let node = engine.inspect_container(&first_node.name).await?;
-        let mut network = ClusterNetwork {
+        let load_balancer = self.inspect_reachable_load_balancer(engine).await?;
+
+        let mut options = NetworkOptions::from_spec(&self.spec());
+        if load_balancer.is_none() && options.endpoint.has_load_balancer() {
+            options.endpoint = Endpoint::FirstNode;
+            options.endpoint_port = options.api_port;
+        }
+        let network = ClusterNetwork {
             name: self.name.clone(),
             subnet: Subnet::containing(node.address.unwrap_or(Ipv4Addr::UNSPECIFIED)),
-            options: NetworkOptions::from_spec(&self.spec()),
+            options,
         };
 
-        let load_balancer = match &self.load_balancer {
-            Some(listed) => Some(engine.inspect_container(&listed.name).await?),
-            None => None,
+        let endpoint_container = load_balancer.unwrap_or(node);
+        let published_port = endpoint_container.ports.get(&options.endpoint_port);
+        Ok(ClusterAccess {
+            network,
+            host_port: published_port.copied().unwrap_or(NO_HOST_PORT),
+        })
+    }
+
+    /// Returns `None` if the cluster has no load balancer, or if its container has no address.
+    async fn inspect_reachable_load_balancer(
+        &self,
+        engine: &dyn ContainerEngine,
+    ) -> Result<Option<Container>, EngineError> {
+        let Some(listed) = &self.load_balancer else {
+            return Ok(None);
         };
-        // Without a load balancer that has an address, the first node serves as the endpoint.
-        let load_balancer = load_balancer.filter(|container| container.address.is_some());
-        if load_balancer.is_none() && network.options.endpoint.has_load_balancer() {
-            network.options.endpoint = Endpoint::FirstNode;
-            network.options.endpoint_port = network.options.api_port;
+
+        let inspected = engine.inspect_container(&listed.name).await?;
+        if inspected.address.is_none() {
+            return Ok(None);
         }
-
-        let ports = load_balancer.unwrap_or(node).ports;
-        let host_port = ports.get(&network.options.endpoint_port).copied();
-        Ok((network, host_port.unwrap_or(0)))
+        Ok(Some(inspected))
     }
 
     /// The tag of etcd's image, from a label of the node image. Returns `None` if that image was removed or has no such label.
@@ -237,27 +263,21 @@ pub async fn attach(
 
     let NodesByState { running, absent } = attach_nodes(engine, &existing.nodes, limit).await?;
     // workers are sorted last, so the first running node is only a worker if no other kind of node runs
-    let first_node = match running.first() {
-        Some(node) if node.role != Role::Worker => node,
-        _ => {
-            return Err(InventoryError::Down {
-                name: name.to_owned(),
-                states: existing.describe_node_states(),
-            });
-        }
+    let Some(first_node) = running.first().filter(|node| node.role != Role::Worker) else {
+        return Err(InventoryError::Down {
+            name: name.to_owned(),
+            states: existing.describe_node_states(),
+        });
     };
 
     let spec = existing.spec();
-    let (network, host_port) = existing
-        .find_network_and_host_port(first_node, engine.as_ref())
-        .await?;
+    let ClusterAccess { network, host_port } =
+        existing.find_access(first_node, engine.as_ref()).await?;
     let endpoint = network.endpoint(first_node.index);
     let kubernetes = read_kubernetes_version_or_empty(first_node).await;
     let etcd_tag = existing.find_etcd_tag(engine.as_ref()).await?;
-    let external_etcd = existing
-        .external_etcd
-        .as_ref()
-        .map(|_| external_etcd_url(&network));
+    let has_external_etcd = existing.external_etcd.is_some();
+    let external_etcd = has_external_etcd.then(|| external_etcd_url(&network));
     let load_balancer = existing
         .load_balancer
         .map(|container| Arc::new(LoadBalancer::existing(container.name, engine.clone())));
@@ -326,10 +346,10 @@ pub(super) async fn attach_node(
     };
 
     let role = node_role(listed);
+    let cluster_has_disks = stored_spec(&inspected).is_some_and(|spec| spec.disks);
     let identity = NodeIdentity {
         role,
-        has_disks: role == Role::ControlPlane
-            && stored_spec(&inspected).is_some_and(|spec| spec.disks),
+        has_disks: cluster_has_disks && role == Role::ControlPlane,
         index: node_index(&inspected),
         name: inspected.name,
         address,

@@ -49,10 +49,8 @@ impl Cluster {
             return Ok(text);
         }
 
-        Ok(replace_server(
-            &text,
-            &format!("https://127.0.0.1:{}", self.host_port),
-        ))
+        let url_on_host = format!("https://127.0.0.1:{}", self.host_port);
+        Ok(replace_server(&text, &url_on_host))
     }
 
     /// Writes a kubeconfig for use on the host to `file`, readable only by its owner. Its first line names the run, so that the removal

@@ -38,15 +38,7 @@ impl LoadBalancer {
         overrides: &FileOverrides,
         engine: &Arc<dyn ContainerEngine>,
     ) -> Result<Self, EngineError> {
-        spec.entrypoint = vec![
-            agent::PROGRAM_PATH.into(),
-            agent::SUBCOMMAND.into(),
-            "--balance".into(),
-            network.endpoint_port.to_string(),
-        ];
-        if network.endpoint == Endpoint::TcpLoadBalancer {
-            spec.entrypoint.push("--tcp-checks".into());
-        }
+        spec.entrypoint = command_line(network);
         spec.stop_signal = Some("SIGTERM".into());
         engine.create_container(&spec).await?;
 
@@ -150,6 +142,20 @@ impl LoadBalancer {
             specific_hint: None,
         }
     }
+}
+
+/// The command line that runs joinder's agent as a load balancer.
+fn command_line(network: NetworkOptions) -> Vec<String> {
+    let mut argv = vec![
+        agent::PROGRAM_PATH.into(),
+        agent::SUBCOMMAND.into(),
+        "--balance".into(),
+        network.endpoint_port.to_string(),
+    ];
+    if network.endpoint == Endpoint::TcpLoadBalancer {
+        argv.push("--tcp-checks".into());
+    }
+    argv
 }
 
 /// The text of the load balancer's file: a comment, then a line `ADDRESS:PORT NODE` for each backend.

@@ -16,27 +16,50 @@ pub(crate) async fn check_names_are_free(
     topology: &Topology,
     engine: &dyn ContainerEngine,
 ) -> Result<(), CreateError> {
-    let name = &topology.name;
+    check_cluster_name_is_free(&topology.name, engine).await?;
+    check_network_names_are_free(&topology.name, engine).await?;
+    check_container_names_are_free(topology, engine).await
+}
 
-    let cluster_containers = engine
-        .list_containers(&[format!("{}={name}", label::CLUSTER)])
-        .await?;
-    if let Some(container) = cluster_containers.first() {
+async fn check_cluster_name_is_free(
+    name: &str,
+    engine: &dyn ContainerEngine,
+) -> Result<(), CreateError> {
+    let cluster_filter = [format!("{}={name}", label::CLUSTER)];
+    let containers = engine.list_containers(&cluster_filter).await?;
+
+    if let Some(container) = containers.first() {
         return Err(CreateError::ClusterExists {
-            name: name.clone(),
-            creator: describe_creator(&container.labels, &cluster_containers),
+            name: name.to_owned(),
+            creator: describe_creator(&container.labels, &containers),
         });
     }
+    Ok(())
+}
+
+/// Checks the names of both networks of a cluster that has no containers.
+async fn check_network_names_are_free(
+    cluster_name: &str,
+    engine: &dyn ContainerEngine,
+) -> Result<(), CreateError> {
+    let needed_names = [cluster_name.to_owned(), second_network_name(cluster_name)];
+    let no_containers = [];
 
     for network in engine.list_networks(&[]).await? {
-        if network.name == *name || network.name == second_network_name(name) {
+        if needed_names.contains(&network.name) {
             return Err(CreateError::NetworkExists {
                 name: network.name,
-                creator: describe_creator(&network.labels, &cluster_containers),
+                creator: describe_creator(&network.labels, &no_containers),
             });
         }
     }
+    Ok(())
+}
 
+async fn check_container_names_are_free(
+    topology: &Topology,
+    engine: &dyn ContainerEngine,
+) -> Result<(), CreateError> {
     let needed_names = topology.container_names();
     for container in engine.list_containers(&[]).await? {
         if needed_names.contains(&container.name) {

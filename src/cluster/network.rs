@@ -23,6 +23,13 @@ fn nth_subnet(number: u8) -> Subnet {
     Subnet([10, 213, number])
 }
 
+/// All 256 subnets of [`NETWORK_RANGE`], beginning with the one whose third byte is `first_number`.
+fn subnets_starting_at(first_number: u8) -> impl Iterator<Item = Subnet> {
+    (first_number..=u8::MAX)
+        .chain(0..first_number)
+        .map(nth_subnet)
+}
+
 /// Counts the /24 subnets of [`NETWORK_RANGE`] that none of these networks overlaps.
 pub(crate) fn count_free_subnets(networks: &[Network]) -> usize {
     (0..=u8::MAX)
@@ -40,9 +47,11 @@ pub(super) fn overlaps(network: &Network, subnet: Subnet) -> bool {
     let Some(network_range) = network.subnet.as_deref().and_then(parse_address_range) else {
         return false;
     };
+    let (network_start, network_end) = network_range.into_inner();
     let subnet_start = u32::from(subnet.address(0));
     let subnet_end = u32::from(subnet.address(u8::MAX));
-    *network_range.start() <= subnet_end && subnet_start <= *network_range.end()
+
+    network_start <= subnet_end && subnet_start <= network_end
 }
 
 /// The addresses of a CIDR block such as `10.213.0.0/16`, as numbers; `None` if the text is not an IPv4 block.
@@ -67,8 +76,7 @@ pub(crate) fn parse_address_range(cidr: &str) -> Option<RangeInclusive<u32>> {
 /// overlaps with it, the next free one is chosen.
 pub(crate) fn preferred_subnet(name: &str, networks: &[Network]) -> Subnet {
     let first_number = subnet_number_of_name(name);
-    let mut subnets = (0..=u8::MAX).map(|offset| nth_subnet(first_number.wrapping_add(offset)));
-    subnets
+    subnets_starting_at(first_number)
         .find(|subnet| is_free(*subnet, networks))
         .unwrap_or(nth_subnet(first_number))
 }
@@ -109,19 +117,12 @@ async fn create_in_free_subnet(
     spec: &NetworkSpec,
 ) -> Result<Subnet, EngineError> {
     let networks = engine.list_networks(&[]).await?;
-    let taken_subnets: Vec<String> = networks
-        .into_iter()
-        .filter_map(|network| network.subnet)
-        .collect();
     let first_number = first_subnet_to_try(&spec.name, &spec.labels);
+    let candidates =
+        subnets_starting_at(first_number).filter(|subnet| !is_subnet_of_any(*subnet, &networks));
 
     let mut last_error = None;
-    for offset in 0..=u8::MAX {
-        let subnet = nth_subnet(first_number.wrapping_add(offset));
-        if taken_subnets.contains(&subnet.to_string()) {
-            continue;
-        }
-
+    for subnet in candidates {
         match create_in_subnet(engine, spec, subnet).await {
             Ok(created) => return Ok(created),
             // another run took the subnet after the list was read, or it overlaps with a larger network
@@ -130,6 +131,12 @@ async fn create_in_free_subnet(
         }
     }
     Err(last_error.unwrap_or_else(|| no_free_subnet_error(&spec.name)))
+}
+
+/// Whether one of the networks has exactly this subnet.
+fn is_subnet_of_any(subnet: Subnet, networks: &[Network]) -> bool {
+    let cidr = Some(subnet.to_string());
+    networks.iter().any(|network| network.subnet == cidr)
 }
 
 /// The third byte of the subnet at which the search for a free one begins.
@@ -172,26 +179,28 @@ async fn create_in_subnet(
         subnet,
         ..spec.clone()
     };
-    let Err(mut error) = engine.create_network(&spec).await else {
-        return Ok(subnet);
-    };
-
-    if error.has_kind(EngineErrorKind::SubnetTaken) {
-        let in_use = describe_subnets_in_use(engine).await;
-        error.message = format!(
-            "{} (wanted {subnet}; in use: {in_use}): choose another `subnet`, or leave it out",
-            error.message
-        );
+    match engine.create_network(&spec).await {
+        Ok(()) => Ok(subnet),
+        Err(mut error) if error.has_kind(EngineErrorKind::SubnetTaken) => {
+            let in_use = describe_subnets_in_use(engine).await;
+            error.message = format!(
+                "{} (wanted {subnet}; in use: {in_use}): choose another `subnet`, or leave it out",
+                error.message
+            );
+            Err(error)
+        }
+        Err(error) => Err(error),
     }
-    Err(error)
 }
 
 async fn describe_subnets_in_use(engine: &dyn ContainerEngine) -> String {
     let networks = engine.list_networks(&[]).await.unwrap_or_default();
-    let entries: Vec<String> = networks
-        .into_iter()
-        .filter_map(|network| Some(format!("{} {}", network.name, network.subnet?)))
-        .collect();
+    let mut entries = Vec::new();
+    for network in networks {
+        if let Some(subnet) = network.subnet {
+            entries.push(format!("{} {subnet}", network.name));
+        }
+    }
     entries.join(", ")
 }
 

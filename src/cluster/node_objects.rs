@@ -24,24 +24,23 @@ impl NodeObject {
     /// Reads the name, the Ready condition and the addresses of a Node object. Returns `None` if it has no name.
     fn parse(object: &Value) -> Option<Self> {
         let name = object["metadata"]["name"].as_str()?;
-
-        let mut addresses = Vec::new();
-        if let Some(entries) = object["status"]["addresses"].as_array() {
-            for entry in entries {
-                // the list also has the host name, which does not parse
-                if let Some(text) = entry["address"].as_str()
-                    && let Ok(address) = text.parse()
-                {
-                    addresses.push(address);
-                }
-            }
-        }
-
         Some(Self {
             name: name.to_owned(),
             is_ready: is_node_ready(object),
-            addresses,
+            addresses: Self::parse_addresses(object),
         })
+    }
+
+    /// The IP addresses in a Node's `status.addresses`. That list also has the host name, which is left out.
+    fn parse_addresses(object: &Value) -> Vec<IpAddr> {
+        let Some(entries) = object["status"]["addresses"].as_array() else {
+            return Vec::new();
+        };
+        entries
+            .iter()
+            .filter_map(|entry| entry["address"].as_str())
+            .filter_map(|text| text.parse().ok())
+            .collect()
     }
 
     /// Finds the Node object of a container by its address, or by its name as long as the kubelet has not reported an address.
@@ -50,13 +49,14 @@ impl NodeObject {
         container_name: &str,
         address: IpAddr,
     ) -> Option<&'a Self> {
-        // An object from an earlier join may have the same address: prefer one that is Ready, then one with the container's name.
+        // An object from an earlier join may have the same address. Being Ready counts first, then the name.
         let by_address = objects
             .iter()
             .filter(|object| object.addresses.contains(&address))
             .max_by_key(|object| (object.is_ready, object.name == container_name));
+        let by_name = objects.iter().find(|object| object.name == container_name);
 
-        by_address.or_else(|| objects.iter().find(|object| object.name == container_name))
+        by_address.or(by_name)
     }
 }
 

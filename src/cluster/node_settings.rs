@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use super::node::{NodeFile, Role};
 use super::selector_term::{TermMatch, match_term};
-use crate::workflow::NodeSettings;
+use crate::workflow::{NodeSettings, OrderedMap, Scalar, Selector};
 
 /// systemd does not pass its own environment on to services.
 const SERVICE_ENV_FILE: &str = "/etc/systemd/system.conf.d/joinder-env.conf";
@@ -36,12 +36,8 @@ impl MergedNodeSettings {
         if entry.hostname.is_some() {
             self.hostname.clone_from(&entry.hostname);
         }
-        for (name, value) in &entry.env.0 {
-            self.env.insert(name.clone(), value.0.clone());
-        }
-        for (path, text) in &entry.files.0 {
-            self.files.insert(path.clone(), text.0.clone());
-        }
+        self.env.extend(to_text_map(&entry.env));
+        self.files.extend(to_text_map(&entry.files));
         self.mounts.extend_from_slice(&entry.mounts);
         self.kubeadm.extend(entry.kubeadm.clone());
     }
@@ -51,7 +47,8 @@ impl MergedNodeSettings {
     pub(super) fn node_files(&self) -> Vec<NodeFile> {
         let mut files = Vec::new();
         for (path, text) in &self.files {
-            let mode = if text.starts_with("#!") { 0o755 } else { 0o644 };
+            let is_script = text.starts_with("#!");
+            let mode = if is_script { 0o755 } else { 0o644 };
             files.push(NodeFile::new(path, mode, text.as_str()));
         }
         if !self.env.is_empty() {
@@ -76,12 +73,23 @@ impl MergedNodeSettings {
     }
 }
 
+/// Converts a map in a workflow, such as `env`, to plain texts.
+pub(super) fn to_text_map(OrderedMap(entries): &OrderedMap<Scalar>) -> BTreeMap<String, String> {
+    let mut texts = BTreeMap::new();
+    for (key, Scalar(value)) in entries {
+        texts.insert(key.clone(), value.clone());
+    }
+    texts
+}
+
 /// Returns whether an entry of a workflow's `cluster.nodes` applies to the node with this container name and role.
 fn selects(entry: &NodeSettings, name: &str, role: Role) -> bool {
     // A container's name ends with its number within its role, as in `joinder-control-plane-1`.
     let is_first = role == Role::ControlPlane && name.ends_with("-1");
-    let mut terms = entry.nodes.0.iter();
-    terms.any(|term| match_term(term, name, role, is_first) == TermMatch::Selected)
+    let Selector(terms) = &entry.nodes;
+    terms
+        .iter()
+        .any(|term| match_term(term, name, role, is_first) == TermMatch::Selected)
 }
 
 #[cfg(test)]

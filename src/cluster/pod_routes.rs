@@ -1,6 +1,7 @@
 //! Gives the nodes of a cluster their pods' ranges, and the routes to each other's.
 
 use futures_util::future::try_join_all;
+use ipnet::IpNet;
 
 use super::addresses::Host;
 use super::node::{NodeError, PodNetwork, PodRoute};
@@ -12,10 +13,9 @@ use crate::workflow::IpVersion;
 /// The pod network as the node with `own_index` needs it: the ranges of its own pods, and routes to the pods of each other node.
 pub(super) fn pod_network(own_index: u8, subnet: Subnet, ranges: &PodRanges) -> PodNetwork {
     let mut routes = Vec::new();
-    for (&index, ranges_of_node) in ranges.iter().filter(|(index, _)| **index != own_index) {
-        for &range in ranges_of_node {
-            let via = Host::node(index).address(subnet, IpVersion::of(range.addr()));
-            routes.push(PodRoute { range, via });
+    for (&index, ranges_of_node) in ranges {
+        if index != own_index {
+            routes.extend(routes_via(Host::node(index), subnet, ranges_of_node));
         }
     }
 
@@ -23,6 +23,14 @@ pub(super) fn pod_network(own_index: u8, subnet: Subnet, ranges: &PodRanges) -> 
         ranges: ranges.get(&own_index).cloned().unwrap_or_default(),
         routes,
     }
+}
+
+/// A route to each of these ranges of pods, through the node's address of the same version of IP.
+fn routes_via(node: Host, subnet: Subnet, ranges: &[IpNet]) -> impl Iterator<Item = PodRoute> {
+    ranges.iter().map(move |&range| PodRoute {
+        range,
+        via: node.address(subnet, IpVersion::of(range.addr())),
+    })
 }
 
 impl Cluster {
@@ -35,7 +43,8 @@ impl Cluster {
         indexes.extend(self.absent.iter().map(|node| node.index));
         indexes.sort_unstable();
 
-        subnet.assign(&indexes, Some(self.subnet()), &PodRanges::new())
+        let no_existing_ranges = PodRanges::new();
+        subnet.assign(&indexes, Some(self.subnet()), &no_existing_ranges)
     }
 
     /// Reads the address ranges of each node's pods from the node, and records them in `self`. This is needed for a

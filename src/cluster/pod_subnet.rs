@@ -48,14 +48,8 @@ impl Default for PodSubnets {
 
 impl PodSubnets {
     pub(crate) fn default_for(family: IpFamily) -> Self {
-        Self(
-            family
-                .versions()
-                .iter()
-                .copied()
-                .map(PodSubnet::default_for)
-                .collect(),
-        )
+        let versions = family.versions().iter().copied();
+        Self(versions.map(PodSubnet::default_for).collect())
     }
 
     /// Returns the subnets of the pods, separated by commas as in kubeadm's `podSubnet`.
@@ -76,20 +70,30 @@ impl PodSubnets {
         node_network: Option<Subnet>,
         existing: &PodRanges,
     ) -> Result<PodRanges, PodSubnetError> {
-        let mut assigned = PodRanges::new();
-        for (position, subnet) in self.0.iter().enumerate() {
-            // Each node lists its ranges in the same order as `self` lists the subnets.
-            let existing_of_version = existing
-                .iter()
-                .filter_map(|(index, ranges)| Some((*index, *ranges.get(position)?)))
-                .collect();
+        let Self(subnets) = self;
 
-            for (index, range) in subnet.assign(node_indexes, node_network, &existing_of_version)? {
-                assigned.entry(index).or_default().push(range);
+        let mut assigned = PodRanges::new();
+        for (version_position, subnet) in subnets.iter().enumerate() {
+            let old_ranges = ranges_of_version(existing, version_position);
+            let new_ranges = subnet.assign(node_indexes, node_network, &old_ranges)?;
+            for (node_index, range) in new_ranges {
+                assigned.entry(node_index).or_default().push(range);
             }
         }
         Ok(assigned)
     }
+}
+
+/// Each node's range of one version of IP. `version_position` is 0 for the cluster's first version, and 1 for its
+/// second.
+fn ranges_of_version(all_ranges: &PodRanges, version_position: usize) -> RangesOfVersion {
+    let mut ranges = RangesOfVersion::new();
+    for (node_index, ranges_of_node) in all_ranges {
+        if let Some(range) = ranges_of_node.get(version_position) {
+            ranges.insert(*node_index, *range);
+        }
+    }
+    ranges
 }
 
 pub(super) fn join_ranges(ranges: impl Iterator<Item = IpNet>) -> String {
@@ -205,15 +209,7 @@ impl PodSubnet {
         existing: &RangesOfVersion,
     ) -> Result<RangesOfVersion, PodSubnetError> {
         self.validate()?;
-
-        let all_ranges = self.split_into_ranges();
-        if all_ranges.len() < node_indexes.len() {
-            return Err(PodSubnetError::TooSmall {
-                subnet: *self,
-                ranges: all_ranges.len(),
-                nodes: node_indexes.len(),
-            });
-        }
+        let all_ranges = self.split_for_nodes(node_indexes.len())?;
 
         let mut assigned = existing.clone();
         assigned.retain(|index, _| node_indexes.contains(index));
@@ -222,10 +218,9 @@ impl PodSubnet {
                 continue;
             }
 
-            let mut candidates = wrapping_around_from(&all_ranges, usize::from(index));
-            let Some(range) =
-                candidates.find(|range| self.is_free(*range, node_network, &assigned))
-            else {
+            let first_free_range = wrapping_around_from(&all_ranges, usize::from(index))
+                .find(|range| self.is_free(*range, node_network, &assigned));
+            let Some(range) = first_free_range else {
                 return Err(self.overlap_error(node_network));
             };
             assigned.insert(index, range);
@@ -233,12 +228,21 @@ impl PodSubnet {
         Ok(assigned)
     }
 
-    /// All ranges of one node's size in the pod subnet. The list is empty if the subnet is smaller than one range.
-    fn split_into_ranges(&self) -> Vec<IpNet> {
-        match self.pods.subnets(self.node_prefix) {
+    /// Divides the pod subnet into ranges of one node's size, and checks that there are enough for `node_count` nodes.
+    fn split_for_nodes(&self, node_count: usize) -> Result<Vec<IpNet>, PodSubnetError> {
+        let ranges = match self.pods.subnets(self.node_prefix) {
             Ok(ranges) => ranges.collect(),
-            Err(_) => Vec::new(),
+            Err(_smaller_than_one_range) => Vec::new(),
+        };
+
+        if ranges.len() < node_count {
+            return Err(PodSubnetError::TooSmall {
+                subnet: *self,
+                ranges: ranges.len(),
+                nodes: node_count,
+            });
         }
+        Ok(ranges)
     }
 
     /// Checks that the pod subnet can be routed, and that it can be divided into ranges with the prefix length `node_prefix`, one for the

@@ -13,7 +13,7 @@ use super::host_port::{HostPort, free_ports};
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
 use super::load_balancer::LoadBalancer;
 use super::network_files::network_files;
-use super::node::{Node, NodeError, NodePlan, Role, disk_files, path};
+use super::node::{Node, NodeError, NodeFile, NodePlan, Role, disk_files, path};
 use super::node_settings::MergedNodeSettings;
 use super::pod_routes::pod_network;
 use super::pod_subnet::PodRanges;
@@ -128,23 +128,11 @@ impl<'a> Provisioner<'a> {
     }
 
     /// Works out all that is needed to create one node of the topology: its address, the network of its pods, its container, and its files.
-    ///
-    /// Only a cluster of etcd without Kubernetes has an `etcd_authority`. No kubeadm makes certificates there, so they are issued here.
     fn plan_node(&self, node: &PlannedNode) -> Result<NodePlan, CreateError> {
         let address = self.network.address(node.host());
         let entries = &self.options.topology.spec.nodes;
         let settings = MergedNodeSettings::for_node(entries, &node.name, node.role);
-
-        let mut files = settings.node_files();
-        files.extend(network_files(self.network, node.host()));
-        if self.options.topology.spec.disks && node.role == Role::ControlPlane {
-            files.extend(disk_files());
-        }
-        if let Some(authority) = &self.etcd_authority {
-            files.extend(etcd_only::issue_certificates(
-                authority, &node.name, address,
-            )?);
-        }
+        let files = self.node_files(node, &settings)?;
 
         Ok(NodePlan {
             name: node.name.clone(),
@@ -159,6 +147,27 @@ impl<'a> Provisioner<'a> {
         })
     }
 
+    /// The files that depend on the workflow, and are written into a node before it starts.
+    fn node_files(
+        &self,
+        node: &PlannedNode,
+        settings: &MergedNodeSettings,
+    ) -> Result<Vec<NodeFile>, CreateError> {
+        let mut files = settings.node_files();
+        files.extend(network_files(self.network, node.host()));
+        if self.options.topology.spec.disks && node.role == Role::ControlPlane {
+            files.extend(disk_files());
+        }
+
+        // only a cluster without Kubernetes has this CA, because no kubeadm makes etcd's certificates there
+        if let Some(authority) = &self.etcd_authority {
+            let address = self.network.address(node.host());
+            let certificates = etcd_only::issue_certificates(authority, &node.name, address)?;
+            files.extend(certificates);
+        }
+        Ok(files)
+    }
+
     /// Returns the settings that connect a container to the cluster's own network, with the fixed addresses of `host`.
     fn first_attachment(&self, host: Host) -> Option<NetworkAttachment> {
         self.network.attachments(host).into_iter().next()
@@ -166,21 +175,11 @@ impl<'a> Provisioner<'a> {
 
     /// The name, image, labels and networks of a node's container. What depends on its role is added when it is created.
     fn node_container(&self, node: &PlannedNode, settings: MergedNodeSettings) -> ContainerSpec {
-        let role_label = self.role_label.unwrap_or(node.role.as_str());
-        let mut labels = self.container_labels(role_label);
-        labels.insert(label::INDEX.into(), node.index.to_string());
-        if let Ok(spec) = serde_json::to_string(&self.options.topology.spec) {
-            labels.insert(label::SPEC.into(), spec);
-        }
-
         // tells systemd that it runs in a container
         let mut env = vec!["container=docker".to_owned()];
-        env.extend(
-            settings
-                .env
-                .iter()
-                .map(|(name, value)| format!("{name}={value}")),
-        );
+        for (name, value) in &settings.env {
+            env.push(format!("{name}={value}"));
+        }
 
         // The cluster's own network comes first, followed by its second network if it has one.
         let mut attachments = self.network.attachments(node.host()).into_iter();
@@ -189,13 +188,24 @@ impl<'a> Provisioner<'a> {
             hostname: settings.hostname,
             hosts: self.network.hosts_entries(),
             image: self.options.images.for_nodes().to_owned(),
-            labels,
+            labels: self.node_labels(node),
             env,
             binds: settings.mounts,
             network: attachments.next(),
             second_network: attachments.next(),
             ..ContainerSpec::default()
         }
+    }
+
+    /// The labels of a node's container. Later commands read the node's index and the cluster's settings from them.
+    fn node_labels(&self, node: &PlannedNode) -> Labels {
+        let role_label = self.role_label.unwrap_or(node.role.as_str());
+        let mut labels = self.container_labels(role_label);
+        labels.insert(label::INDEX.into(), node.index.to_string());
+        if let Ok(spec) = serde_json::to_string(&self.options.topology.spec) {
+            labels.insert(label::SPEC.into(), spec);
+        }
+        labels
     }
 
     /// The labels of a container with this role. For kinder's commands they include kind's labels.
@@ -253,36 +263,41 @@ impl<'a> Provisioner<'a> {
         &self,
         preferred_port: u16,
     ) -> Result<Option<StartedLoadBalancer>, CreateError> {
-        let options = self.options;
-        if !options.topology.has_load_balancer() {
+        if !self.options.topology.has_load_balancer() {
             return Ok(None);
         }
 
-        let name = options.topology.load_balancer_name();
+        let name = self.options.topology.load_balancer_name();
+        let engine = self.options.engine.as_ref();
         let mut host_port = HostPort::new(preferred_port);
+        loop {
+            match self.start_load_balancer(host_port.number).await {
+                Ok(started) => return Ok(Some(started)),
+                Err(error) => {
+                    host_port
+                        .prepare_retry_or_fail(error, &name, engine)
+                        .await?;
+                }
+            }
+        }
+    }
 
-        let load_balancer = loop {
-            let spec = self.load_balancer_container(host_port.number);
-            let result = LoadBalancer::create(
-                spec,
-                self.network.options,
-                options.overrides,
-                options.engine,
-            )
-            .await;
-            let error = match result {
-                Ok(load_balancer) => break load_balancer,
-                Err(error) => error,
-            };
-            host_port
-                .prepare_retry_or_fail(error.into(), &name, options.engine.as_ref())
-                .await?;
-        };
+    async fn start_load_balancer(
+        &self,
+        host_port: u16,
+    ) -> Result<StartedLoadBalancer, CreateError> {
+        let load_balancer = LoadBalancer::create(
+            self.load_balancer_container(host_port),
+            self.network.options,
+            self.options.overrides,
+            self.options.engine,
+        )
+        .await?;
 
-        Ok(Some(StartedLoadBalancer {
+        Ok(StartedLoadBalancer {
             load_balancer: Arc::new(load_balancer),
-            host_port: host_port.number,
-        }))
+            host_port,
+        })
     }
 
     /// Describes the load balancer's container, which uses the node image. Its port for the API servers is published as `host_port`.
@@ -335,13 +350,7 @@ impl NodeJob {
         self.events
             .publish_operation(Operation::Boot, &self.plan.name, boot_began);
 
-        if self.plan.has_disks()
-            && let Err(error) = node.check_disks().await
-        {
-            self.events.warn(format!(
-                "faults that need a disk will be inconclusive: {error}"
-            ));
-        }
+        self.warn_if_disks_are_missing(&mut node).await;
 
         self.events.publish(Event::NodeUp {
             node: self.plan.name,
@@ -352,6 +361,17 @@ impl NodeJob {
             node: Arc::new(node),
             host_port: self.host_port.number,
         })
+    }
+
+    /// Warns if a node that is meant to have disks of its own has not mounted them.
+    async fn warn_if_disks_are_missing(&self, node: &mut Node) {
+        if self.plan.has_disks()
+            && let Err(error) = node.check_disks().await
+        {
+            self.events.warn(format!(
+                "faults that need a disk will be inconclusive: {error}"
+            ));
+        }
     }
 
     /// If the node is to have another Kubernetes version than the cluster, adds kubeadm and the kubelet from that version's image to its
@@ -371,22 +391,25 @@ impl NodeJob {
     /// other error is returned.
     async fn start_container(&mut self) -> Result<(), CreateError> {
         loop {
-            // a node without Kubernetes has no API server whose port could be published
-            if self.plan.role != Role::Etcd {
-                self.plan.container.ports = [(self.api_port, self.host_port.number)].into();
-            }
-
             // Ctrl-C is only checked between attempts: the engine would finish an abandoned call, and create the container after all.
             if self.stop.soft.is_cancelled() {
                 return Err(CreateError::Stopped);
             }
 
+            self.plan_published_port();
             let Err(error) = Node::create(&self.plan, &self.engine).await else {
                 return Ok(());
             };
             self.host_port
                 .prepare_retry_or_fail(error.into(), &self.plan.name, self.engine.as_ref())
                 .await?;
+        }
+    }
+
+    /// Makes the current port on the host lead to the node's API server. A node without Kubernetes has no API server.
+    fn plan_published_port(&mut self) {
+        if self.plan.role != Role::Etcd {
+            self.plan.container.ports = [(self.api_port, self.host_port.number)].into();
         }
     }
 

@@ -111,6 +111,28 @@ enum CallError {
     TimedOut,
 }
 
+/// The latest rounds in a row in which the engine has listed no object.
+#[derive(Default)]
+struct EmptyStreak {
+    /// `None` if the last round has found something to remove.
+    began: Option<Instant>,
+}
+
+impl EmptyStreak {
+    /// Records a round that has just ended. A round only has no outcomes if the engine has listed nothing.
+    fn record_round(&mut self, outcomes: &[Outcome], now: Instant) {
+        if outcomes.is_empty() {
+            self.began.get_or_insert(now);
+        } else {
+            self.began = None;
+        }
+    }
+
+    fn has_lasted(&self, duration: Duration, now: Instant) -> bool {
+        self.began.is_some_and(|began| now - began >= duration)
+    }
+}
+
 impl Removal<'_> {
     /// Removes the matching containers, volumes and networks in rounds, until they are all gone, `limit` has passed, or `hard_stop` fires.
     /// Returns what is left.
@@ -122,26 +144,18 @@ impl Removal<'_> {
         hard_stop: &CancellationToken,
     ) -> Leftovers {
         let deadline = Instant::now() + extend_by_patience(limit);
-        let mut nothing_listed_since: Option<Instant> = None;
+        let mut empty_streak = EmptyStreak::default();
 
         loop {
             let Some(outcomes) = self.run_round_unless_stopped(hard_stop).await else {
                 return self.list_leftovers().await;
             };
-            // there is one outcome for each object that the round has tried to remove
-            let was_nothing_listed = outcomes.is_empty();
             let now = Instant::now();
+            empty_streak.record_round(&outcomes, now);
             let leftovers = self.record_outcomes(outcomes);
 
-            if was_nothing_listed {
-                let since = *nothing_listed_since.get_or_insert(now);
-                if now - since >= self.required_time_without_objects() {
-                    return leftovers;
-                }
-            } else {
-                nothing_listed_since = None;
-            }
-            if now >= deadline {
+            let is_all_gone = empty_streak.has_lasted(self.required_time_without_objects(), now);
+            if is_all_gone || now >= deadline {
                 return leftovers;
             }
 
@@ -266,11 +280,10 @@ impl Removal<'_> {
         let mut leftovers = Leftovers::new();
         for file in &self.kubeconfigs {
             match file.remove() {
-                Ok(was_removed) => {
-                    if was_removed {
-                        self.removed.insert(file.describe());
-                    }
+                Ok(was_removed) if was_removed => {
+                    self.removed.insert(file.describe());
                 }
+                Ok(_missing_or_replaced) => {}
                 Err(error) => {
                     leftovers.insert(file.describe(), error.to_string());
                 }
@@ -282,15 +295,17 @@ impl Removal<'_> {
     /// Lists the objects that still exist after the user has stopped their removal. If the engine does not list them in
     /// time, the result is a single entry that stands for all of them.
     async fn list_leftovers(&self) -> Leftovers {
-        match timeout(FINAL_LIST_TIMEOUT, self.list_objects()).await {
-            Ok(Ok(objects)) => objects
+        let Ok(list_result) = timeout(FINAL_LIST_TIMEOUT, self.list_objects()).await else {
+            let reason = "removal was stopped, and the engine does not list the objects";
+            return self.all_objects_left(reason.to_owned());
+        };
+
+        match list_result {
+            Ok(objects) => objects
                 .into_iter()
                 .map(|object| (object, "removal was stopped".to_owned()))
                 .collect(),
-            Ok(Err(error)) => self.all_objects_left(format!("removal was stopped, and {error}")),
-            Err(_timed_out) => self.all_objects_left(
-                "removal was stopped, and the engine does not list the objects".to_owned(),
-            ),
+            Err(error) => self.all_objects_left(format!("removal was stopped, and {error}")),
         }
     }
 

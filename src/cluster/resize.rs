@@ -130,12 +130,9 @@ impl Cluster {
         new_etcd_version: Option<&str>,
     ) -> Self {
         let mut skew = BTreeMap::new();
-        for node in &self.nodes {
-            let is_upgraded = upgraded_nodes
-                .iter()
-                .any(|upgraded| upgraded.name == node.name);
+        for node in self.nodes_except(upgraded_nodes) {
             let old_version = self.kubeadm_version_on(&node.name);
-            if !is_upgraded && old_version != new_kubernetes_version {
+            if old_version != new_kubernetes_version {
                 skew.insert(node.name.clone(), old_version.to_owned());
             }
         }
@@ -146,5 +143,12 @@ impl Cluster {
             etcd_tag: new_etcd_version.map(etcd_tag),
             ..self.clone()
         }
+    }
+
+    fn nodes_except(&self, excluded: &[Arc<Node>]) -> impl Iterator<Item = &Arc<Node>> {
+        let excluded_names: Vec<&str> = excluded.iter().map(|node| node.name.as_str()).collect();
+        self.nodes
+            .iter()
+            .filter(move |node| !excluded_names.contains(&node.name.as_str()))
     }
 }

@@ -59,8 +59,11 @@ pub struct Secrets {
 
 impl Secrets {
     pub(crate) fn random() -> io::Result<Self> {
+        // a bootstrap token looks like `abcdef.0123456789abcdef`
+        let token_id = random::word(6)?;
+        let token_secret = random::word(16)?;
         Ok(Self {
-            token: format!("{}.{}", random::word(6)?, random::word(16)?),
+            token: format!("{token_id}.{token_secret}"),
             certificate_key: random::hex(32)?,
         })
     }

@@ -38,16 +38,18 @@ impl Topology {
     ///
     /// Terms such as `leader` cannot be evaluated yet. They select no node, and set `depends_on_etcd` in the result.
     pub(crate) fn select(&self, selector: &Selector) -> PlannedSelection {
+        let Selector(terms) = selector;
+
         let mut nodes = BTreeSet::new();
         for node in &self.nodes {
-            if selector.0.iter().any(|term| certainly_selects(term, node)) {
+            if terms.iter().any(|term| certainly_selects(term, node)) {
                 nodes.insert(node.numbered());
             }
         }
 
         PlannedSelection {
             nodes,
-            depends_on_etcd: selector.0.iter().any(SelectorTerm::depends_on_etcd),
+            depends_on_etcd: terms.iter().any(SelectorTerm::depends_on_etcd),
         }
     }
 }

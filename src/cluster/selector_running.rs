@@ -66,24 +66,14 @@ pub(crate) async fn select_nodes(
     selector: &Selector,
     allow_empty: bool,
 ) -> Result<Vec<Arc<Node>>, SelectError> {
-    let terms = &selector.0;
+    let Selector(terms) = selector;
     let raft_roles = if terms.iter().any(SelectorTerm::depends_on_etcd) {
         fetch_raft_roles(cluster, selector).await?
     } else {
         RaftRoles::new()
     };
 
-    let mut selected = Vec::new();
-    for node in &cluster.nodes {
-        let is_first = node.index == cluster.first_node().index;
-        let is_selected = terms
-            .iter()
-            .any(|term| selects_node(term, node, is_first, &raft_roles));
-        if is_selected {
-            selected.push(node.clone());
-        }
-    }
-
+    let selected = nodes_matching_any_term(cluster, terms, &raft_roles);
     if selected.is_empty() && !allow_empty {
         return Err(SelectError::NoNode {
             selector: selector.to_string(),
@@ -111,6 +101,24 @@ pub(crate) async fn select_one_node(
     Ok(nodes.remove(0))
 }
 
+fn nodes_matching_any_term(
+    cluster: &Cluster,
+    terms: &[SelectorTerm],
+    raft_roles: &RaftRoles,
+) -> Vec<Arc<Node>> {
+    let mut selected = Vec::new();
+    for node in &cluster.nodes {
+        let is_first = node.index == cluster.first_node().index;
+        let is_selected = terms
+            .iter()
+            .any(|term| selects_node(term, node, is_first, raft_roles));
+        if is_selected {
+            selected.push(node.clone());
+        }
+    }
+    selected
+}
+
 /// Returns whether one term of a selector selects this node. `raft_roles` decides terms such as `leader`, and `is_first`
 /// says whether this is the cluster's first node.
 fn selects_node(term: &SelectorTerm, node: &Node, is_first: bool, raft_roles: &RaftRoles) -> bool {
@@ -130,32 +138,53 @@ async fn fetch_raft_roles(
     cluster: &Cluster,
     selector: &Selector,
 ) -> Result<RaftRoles, SelectError> {
-    let nodes: Vec<&Arc<Node>> = cluster.member_nodes().collect();
-    let results = join_all(nodes.iter().map(|node| member_status(node))).await;
-
-    let mut statuses = Vec::new();
-    let mut problems = Vec::new();
-    for (node, result) in nodes.iter().zip(results) {
-        match result {
-            Ok(status) => statuses.push(NodeStatus {
-                node: node.name.clone(),
-                status,
-            }),
-            Err(error) => problems.push(format!("{}: {error}", node.name)),
-        }
-    }
+    let replies = MemberReplies::fetch(cluster).await;
 
     // without a leader there are no followers, and a learner may have been promoted
-    if find_leader(&statuses).is_none() {
-        for NodeStatus { node, status } in &statuses {
-            problems.push(format!("{node}: no leader in term {}", status.term));
-        }
+    if find_leader(&replies.statuses).is_none() {
+        let problems = replies.explain_missing_leader();
         return Err(SelectError::no_etcd_answer(
             &selector.to_string(),
             &problems,
         ));
     }
-    Ok(assign_raft_roles(&statuses))
+    Ok(assign_raft_roles(&replies.statuses))
+}
+
+/// What the etcd members have answered when they were asked for their status.
+#[derive(Default)]
+struct MemberReplies {
+    statuses: Vec<NodeStatus>,
+    /// `NODE: ERROR` for each member that gave no status.
+    errors: Vec<String>,
+}
+
+impl MemberReplies {
+    /// Asks all etcd members for their status, in parallel.
+    async fn fetch(cluster: &Cluster) -> Self {
+        let results = join_all(cluster.member_nodes().map(|node| member_status(node))).await;
+
+        let mut replies = Self::default();
+        for (node, result) in cluster.member_nodes().zip(results) {
+            match result {
+                Ok(status) => replies.statuses.push(NodeStatus {
+                    node: node.name.clone(),
+                    status,
+                }),
+                Err(error) => replies.errors.push(format!("{}: {error}", node.name)),
+            }
+        }
+        replies
+    }
+
+    /// One line for each member: its error, or the term in which it does not lead.
+    fn explain_missing_leader(self) -> Vec<String> {
+        let mut lines = self.errors;
+        for NodeStatus { node, status } in &self.statuses {
+            lines.push(format!("{node}: no leader in term {}", status.term));
+        }
+        lines
+    }
 }
 
 /// Gives each node the selector term that matches the role of its etcd member: `learner`, `leader` or `followers`.

@@ -19,10 +19,13 @@ use crate::sys::random;
 
 /// The versions of those nodes that do not have the cluster's, by name.
 pub(super) fn versions_by_node(nodes: &[PlannedNode]) -> BTreeMap<String, String> {
-    nodes
-        .iter()
-        .filter_map(|node| Some((node.name.clone(), node.version.clone()?)))
-        .collect()
+    let mut versions = BTreeMap::new();
+    for node in nodes {
+        if let Some(version) = &node.version {
+            versions.insert(node.name.clone(), version.clone());
+        }
+    }
+    versions
 }
 
 /// The node image of another version than the cluster's.

@@ -8,12 +8,13 @@ use std::time::Duration;
 use super::addresses::{ClusterNetwork, Host, NetworkOptions};
 use super::etcd_flags::{self, Flag};
 use super::node::{Node, Role};
+use super::node_settings::to_text_map;
 use super::pod_subnet::{PodRanges, PodSubnetError, PodSubnets};
 use super::selector_term::{TermMatch, match_term};
 use super::topology_error::{NameFlaw, NodeVersionProblem, TopologyError, TopologyProblem};
 use crate::engine::api::Subnet;
 use crate::sys::wait::patience_factor;
-use crate::workflow::{ClusterSpec, Discovery, NodeVersion, Selector};
+use crate::workflow::{ClusterSpec, Discovery, DurationSpec, NodeVersion, Selector};
 
 pub(crate) const DEFAULT_CLUSTER_NAME: &str = "joinder";
 /// `sysconf(HOST_NAME_MAX)` is 64, a DNS label 63.
@@ -75,9 +76,9 @@ impl KubeadmSettings {
     pub(super) fn from_spec(spec: &ClusterSpec) -> Self {
         let timeouts = &spec.timeouts;
         Self {
-            etcd_api_call: timeouts.etcd_api_call.map(|timeout| timeout.0),
-            tls_bootstrap: timeouts.tls_bootstrap.map(|timeout| timeout.0),
-            discovery: timeouts.discovery.map(|timeout| timeout.0),
+            etcd_api_call: timeouts.etcd_api_call.map(|DurationSpec(timeout)| timeout),
+            tls_bootstrap: timeouts.tls_bootstrap.map(|DurationSpec(timeout)| timeout),
+            discovery: timeouts.discovery.map(|DurationSpec(timeout)| timeout),
             etcd_args: etcd_flags::from_spec(spec, patience_factor()),
             is_fast: spec.fast,
         }
@@ -98,16 +99,10 @@ impl EtcdOnlyOptions {
     /// it does by `etcd.members`.
     fn from_spec(spec: &ClusterSpec) -> Option<Self> {
         let members = spec.etcd.members?;
-
-        let mut env = BTreeMap::new();
-        for (name, value) in &spec.etcd.env.0 {
-            env.insert(name.clone(), value.0.clone());
-        }
-
         Some(Self {
             members,
             args: etcd_flags::from_spec(spec, patience_factor()),
-            env,
+            env: to_text_map(&spec.etcd.env),
         })
     }
 }
@@ -252,34 +247,15 @@ impl Topology {
         let name = name_override
             .or(spec.name.as_deref())
             .unwrap_or(DEFAULT_CLUSTER_NAME);
-        // `Some` for a cluster of etcd without Kubernetes
         let etcd_only = EtcdOnlyOptions::from_spec(spec);
         let counts = NodeCounts::from_spec(spec);
         let mut nodes = counts.plan_nodes(name);
 
         let mut problems = counts.find_problems(etcd_only.as_ref());
-        if let Err(problem) = check_name(name) {
-            problems.push(problem);
-        }
-
-        let mut subnet = None;
-        if let Some(text) = &spec.subnet {
-            match parse_subnet(text) {
-                Some(parsed) => subnet = Some(parsed),
-                None => problems.push(TopologyProblem::InvalidSubnet(text.clone())),
-            }
-        }
-
-        // `versions` gives some nodes another version of Kubernetes than the cluster's
-        for (index, entry) in spec.versions.iter().enumerate() {
-            if let Err(problem) = set_node_versions(&mut nodes, entry) {
-                problems.push(TopologyProblem::NodeVersion { index, problem });
-            }
-        }
-        if let Err(problem) = check_name_length(name, &nodes) {
-            problems.push(problem);
-        }
-
+        problems.extend(check_name(name).err());
+        problems.extend(check_subnet(spec).err());
+        problems.extend(apply_version_entries(&mut nodes, &spec.versions));
+        problems.extend(check_name_length(name, &nodes).err());
         if !problems.is_empty() {
             return Err(problems.into_iter().map(TopologyError::from).collect());
         }
@@ -291,7 +267,7 @@ impl Topology {
             network,
             pod_subnets: PodSubnets::default_for(network.ip_family),
             spec: spec.clone(),
-            subnet,
+            subnet: spec.subnet.as_deref().and_then(parse_subnet),
             discovery: spec.discovery,
             etcd_only,
             kubeadm_settings: KubeadmSettings::from_spec(spec),
@@ -332,8 +308,9 @@ impl Topology {
             ..self.clone()
         };
         // the ranges are assigned when the nodes are created; this only checks that there are enough
+        let no_existing_ranges = PodRanges::new();
         topology
-            .pod_ranges(self.subnet, &PodRanges::new())
+            .pod_ranges(self.subnet, &no_existing_ranges)
             .map_err(TopologyProblem::PodSubnet)?;
         Ok(ResizedTopology {
             topology,
@@ -367,19 +344,8 @@ impl Topology {
 
         let mut new_nodes = Vec::new();
         for (role, wanted_count) in counts.by_role() {
-            let kept_numbers: Vec<u8> = kept_nodes
-                .iter()
-                .filter(|node| node.role == role)
-                .map(PlannedNode::number)
-                .collect();
-            let missing_count = usize::from(wanted_count) - kept_numbers.len();
-
-            let mut number = kept_numbers.into_iter().max().unwrap_or(0);
-            for _ in 0..missing_count {
-                let Some(index) = free_indexes.next() else {
-                    return new_nodes;
-                };
-                number += 1;
+            let numbers = numbers_for_new_nodes(kept_nodes, role, wanted_count);
+            for (number, index) in numbers.zip(&mut free_indexes) {
                 new_nodes.push(PlannedNode::new(&self.name, role, number, index));
             }
         }
@@ -393,10 +359,11 @@ impl Topology {
     fn free_indexes(&self, kept_nodes: &[PlannedNode]) -> Vec<u8> {
         let highest = self.nodes.iter().map(|node| node.index).max().unwrap_or(0);
         let above_highest = highest.saturating_add(1)..=Self::max_index();
+        let taken: Vec<u8> = kept_nodes.iter().map(|node| node.index).collect();
 
         above_highest
             .chain(1..=highest)
-            .filter(|index| kept_nodes.iter().all(|node| node.index != *index))
+            .filter(|index| !taken.contains(index))
             .collect()
     }
 
@@ -461,6 +428,26 @@ impl Topology {
     }
 }
 
+/// The numbers of the nodes that must be added to have `wanted_count` of this role. They follow the highest
+/// number of a kept node.
+fn numbers_for_new_nodes(
+    kept_nodes: &[PlannedNode],
+    role: Role,
+    wanted_count: u8,
+) -> impl Iterator<Item = u8> {
+    let kept_numbers: Vec<u8> = kept_nodes
+        .iter()
+        .filter(|node| node.role == role)
+        .map(PlannedNode::number)
+        .collect();
+    let highest_number = kept_numbers.iter().copied().max().unwrap_or(0);
+    let missing_count = usize::from(wanted_count) - kept_numbers.len();
+
+    (1..=u8::MAX)
+        .take(missing_count)
+        .map(move |offset| highest_number + offset)
+}
+
 /// How many nodes of each role were asked for.
 #[derive(Clone, Copy)]
 struct NodeCounts {
@@ -523,8 +510,10 @@ impl NodeCounts {
             None => self.check_has_control_plane(),
         };
 
-        let results = [minimum_result, self.check_maximum()];
-        results.into_iter().filter_map(Result::err).collect()
+        let mut problems = Vec::new();
+        problems.extend(minimum_result.err());
+        problems.extend(self.check_maximum().err());
+        problems
     }
 
     fn check_has_control_plane(self) -> Result<(), TopologyProblem> {
@@ -563,18 +552,27 @@ impl NodeCounts {
     }
 }
 
+/// Applies a workflow's `versions`, which gives some nodes another version of Kubernetes than the cluster's. Returns a
+/// problem for each entry that is wrong.
+fn apply_version_entries(
+    nodes: &mut [PlannedNode],
+    entries: &[NodeVersion],
+) -> Vec<TopologyProblem> {
+    let mut problems = Vec::new();
+    for (index, entry) in entries.iter().enumerate() {
+        if let Err(problem) = set_node_versions(nodes, entry) {
+            problems.push(TopologyProblem::NodeVersion { index, problem });
+        }
+    }
+    problems
+}
+
 /// Applies one entry of a workflow's `versions`: the nodes that it selects get its version of kubeadm and the kubelet.
 fn set_node_versions(
     nodes: &mut [PlannedNode],
     entry: &NodeVersion,
 ) -> Result<(), NodeVersionProblem> {
-    let without_prefix = entry.kubernetes.trim_start_matches('v');
-    if semver::Version::parse(without_prefix).is_err() {
-        return Err(NodeVersionProblem::IncompleteVersion(
-            entry.kubernetes.clone(),
-        ));
-    }
-    let version = format!("v{without_prefix}");
+    let version = normalize_version(&entry.kubernetes)?;
     let first_index = nodes.iter().map(|node| node.index).min();
 
     let mut selects_any = false;
@@ -594,28 +592,47 @@ fn set_node_versions(
     Ok(())
 }
 
-/// Warnings for the user: that `--patience` multiplies all time limits, and that an even number of control planes gains nothing.
+/// Turns `1.35.4` or `v1.35.4` into `v1.35.4`, and refuses an incomplete version such as `1.35`.
+fn normalize_version(text: &str) -> Result<String, NodeVersionProblem> {
+    let without_prefix = text.trim_start_matches('v');
+    if semver::Version::parse(without_prefix).is_err() {
+        return Err(NodeVersionProblem::IncompleteVersion(text.to_owned()));
+    }
+    Ok(format!("v{without_prefix}"))
+}
+
 fn collect_warnings(control_planes: u8) -> Vec<String> {
     let mut warnings = Vec::new();
-
-    let factor = patience_factor();
-    if factor > 1 {
-        warnings.push(format!(
-            "with --patience {factor}, all time limits are {factor} times as long as shown"
-        ));
-    }
-
-    // two are not warned about: that is the smallest cluster in which a control plane joins
-    if control_planes > 2 && control_planes.is_multiple_of(2) {
-        let one_fewer = control_planes - 1;
-        // more than half of the voters must remain
-        let quorum = control_planes / 2 + 1;
-        let tolerated_losses = control_planes - quorum;
-        warnings.push(format!(
-            "{control_planes} control planes: etcd tolerates the loss of {tolerated_losses} voters, the same as with {one_fewer}; an odd number is better"
-        ));
-    }
+    warnings.extend(patience_warning());
+    warnings.extend(even_count_warning(control_planes));
     warnings
+}
+
+/// Warns that `--patience` multiplies all time limits, if that flag is given.
+fn patience_warning() -> Option<String> {
+    let factor = patience_factor();
+    if factor <= 1 {
+        return None;
+    }
+    Some(format!(
+        "with --patience {factor}, all time limits are {factor} times as long as shown"
+    ))
+}
+
+/// Warns that an even number of control planes gains nothing. Two are accepted, since that is the smallest cluster in
+/// which a control plane joins.
+fn even_count_warning(control_planes: u8) -> Option<String> {
+    if control_planes <= 2 || !control_planes.is_multiple_of(2) {
+        return None;
+    }
+
+    let one_fewer = control_planes - 1;
+    // more than half of the voters must remain
+    let quorum = control_planes / 2 + 1;
+    let tolerated_losses = control_planes - quorum;
+    Some(format!(
+        "{control_planes} control planes: etcd tolerates the loss of {tolerated_losses} voters, the same as with {one_fewer}; an odd number is better"
+    ))
 }
 
 /// Checks that a cluster's name can be part of a host name.
@@ -661,6 +678,16 @@ fn check_name_length(cluster_name: &str, nodes: &[PlannedNode]) -> Result<(), To
         node: longest.name.clone(),
         max_host_name_length: MAX_HOST_NAME_LENGTH,
     })
+}
+
+/// Checks that the workflow's `subnet` is valid, if it has one.
+fn check_subnet(spec: &ClusterSpec) -> Result<(), TopologyProblem> {
+    if let Some(text) = &spec.subnet
+        && parse_subnet(text).is_none()
+    {
+        return Err(TopologyProblem::InvalidSubnet(text.clone()));
+    }
+    Ok(())
 }
 
 /// Parses a subnet such as `10.213.7.0/24`. Returns `None` unless it is a private /24 whose address ends in 0.

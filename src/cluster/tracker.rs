@@ -1,6 +1,6 @@
 //! Follows a cluster that changes: finds its nodes by labels, and keeps connections to those that run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,6 +49,10 @@ impl TrackedNode {
     /// Returns whether the node runs, but no attempt to connect to it has ended yet, with success or with an error.
     fn awaits_first_attempt(&self) -> bool {
         self.state == "running" && self.node.is_none() && self.connect_error.is_none()
+    }
+
+    fn can_start_attempt(&self) -> bool {
+        self.state == "running" && !self.is_connecting
     }
 }
 
@@ -104,36 +108,49 @@ impl ClusterTracker {
         let removed = self.forget_removed_nodes(&cluster.nodes);
 
         for container in &cluster.nodes {
-            let tracked = self
-                .nodes
-                .entry(container.name.clone())
-                .or_insert_with(|| TrackedNode::new(node_role(container), node_index(container)));
+            let tracked = self.tracked_node_mut(container);
             tracked.state.clone_from(&container.state);
 
             let was_never_connected = tracked.node.is_none();
             let needs_connection = was_never_connected || is_connection_lost(&container.name);
-            if container.state == "running" && needs_connection && !tracked.is_connecting {
-                tracked.is_connecting = true;
-                self.attempts.spawn(attempt_connection(
-                    self.engine.clone(),
-                    container.clone(),
-                    tracked.node.clone(),
-                ));
+            if needs_connection && tracked.can_start_attempt() {
+                self.start_attempt(container);
             }
         }
         removed
     }
 
+    /// The node in this container, which is added if it is new.
+    fn tracked_node_mut(&mut self, container: &Container) -> &mut TrackedNode {
+        self.nodes
+            .entry(container.name.clone())
+            .or_insert_with(|| TrackedNode::new(node_role(container), node_index(container)))
+    }
+
+    /// Starts to connect to the node in this container, in the background.
+    fn start_attempt(&mut self, container: &Container) {
+        let tracked = self.tracked_node_mut(container);
+        tracked.is_connecting = true;
+        let known_node = tracked.node.clone();
+
+        let attempt = attempt_connection(self.engine.clone(), container.clone(), known_node);
+        self.attempts.spawn(attempt);
+    }
+
     /// Stops tracking the nodes that are not among these containers, and returns their names.
     fn forget_removed_nodes(&mut self, containers: &[Container]) -> Vec<String> {
-        let mut removed = Vec::new();
-        self.nodes.retain(|name, _| {
-            let exists = containers.iter().any(|container| container.name == *name);
-            if !exists {
-                removed.push(name.clone());
-            }
-            exists
-        });
+        let existing: BTreeSet<&String> =
+            containers.iter().map(|container| &container.name).collect();
+        let removed: Vec<String> = self
+            .nodes
+            .keys()
+            .filter(|name| !existing.contains(name))
+            .cloned()
+            .collect();
+
+        for name in &removed {
+            self.nodes.remove(name);
+        }
         removed
     }
 

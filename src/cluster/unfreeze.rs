@@ -31,13 +31,16 @@ pub(super) fn unfreeze(root: &Path, container_id: &str) {
     if !is_container_id(container_id) {
         return;
     }
-    let Some(container_cgroup) =
-        find_cgroup(&freezer_root(root), container_id, MAX_CONTAINER_DEPTH)
-    else {
-        return;
-    };
 
-    let mut unvisited = subfolders(&container_cgroup);
+    let root = freezer_root(root);
+    if let Some(container_cgroup) = find_cgroup(&root, container_id, MAX_CONTAINER_DEPTH) {
+        thaw_all_below(&container_cgroup);
+    }
+}
+
+/// Unfreezes the cgroups at all depths below `parent`, but no more than [`MAX_VISITED_CGROUPS`].
+fn thaw_all_below(parent: &Path) {
+    let mut unvisited = subfolders(parent);
     for _ in 0..MAX_VISITED_CGROUPS {
         let Some(cgroup) = unvisited.pop() else {
             return;

@@ -119,9 +119,8 @@ impl Cluster {
         expected_tag: &str,
     ) -> Result<(), WorkloadError> {
         let pod = self.get_static_pod(component, node_name).await?;
-        let image = pod["status"]["containerStatuses"][0]["image"]
-            .as_str()
-            .unwrap_or_default();
+        let first_container = &pod["status"]["containerStatuses"][0];
+        let image = first_container["image"].as_str().unwrap_or_default();
 
         if !has_tag(image, expected_tag) {
             return Err(WorkloadError::OtherImage {
@@ -163,13 +162,11 @@ struct KubeletUptime {
 impl KubeletUptime {
     /// Asks systemd in the node when it started the kubelet. Returns `None` if that fails.
     async fn read(node: &Node) -> Option<Self> {
-        match node
+        let output = node
             .run_script(KUBELET_UPTIME_SCRIPT, &[], QUERY_TIMEOUT)
             .await
-        {
-            Ok(output) => Self::parse(&output),
-            Err(_) => None,
-        }
+            .ok()?;
+        Self::parse(&output)
     }
 
     /// Parses the line `STARTED_AT NOW`, both in seconds since 1970. Returns `None` for any other text.

@@ -12,7 +12,7 @@ use crate::agent;
 use crate::engine::label::{self, Labels};
 use crate::engine::{ContainerEngine, ContainerSpec};
 use crate::sys::random;
-use crate::sys::wait::{Attempt, WaitOptions, wait};
+use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};
 
 /// The role label of a temporary container, which keeps it from counting as a node.
 pub(in crate::cluster) const HELPER_CONTAINER_ROLE: &str = "programs";
@@ -46,14 +46,14 @@ pub async fn check_agent_starts(
     };
 
     engine.create_container(&spec).await?;
-    let result = run_agent(engine, &spec, overrides, stop).await;
+    let result = check_agent_succeeds(engine, &spec, overrides, stop).await;
     engine.remove_container(&spec.name).await?;
     result
 }
 
 /// Copies the agent into the created container, starts the container, and checks that it exits with code 0. Otherwise its last line of
 /// output explains the error.
-async fn run_agent(
+async fn check_agent_succeeds(
     engine: &dyn ContainerEngine,
     spec: &ContainerSpec,
     overrides: &FileOverrides,
@@ -65,15 +65,7 @@ async fn run_agent(
     engine.upload_archive(&spec.name, archive).await?;
     engine.start_container(&spec.name).await?;
 
-    let wait_options = WaitOptions {
-        limit: EXIT_TIMEOUT,
-        interval: POLL_INTERVAL,
-        stop: stop.clone(),
-    };
-    let exit_code = wait(format!("the end of {}", spec.name), &wait_options, || {
-        poll_exit_code(engine, &spec.name)
-    })
-    .await?;
+    let exit_code = wait_for_exit(engine, &spec.name, stop).await?;
     if exit_code == Some(0) {
         return Ok(());
     }
@@ -81,6 +73,21 @@ async fn run_agent(
     let line_count = 1;
     let last_line = engine.container_logs(&spec.name, line_count).await?;
     Err(LinkingError::from_output(&spec.image, &last_line).into())
+}
+
+/// Waits until the container has exited. Returns its exit code, if the engine reports one.
+async fn wait_for_exit(
+    engine: &dyn ContainerEngine,
+    name: &str,
+    stop: &CancellationToken,
+) -> Result<Option<i64>, WaitError> {
+    let condition = format!("the end of {name}");
+    let wait_options = WaitOptions {
+        limit: EXIT_TIMEOUT,
+        interval: POLL_INTERVAL,
+        stop: stop.clone(),
+    };
+    wait(condition, &wait_options, || poll_exit_code(engine, name)).await
 }
 
 /// Checks once whether the container has exited. If it has, the result is its exit code, if the engine reports one.

@@ -154,12 +154,9 @@ impl Node {
     /// [`NodeError::Boot`] with the last lines of the container's output.
     pub(super) async fn wait_for_containerd(&self, stop: &CancellationToken) -> Result<()> {
         let condition = format!("containerd's CRI in {}", self.name);
-        let result = wait(condition, &boot_wait_options(stop), || {
-            self.poll_containerd()
-        })
-        .await;
+        let wait_options = boot_wait_options(stop);
 
-        match result {
+        match wait(condition, &wait_options, || self.poll_containerd()).await {
             Ok(()) => Ok(()),
             Err(error) => Err(NodeError::Boot {
                 wait: error,

@@ -125,11 +125,14 @@ impl Node {
     pub async fn container_problem(&self) -> Result<Option<ContainerProblem>, EngineError> {
         let container = self.engine.inspect_container(&self.name).await?;
 
-        let problem = match (container.state.as_str(), container.exit_code) {
-            ("running", _) => return Ok(None),
-            ("exited", Some(code)) => ContainerProblem::Exited { code },
-            ("paused", _) => ContainerProblem::Paused,
-            (state, _) => ContainerProblem::OtherState(state.to_owned()),
+        let problem = match container.state.as_str() {
+            "running" => return Ok(None),
+            "paused" => ContainerProblem::Paused,
+            "exited" => match container.exit_code {
+                Some(code) => ContainerProblem::Exited { code },
+                None => ContainerProblem::OtherState(container.state),
+            },
+            _ => ContainerProblem::OtherState(container.state),
         };
         Ok(Some(problem))
     }
@@ -173,10 +176,11 @@ async fn connect(name: &str, engine: &dyn ContainerEngine, limit: Duration) -> R
     let agent = start_agent(name, engine).await?;
 
     let sent = Stamp::now();
+    let reply = agent.request(Call::Hello, limit).await?;
     let CallResult::Hello {
         version,
         now: node_time,
-    } = agent.request(Call::Hello, limit).await?
+    } = reply
     else {
         return Err(NodeError::Agent(AgentError::Refused {
             node: name.to_owned(),

@@ -16,6 +16,7 @@ use crate::sys::random;
 
 /// Timeout for moving files inside a node.
 const MOVE_TIMEOUT: Duration = Duration::from_mins(10);
+const STAGING_NAME_LENGTH: usize = 8;
 
 /// Moves what was staged to its target, by the rules of `docker cp`: into an existing folder; otherwise the path is the new name, and
 /// its parent folder must exist.
@@ -77,24 +78,13 @@ impl Node {
     /// Copies a file or folder of the node to this machine, as `docker cp` does; if `from` is a link, it is followed. Returns the entries
     /// that were skipped, each with the reason.
     ///
-    /// The engine cannot read what is mounted inside the node, such as `/tmp`. A script in the node copies such files to a staging
-    /// folder first, and prints the path that the engine can read.
-    ///
     /// # Errors
     /// [`NodeError::Agent`] if `from` is neither a file nor a folder, [`NodeError::HostFile`] if `to` cannot be written.
     pub async fn copy_out(&self, from: &str, to: &Path) -> Result<Vec<String>> {
         let staging_dir = self.new_staging_dir()?;
-        let path_line = match self.role {
-            // such a node has no shell for the script, and no mounts that need it
-            Role::Etcd => from.to_owned(),
-            Role::ControlPlane | Role::Worker => {
-                self.run_script(FETCH_SCRIPT, &[from, &staging_dir], MOVE_TIMEOUT)
-                    .await?
-            }
-        };
-        let readable_path = path_line.trim_end_matches('\n');
+        let readable_path = self.make_readable_for_engine(from, &staging_dir).await?;
 
-        let result = download(self.engine.as_ref(), &self.name, readable_path, from, to).await;
+        let result = download(self.engine.as_ref(), &self.name, &readable_path, from, to).await;
 
         let was_staged = readable_path.starts_with(&staging_dir);
         if was_staged {
@@ -104,9 +94,24 @@ impl Node {
         result
     }
 
+    /// Returns a path at which the engine can read the node's file or folder `path`. The engine cannot read what is
+    /// mounted inside the node, such as `/tmp`, so such files are copied to `staging_dir` first.
+    async fn make_readable_for_engine(&self, path: &str, staging_dir: &str) -> Result<String> {
+        let path_line = match self.role {
+            // such a node has no shell for the script, and no mounts that need it
+            Role::Etcd => path.to_owned(),
+            Role::ControlPlane | Role::Worker => {
+                self.run_script(FETCH_SCRIPT, &[path, staging_dir], MOVE_TIMEOUT)
+                    .await?
+            }
+        };
+        Ok(path_line.trim_end_matches('\n').to_owned())
+    }
+
     /// Chooses a random path in the node for a folder in which to stage a copy. The folder is not created.
     pub(super) fn new_staging_dir(&self) -> Result<String> {
-        let name = random::word(8).map_err(|source| NodeError::files(&self.name, source))?;
+        let name = random::word(STAGING_NAME_LENGTH)
+            .map_err(|source| NodeError::files(&self.name, source))?;
         Ok(format!("{}/{name}", path::STAGING_DIR))
     }
 }
@@ -126,6 +131,7 @@ impl HostSource {
         let real_path = path
             .canonicalize()
             .map_err(|error| NodeError::host_file(path, error))?;
+        // only `/` has neither name
         let name = file_name(path)
             .or_else(|| file_name(&real_path))
             .unwrap_or_else(|| "files".into());
@@ -176,11 +182,7 @@ async fn find_container_target(
     source: &HostSource,
     to: &str,
 ) -> Result<ContainerTarget> {
-    // absolute and without a final slash, so the root folder is the empty string
-    let target_path = match to.trim_matches('/') {
-        "" => String::new(),
-        relative => format!("/{relative}"),
-    };
+    let target_path = absolute_without_final_slash(to);
     if is_folder(engine, container, &target_path).await? {
         return Ok(ContainerTarget {
             dir: target_path,
@@ -188,14 +190,14 @@ async fn find_container_target(
         });
     }
 
-    // `to` is no existing folder. It cannot become the copy's name either if it is `/`, or if it ends with a slash and the copy is a file.
-    let is_root = target_path.is_empty();
-    let is_file_named_like_folder = to.ends_with('/') && !source.real_path.is_dir();
-    if is_root || is_file_named_like_folder {
+    // a final slash asks for a folder, so it cannot end the name of a copied file
+    if to.ends_with('/') && !source.real_path.is_dir() {
         return Err(missing_folder_error(container, &target_path));
     }
-
-    let (parent, new_name) = target_path.rsplit_once('/').unwrap_or(("", &target_path));
+    // only the root folder has no parent
+    let Some((parent, new_name)) = target_path.rsplit_once('/') else {
+        return Err(missing_folder_error(container, &target_path));
+    };
     if !is_folder(engine, container, parent).await? {
         return Err(missing_folder_error(container, parent));
     }
@@ -203,6 +205,14 @@ async fn find_container_target(
         dir: parent.to_owned(),
         name: new_name.to_owned(),
     })
+}
+
+/// Turns `etc/joinder/` into `/etc/joinder`. The root folder becomes the empty string.
+fn absolute_without_final_slash(path: &str) -> String {
+    match path.trim_matches('/') {
+        "" => String::new(),
+        relative => format!("/{relative}"),
+    }
 }
 
 fn missing_folder_error(container: &str, folder: &str) -> NodeError {
@@ -228,13 +238,9 @@ async fn is_folder(engine: &dyn ContainerEngine, container: &str, path: &str) ->
         Ok(()) => Ok(true),
         // the writer has aborted the download
         Err(_) if writer.got_bytes => Ok(true),
-        // the engine's error "not a directory" has the kind `Other`
-        Err(error)
-            if error.has_kind(EngineErrorKind::NotFound)
-                || error.has_kind(EngineErrorKind::Other) =>
-        {
-            Ok(false)
-        }
+        Err(error) if error.has_kind(EngineErrorKind::NotFound) => Ok(false),
+        // the engine's error "not a directory" has this kind
+        Err(error) if error.has_kind(EngineErrorKind::Other) => Ok(false),
         Err(error) => Err(error.into()),
     }
 }
@@ -310,15 +316,21 @@ fn prepare_host_target(from: &str, to: &Path) -> io::Result<PathBuf> {
         return Ok(to.join(name));
     }
 
-    // an empty parent is the current folder
-    if let Some(parent) = to.parent()
-        && !parent.as_os_str().is_empty()
-        && !parent.is_dir()
-    {
-        let message = format!("there is no folder {} here", parent.display());
-        return Err(io::Error::new(io::ErrorKind::NotFound, message));
-    }
+    check_parent_exists(to)?;
     Ok(to.to_owned())
+}
+
+fn check_parent_exists(path: &Path) -> io::Result<()> {
+    let Some(parent) = path.parent() else {
+        return Ok(());
+    };
+    let is_current_folder = parent.as_os_str().is_empty();
+    if is_current_folder || parent.is_dir() {
+        return Ok(());
+    }
+
+    let message = format!("there is no folder {} here", parent.display());
+    Err(io::Error::new(io::ErrorKind::NotFound, message))
 }
 
 /// Runs file operations on another thread, so that timeouts and signals keep working.

@@ -13,6 +13,9 @@ const NOT_FILE_OR_FOLDER: &str = "neither a file nor a folder";
 /// The reason for skipping an entry that would be written through a link, which could lead anywhere.
 const THROUGH_LINK: &str = "its name leads through a link";
 
+/// The bits of a mode without setuid, setgid and the sticky bit.
+const PERMISSION_BITS: u32 = 0o777;
+
 /// An archive that unpacks below `/`. Modes and links are kept, and the owner is root.
 #[derive(Debug)]
 pub(super) struct Packed {
@@ -48,6 +51,30 @@ struct PendingEntry {
     metadata: fs::Metadata,
 }
 
+impl PendingEntry {
+    /// The file or folder at which packing begins. Unlike the entries below it, it is followed if it is a link.
+    fn top(host_path: &Path, name: &str) -> io::Result<Self> {
+        let metadata = fs::metadata(host_path)?;
+        if !metadata.is_dir() && !metadata.is_file() {
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                NOT_FILE_OR_FOLDER,
+            ));
+        }
+
+        Ok(Self {
+            host_path: host_path.to_owned(),
+            name: PathBuf::from(name),
+            metadata,
+        })
+    }
+
+    fn header_without_contents(&self) -> Header {
+        let size = 0;
+        root_owned_header(&self.metadata, size)
+    }
+}
+
 /// Appends the file or folder `from` to the archive as `dir/name`, with everything below it, and finishes the archive. Devices, FIFOs and
 /// sockets below `from` are skipped, and listed in the result.
 fn append_tree(
@@ -56,33 +83,18 @@ fn append_tree(
     dir: &str,
     name: &str,
 ) -> io::Result<Packed> {
-    // `from` itself is followed if it is a link; links below it are packed as links
-    let metadata = fs::metadata(from)?;
-    if !metadata.is_dir() && !metadata.is_file() {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidInput,
-            NOT_FILE_OR_FOLDER,
-        ));
-    }
-
     let mut skipped = Vec::new();
-    let mut pending = vec![PendingEntry {
-        host_path: from.to_owned(),
-        name: PathBuf::from(name),
-        metadata,
-    }];
+    let mut pending = vec![PendingEntry::top(from, name)?];
     while let Some(entry) = pending.pop() {
         let target = Path::new(dir).join(&entry.name);
-        let mut empty_header = root_owned_header(&entry.metadata, 0);
 
         if entry.metadata.is_dir() {
-            let with_final_slash = target.join("");
-            tar.append_data(&mut empty_header, with_final_slash, io::empty())?;
+            append_folder(&mut tar, &target, &entry)?;
             pending.extend(list_children(&entry)?);
         } else if entry.metadata.is_file() {
             append_file(&mut tar, &target, &entry.host_path)?;
         } else if entry.metadata.is_symlink() {
-            tar.append_link(&mut empty_header, target, fs::read_link(&entry.host_path)?)?;
+            append_symlink(&mut tar, &target, &entry)?;
         } else {
             skipped.push(format!("{}: {NOT_FILE_OR_FOLDER}", entry.name.display()));
         }
@@ -106,6 +118,27 @@ fn list_children(folder: &PendingEntry) -> io::Result<Vec<PendingEntry>> {
         });
     }
     Ok(children)
+}
+
+/// Appends a folder as `target`, without what is in it.
+fn append_folder(
+    tar: &mut Builder<Vec<u8>>,
+    target: &Path,
+    folder: &PendingEntry,
+) -> io::Result<()> {
+    let mut header = folder.header_without_contents();
+    let with_final_slash = target.join("");
+    tar.append_data(&mut header, with_final_slash, io::empty())
+}
+
+fn append_symlink(
+    tar: &mut Builder<Vec<u8>>,
+    target: &Path,
+    link: &PendingEntry,
+) -> io::Result<()> {
+    let mut header = link.header_without_contents();
+    let points_to = fs::read_link(&link.host_path)?;
+    tar.append_link(&mut header, target, points_to)
 }
 
 /// Appends the regular file `host_path` as `target`. It is read into memory first, so that the size in the header is right even if the
@@ -155,6 +188,15 @@ struct Unpacker<'a> {
     folders: Vec<PendingFolder>,
 }
 
+/// Where and with which mode an entry of the archive is unpacked.
+struct Placement {
+    /// The entry's name in the archive.
+    name: PathBuf,
+    /// Its path below the root.
+    relative_path: PathBuf,
+    mode: u32,
+}
+
 struct PendingSymlink {
     /// Its name in the archive.
     name: PathBuf,
@@ -171,8 +213,6 @@ struct PendingFolder {
 impl Unpacker<'_> {
     /// Writes one entry of an untrusted archive below the target folder, or records why it is skipped. Nothing is written through a
     /// symbolic link, which could lead anywhere.
-    ///
-    /// Symbolic links and the modes of folders are only noted here, and applied by [`Self::finish`].
     fn unpack_entry(&mut self, mut entry: tar::Entry<'_, impl Read>) -> io::Result<()> {
         let name = entry.path()?.into_owned();
         let Some(relative_path) = strip_top_folder(&name) else {
@@ -184,50 +224,66 @@ impl Unpacker<'_> {
             return Ok(());
         }
 
-        let path = self.host_path(&relative_path);
-        // without setuid, setgid and the sticky bit
-        let mode = entry.header().mode()? & 0o777;
-
+        let place = Placement {
+            name,
+            relative_path,
+            mode: entry.header().mode()? & PERMISSION_BITS,
+        };
         match entry.header().entry_type() {
-            EntryType::Directory if self.is_symlink(&relative_path) => {
-                self.skip(&name, THROUGH_LINK);
-            }
-            EntryType::Directory => {
-                fs::create_dir_all(&path)?;
-                self.folders.push(PendingFolder { path, mode });
-            }
+            EntryType::Directory => self.create_folder(&place)?,
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                write_file(&path, mode, &mut entry)?;
+                write_file(
+                    &self.host_path(&place.relative_path),
+                    place.mode,
+                    &mut entry,
+                )?;
             }
-            EntryType::Symlink => {
-                let target = entry.link_name()?;
-                self.note_symlink(name, relative_path, target.as_deref());
-            }
-            // a hard link becomes a copy of the file that was unpacked earlier
-            EntryType::Link => {
-                let target = entry.link_name()?;
-                match target.and_then(|target| self.find_unpacked_file(&target)) {
-                    Some(original) => write_file(&path, mode, &mut File::open(original)?)?,
-                    None => self.skip(&name, "a link to a file that is not in the folder"),
-                }
-            }
-            _ => self.skip(&name, NOT_FILE_OR_FOLDER),
+            EntryType::Symlink => self.postpone_symlink(place, entry.link_name()?.as_deref()),
+            EntryType::Link => self.copy_hard_link(&place, entry.link_name()?.as_deref())?,
+            _ => self.skip(&place.name, NOT_FILE_OR_FOLDER),
         }
         Ok(())
     }
 
-    /// Notes a symbolic link of the archive, to be created at `relative_path` after all files. It is skipped unless its `target` is
+    /// Creates a folder of the archive, unless a symbolic link is in its place. [`Self::finish`] sets its mode.
+    fn create_folder(&mut self, place: &Placement) -> io::Result<()> {
+        if self.is_symlink(&place.relative_path) {
+            self.skip(&place.name, THROUGH_LINK);
+            return Ok(());
+        }
+
+        let path = self.host_path(&place.relative_path);
+        fs::create_dir_all(&path)?;
+        self.folders.push(PendingFolder {
+            path,
+            mode: place.mode,
+        });
+        Ok(())
+    }
+
+    /// Unpacks a hard link as a copy of its `target`, which must be a file that was unpacked earlier.
+    fn copy_hard_link(&mut self, place: &Placement, target: Option<&Path>) -> io::Result<()> {
+        let Some(original) = target.and_then(|target| self.find_unpacked_file(target)) else {
+            self.skip(&place.name, "a link to a file that is not in the folder");
+            return Ok(());
+        };
+
+        let path = self.host_path(&place.relative_path);
+        write_file(&path, place.mode, &mut File::open(original)?)
+    }
+
+    /// Keeps a symbolic link of the archive, to be created after all files. It is skipped unless its `target` is
     /// certain to be inside the unpacked folder.
-    fn note_symlink(&mut self, name: PathBuf, relative_path: PathBuf, target: Option<&Path>) {
+    fn postpone_symlink(&mut self, place: Placement, target: Option<&Path>) {
         match target {
-            Some(target) if link_stays_inside(&relative_path, target) => {
+            Some(target) if link_stays_inside(&place.relative_path, target) => {
                 self.symlinks.push(PendingSymlink {
-                    name,
-                    relative_path,
+                    name: place.name,
+                    relative_path: place.relative_path,
                     target: target.to_owned(),
                 });
             }
-            _ => self.skip(&name, "a link that may lead out of the folder"),
+            _ => self.skip(&place.name, "a link that may lead out of the folder"),
         }
     }
 
@@ -272,24 +328,29 @@ impl Unpacker<'_> {
         self.skipped.push(format!("{}: {reason}", name.display()));
     }
 
-    /// Creates the symbolic links and sets the modes of the folders, inner ones first. Both wait until all files are written: no file may be
-    /// written through a link, and a read-only folder could not be filled. Returns the entries that were skipped.
+    /// Does what had to wait until all files were written. Returns the entries that were skipped.
     fn finish(mut self) -> io::Result<Vec<String>> {
         for link in std::mem::take(&mut self.symlinks) {
-            // checked again, because this loop may have created a link above this one
-            if self.has_symlink_as_ancestor(&link.relative_path) {
-                self.skip(&link.name, THROUGH_LINK);
-                continue;
-            }
-
-            let path = self.host_path(&link.relative_path);
-            remove_file_or_link(&path)?;
-            symlink(link.target, path)?;
+            self.create_symlink(link)?;
         }
+
+        // inner folders come first, since the mode of an outer folder may deny access to them
         for folder in self.folders.into_iter().rev() {
             fs::set_permissions(folder.path, Permissions::from_mode(folder.mode))?;
         }
         Ok(self.skipped)
+    }
+
+    /// Creates a symbolic link of the archive, unless a link that was created before it is one of its parent folders.
+    fn create_symlink(&mut self, link: PendingSymlink) -> io::Result<()> {
+        if self.has_symlink_as_ancestor(&link.relative_path) {
+            self.skip(&link.name, THROUGH_LINK);
+            return Ok(());
+        }
+
+        let path = self.host_path(&link.relative_path);
+        remove_file_or_link(&path)?;
+        symlink(link.target, path)
     }
 }
 

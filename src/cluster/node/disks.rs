@@ -29,9 +29,16 @@ pub(crate) fn disk_files() -> [NodeFile; 3] {
 impl Node {
     /// Checks that a new node has mounted its own disks. If it has not, it is treated as a node without disks from now on.
     pub(crate) async fn check_disks(&mut self) -> Result<(), AgentError> {
-        let result = self.find_disk(path::KUBERNETES_DIR).await;
-        self.has_disks = result.as_ref().is_ok_and(|mount| mount.starts_with('/'));
-        result.map(drop)
+        match self.find_disk(path::KUBERNETES_DIR).await {
+            Ok(mount_point) => {
+                self.has_disks = mount_point.starts_with('/');
+                Ok(())
+            }
+            Err(error) => {
+                self.has_disks = false;
+                Err(error)
+            }
+        }
     }
 
     /// Returns the mount point of the node's own disk that contains `folder`.

@@ -37,11 +37,9 @@ impl Node {
     /// Returns whether this path is on one of the disks that the node has mounted itself. The engine cannot see those
     /// disks, so their files must be copied through the staging folder.
     fn is_on_own_disk(&self, path: &str) -> bool {
-        let folders = [path::KUBERNETES_DIR, path::ETCD_DATA];
+        let path = Path::new(path);
         self.has_disks
-            && folders
-                .iter()
-                .any(|folder| Path::new(path).starts_with(folder))
+            && (path.starts_with(path::KUBERNETES_DIR) || path.starts_with(path::ETCD_DATA))
     }
 
     async fn upload_file(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {

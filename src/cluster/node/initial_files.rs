@@ -69,9 +69,7 @@ pub(super) fn kubernetes_node_archive(
 ) -> io::Result<Tar> {
     let mut archive = base_archive(overrides, extra_files)?;
 
-    // Pods must not inherit Docker's name server 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".
-    let resolv_conf = format!("nameserver {gateway}\n");
-    archive.add_file(path::POD_RESOLV_CONF, 0o644, resolv_conf.as_bytes())?;
+    add_pod_resolv_conf(&mut archive, gateway)?;
     add_boot_scripts(&mut archive)?;
     pods.add_files(&mut archive)?;
     pod_network::add_services(&mut archive)?;
@@ -85,10 +83,7 @@ pub(super) fn kubernetes_node_archive(
         archive.add_local_file(path::FORK_ARCHIVE, 0o600, &saved_file(dir, index))?;
     }
 
-    // kubeadm applies these to its static pods
-    for PatchFile { name, contents } in slow_machine_patches() {
-        archive.add_file(&format!("{}/{name}", path::PATCHES_DIR), 0o644, &contents)?;
-    }
+    add_slow_machine_patches(&mut archive)?;
     archive.finish()
 }
 
@@ -127,6 +122,20 @@ fn add_boot_scripts(archive: &mut TarBuilder) -> io::Result<()> {
 
     archive.add_file(path::START_SCRIPT, 0o755, start)?;
     archive.add_file(path::PREPARE_SCRIPT, 0o755, prepare)
+}
+
+/// Makes the gateway the name server of pods. They must not inherit Docker's name server 127.0.0.11: CoreDNS would
+/// forward to itself and stop with "Loop detected".
+fn add_pod_resolv_conf(archive: &mut TarBuilder, gateway: IpAddr) -> io::Result<()> {
+    let resolv_conf = format!("nameserver {gateway}\n");
+    archive.add_file(path::POD_RESOLV_CONF, 0o644, resolv_conf.as_bytes())
+}
+
+fn add_slow_machine_patches(archive: &mut TarBuilder) -> io::Result<()> {
+    for PatchFile { name, contents } in slow_machine_patches() {
+        archive.add_file(&format!("{}/{name}", path::PATCHES_DIR), 0o644, &contents)?;
+    }
+    Ok(())
 }
 
 /// Adds `replacement` to the archive at `path`. Without a replacement nothing is added, so the image's program stays.

@@ -42,12 +42,7 @@ impl Node {
         let Some(bytes) = self.read_file_if_exists(path::POD_RANGE).await? else {
             return Ok(None);
         };
-        let list = String::from_utf8_lossy(&bytes);
-        Ok(list
-            .trim()
-            .split(',')
-            .map(|range| range.parse().ok())
-            .collect())
+        Ok(parse_ranges(&String::from_utf8_lossy(&bytes)))
     }
 
     /// Waits until a node whose kubelet runs has set the `podCIDR` of its Node object.
@@ -65,4 +60,12 @@ fn pack_network_files(network: &PodNetwork) -> io::Result<Tar> {
     let mut archive = TarBuilder::default();
     network.add_files(&mut archive)?;
     archive.finish()
+}
+
+/// Parses a list such as `10.244.1.0/24,fd00:10:244:1::/64`. Returns `None` if any entry is invalid.
+fn parse_ranges(list: &str) -> Option<Vec<IpNet>> {
+    list.trim()
+        .split(',')
+        .map(|range| range.parse().ok())
+        .collect()
 }

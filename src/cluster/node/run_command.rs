@@ -63,7 +63,9 @@ impl Node {
         // the word after the script becomes its `$0`
         let mut argv = vec!["sh", "-c", script, "joinder"];
         argv.extend(args);
-        self.run_with_error_prefix(&argv, "", limit).await
+        let no_error_prefix = "";
+        self.run_with_error_prefix(&argv, no_error_prefix, limit)
+            .await
     }
 
     /// Runs a command in the node for at most `limit`, and returns its standard output and standard error together.

@@ -113,10 +113,13 @@ enum ClientSet {
 impl ClientSet {
     /// Each voter runs clients of its own member. The first voter by name also runs the clients of the API server.
     fn for_node(voters: &Voters, node: &str) -> Self {
-        match voters.iter().position(|voter| voter == node) {
-            Some(0) => Self::EtcdAndApi,
-            Some(_) => Self::Etcd,
-            None => Self::Empty,
+        let is_first_voter = voters.first().is_some_and(|first| first == node);
+        if is_first_voter {
+            Self::EtcdAndApi
+        } else if voters.contains(node) {
+            Self::Etcd
+        } else {
+            Self::Empty
         }
     }
 }
@@ -146,10 +149,8 @@ pub(super) async fn supervise_clients(
             ClientsEnd::OtherClientsNeeded => {}
             ClientsEnd::OneEnded(result) => {
                 context.warn_of_new_failure(&node, result, &mut last_reported_failure);
-                if pause_before_restart(&mut agent_updates, &stop)
-                    .await
-                    .is_break()
-                {
+                let after_pause = pause_before_restart(&mut agent_updates, &stop).await;
+                if after_pause.is_break() {
                     return;
                 }
             }
@@ -253,7 +254,8 @@ impl ClientContext {
         }
 
         let mut specs = vec![self.etcd_writer_spec(node), self.etcd_reader_spec(node)];
-        if client_set == ClientSet::EtcdAndApi && node.role == Role::ControlPlane {
+        let has_api_server = node.role == Role::ControlPlane;
+        if client_set == ClientSet::EtcdAndApi && has_api_server {
             specs.extend(self.api_client_specs());
         }
 

@@ -64,19 +64,21 @@ async fn fetch_and_compare(
     voter_names: &BTreeSet<String>,
     events: &Bus,
 ) -> Comparison {
-    let mut remaining: Vec<Arc<Node>> = lock(nodes)
+    let voters: Vec<Arc<Node>> = lock(nodes)
         .values()
         .filter(|node| voter_names.contains(&node.name))
         .cloned()
         .collect();
 
-    // a comparison needs at least two hashes
-    while remaining.len() >= 2 {
-        let voter = remaining.remove(0);
+    let mut remaining = voters.as_slice();
+    while let [voter, other_voters @ ..] = remaining
+        && !other_voters.is_empty()
+    {
         let newest_revision = None;
-        if let Some(reference) = fetch_hash(&voter, newest_revision, events).await {
-            return compare_with(&reference, &remaining, events).await;
+        if let Some(reference) = fetch_hash(voter, newest_revision, events).await {
+            return compare_with(&reference, other_voters, events).await;
         }
+        remaining = other_voters;
     }
     Comparison::NoDifference
 }
@@ -111,11 +113,9 @@ async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<
 
     match node.agent().request(call, HASH_TIMEOUT).await {
         Ok(CallResult::Notice { time, notice }) => {
-            let hash = DataHash::from_notice(&notice);
-            if hash.is_some() {
-                publish_notice(node, time, notice, events);
-            }
-            hash
+            let hash = DataHash::from_notice(&notice)?;
+            publish_notice(node, time, notice, events);
+            Some(hash)
         }
         Ok(_reply_without_hash) => None,
         Err(error) => {
@@ -126,7 +126,7 @@ async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<
     }
 }
 
-fn publish_notice(node: &Node, observed_at: Stamp, notice: Notice, events: &Bus) {
+pub(super) fn publish_notice(node: &Node, observed_at: Stamp, notice: Notice, events: &Bus) {
     events.publish(Event::Noticed {
         node: node.name.clone(),
         observed_at,

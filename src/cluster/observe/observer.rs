@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::client_supervisor::{
     ClientContext, LoadSettings, Voters, supervise_clients, track_voters,
 };
-use super::data_hashes::{self, SharedNodes};
+use super::data_hashes::{self, SharedNodes, publish_notice};
 use crate::agent::{Agent, AgentError, Call, CallResult};
 use crate::cluster::node::Node;
 use crate::event::{Event, MemberMilestone, NodeChange};
@@ -103,14 +104,7 @@ impl Observer {
         if node.role.has_member() {
             let interval = self.sample_interval;
             self.spawn_sampler(Sampler::Member { interval }, node, &stop);
-            // if test clients already put load on etcd in the other nodes, this one gets them too
-            if let Some(context) = &self.clients {
-                self.tasks.spawn(supervise_clients(
-                    node.clone(),
-                    context.clone(),
-                    stop.clone(),
-                ));
-            }
+            self.spawn_clients_if_started(node, &stop);
         }
         self.spawn_sampler(Sampler::Usage, node, &stop);
     }
@@ -118,6 +112,14 @@ impl Observer {
     fn spawn_sampler(&mut self, sampler: Sampler, node: &Arc<Node>, stop: &CancellationToken) {
         self.tasks
             .spawn(sampler.supervise(node.clone(), self.events.clone(), stop.clone()));
+    }
+
+    /// Runs joinder's own clients in a new node, if they already run in the other nodes.
+    fn spawn_clients_if_started(&mut self, node: &Arc<Node>, stop: &CancellationToken) {
+        if let Some(context) = &self.clients {
+            let supervisor = supervise_clients(node.clone(), context.clone(), stop.clone());
+            self.tasks.spawn(supervisor);
+        }
     }
 
     /// Stops observing a node that will be removed; earlier samples stay.
@@ -226,11 +228,8 @@ impl Sampler {
             drop(agent);
             self.report_end(error, &node, &events);
 
-            let has_new_agent = tokio::select! {
-                () = stop.cancelled() => false,
-                update = agent_updates.changed() => update.is_ok(),
-            };
-            if !has_new_agent {
+            let after_wait = wait_for_new_agent(&mut agent_updates, &stop).await;
+            if after_wait.is_break() {
                 return;
             }
         }
@@ -264,6 +263,20 @@ impl Sampler {
                 node.name
             ));
         }
+    }
+}
+
+/// Waits until a restarted node has a new agent. Returns `Break` if `stop` fires or the node is gone.
+async fn wait_for_new_agent(
+    agent_updates: &mut watch::Receiver<Arc<Agent>>,
+    stop: &CancellationToken,
+) -> ControlFlow<()> {
+    tokio::select! {
+        () = stop.cancelled() => ControlFlow::Break(()),
+        update = agent_updates.changed() => match update {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(_node_dropped) => ControlFlow::Break(()),
+        },
     }
 }
 
@@ -310,36 +323,36 @@ async fn publish_usage_samples(
     });
 
     loop {
-        match replies.next().await? {
-            CallResult::NodeSample {
-                time,
-                usage: usage_by_component,
-                metrics,
-            } => {
-                for (component, usage) in usage_by_component {
-                    events.publish(Event::UsageSampled {
-                        node: node.name.clone(),
-                        component,
-                        observed_at: time,
-                        usage,
-                    });
-                }
-                if let Some(metrics) = metrics {
-                    events.publish(Event::MetricsSampled {
-                        node: node.name.clone(),
-                        observed_at: time,
-                        metrics,
-                    });
-                }
-            }
-            CallResult::Notice { time, notice } => {
-                events.publish(Event::Noticed {
+        let reply = replies.next().await?;
+        publish_usage_reply(reply, node, events);
+    }
+}
+
+/// Publishes the readings or the notice in one reply of the agent's usage sampler; other replies are ignored.
+fn publish_usage_reply(reply: CallResult, node: &Node, events: &Bus) {
+    match reply {
+        CallResult::NodeSample {
+            time,
+            usage: usage_by_component,
+            metrics,
+        } => {
+            for (component, usage) in usage_by_component {
+                events.publish(Event::UsageSampled {
                     node: node.name.clone(),
+                    component,
                     observed_at: time,
-                    notice,
+                    usage,
                 });
             }
-            _ => {}
+            if let Some(metrics) = metrics {
+                events.publish(Event::MetricsSampled {
+                    node: node.name.clone(),
+                    observed_at: time,
+                    metrics,
+                });
+            }
         }
+        CallResult::Notice { time, notice } => publish_notice(node, time, notice, events),
+        _ => {}
     }
 }
