@@ -161,6 +161,33 @@ impl Sign {
         .into_iter()
         .filter(|(_, patterns)| !patterns.written.is_empty())
     }
+
+    fn pattern_lists(&self) -> [&Patterns; 7] {
+        [
+            &self.kubeadm,
+            &self.kubelet,
+            &self.etcd,
+            &self.api_server,
+            &self.with,
+            &self.unless,
+            &self.until,
+        ]
+    }
+}
+
+impl Cause {
+    pub(super) fn can_lead_to(&self, symptom: &Symptom) -> bool {
+        self.ends_in.contains(&symptom.id)
+    }
+}
+
+impl Reproduction {
+    pub(super) fn command(&self) -> Option<String> {
+        match self {
+            Self::Run(arguments) => Some(format!("joinder run {arguments}")),
+            Self::Impossible(_) => None,
+        }
+    }
 }
 
 impl Catalog {
@@ -168,23 +195,35 @@ impl Catalog {
     /// If a file has a mistake, which any test of this module finds.
     fn load() -> Self {
         let files = packed!("causes").files();
-        let (symptom_files, cause_files): (Vec<_>, Vec<_>) =
-            files.iter().partition(|file| file.name == SYMPTOMS_FILE);
+        let symptoms_file = files
+            .iter()
+            .find(|file| file.name == SYMPTOMS_FILE)
+            .expect("causes/ has a file of symptoms");
+        let mut catalog: Self = parse(SYMPTOMS_FILE, &symptoms_file.text);
 
-        let mut catalog: Self = parse(SYMPTOMS_FILE, &symptom_files[0].text);
-        for file in cause_files {
-            catalog.causes.push(Cause {
-                id: file.name.clone(),
-                ..parse(&file.name, &file.text)
-            });
+        for file in files.iter().filter(|file| file.name != SYMPTOMS_FILE) {
+            let mut cause: Cause = parse(&file.name, &file.text);
+            cause.id.clone_from(&file.name);
+            catalog.causes.push(cause);
         }
 
         catalog.causes.sort_by_key(|cause| cause.frequency);
         catalog
     }
 
-    /// Each pattern in it, once.
+    /// Returns each pattern of the catalog once, sorted by its text.
     pub(super) fn all_patterns(&self) -> Vec<&Pattern> {
+        let mut patterns = Vec::new();
+        for list in self.pattern_lists() {
+            patterns.extend(&list.expanded);
+        }
+
+        patterns.sort_by_key(|pattern| &pattern.text);
+        patterns.dedup_by_key(|pattern| &pattern.text);
+        patterns
+    }
+
+    fn pattern_lists(&self) -> Vec<&Patterns> {
         let mut lists = vec![
             &self.failure,
             &self.after_failure,
@@ -192,24 +231,17 @@ impl Catalog {
             &self.success,
             &self.upgrade,
         ];
-        lists.extend(self.harmless.iter().map(|harmless| &harmless.message));
-
+        for harmless in &self.harmless {
+            lists.push(&harmless.message);
+        }
         for symptom in &self.symptoms {
             lists.extend([&symptom.kubeadm, &symptom.logs]);
         }
-
         for cause in &self.causes {
             lists.push(&cause.hints);
-            for sign in &cause.signs {
-                lists.extend(sign.messages().map(|(_, patterns)| patterns));
-                lists.extend([&sign.unless, &sign.until]);
-            }
+            lists.extend(cause.signs.iter().flat_map(Sign::pattern_lists));
         }
-
-        let mut patterns: Vec<&Pattern> = lists.iter().flat_map(|list| &list.expanded).collect();
-        patterns.sort_by_key(|pattern| &pattern.text);
-        patterns.dedup_by_key(|pattern| &pattern.text);
-        patterns
+        lists
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
+use std::ops::Range;
 use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
@@ -39,6 +40,7 @@ impl PatternSearch {
         Self { patterns, keywords }
     }
 
+    /// Returns the patterns whose keyword occurs in `skeleton`. No other pattern can match it.
     fn candidates(&self, skeleton: &[u8]) -> Vec<&'static Pattern> {
         let found = self.keywords.find_overlapping_iter(skeleton);
         let mut indexes: Vec<usize> = found.map(|keyword| keyword.pattern().as_usize()).collect();
@@ -68,6 +70,10 @@ impl Source {
             node: node.to_owned(),
         }
     }
+
+    fn is_log_of(&self, wanted: Program) -> bool {
+        matches!(self, Self::Log { program, .. } if *program == wanted)
+    }
 }
 
 /// The messages of one source that match one pattern.
@@ -81,8 +87,22 @@ struct Occurrences {
     last_position: usize,
 }
 
-/// By the text of the pattern, and the kind of the entries.
-type OccurrencesByPattern = BTreeMap<(&'static str, EntryKind), Occurrences>;
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct MatchKey {
+    pattern_text: &'static str,
+    entry_kind: EntryKind,
+}
+
+type OccurrencesByPattern = BTreeMap<MatchKey, Occurrences>;
+
+/// How well an entry serves as kubeadm's error. The lowest is the best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum ErrorRank {
+    /// The entry matches the pattern at this position of the catalog's `failure`.
+    Stated(usize),
+    /// Only the line that follows the entry shows that it is an error.
+    Inferred,
+}
 
 #[derive(Debug)]
 struct SearchedSource {
@@ -108,15 +128,12 @@ impl Message<'_> {
         self.kind == EntryKind::Attempt
     }
 
-    /// Returns whether the program `wanted` can have written this message; `None` accepts any program. A file can mix
-    /// the output of several programs, and only the entries of etcd's log are told apart there.
-    fn may_be_from(&self, wanted: Option<Program>) -> bool {
-        match (self.source, wanted) {
-            (_, None) => true,
-            (Source::Log { program, .. }, Some(wanted)) => *program == wanted,
-            (Source::File(_), Some(wanted)) => {
-                self.kind != EntryKind::EtcdLog || wanted == Program::Etcd
-            }
+    fn may_be_from(&self, wanted: Program) -> bool {
+        match self.source {
+            Source::Log { program, .. } => *program == wanted,
+            // A file can mix the output of several programs. Only etcd's entries are recognised by their format.
+            Source::File(_) if self.kind == EntryKind::EtcdLog => wanted == Program::Etcd,
+            Source::File(_) => true,
         }
     }
 
@@ -152,11 +169,11 @@ pub(crate) struct Clues {
 }
 
 impl Clues {
-    /// Of a failure in a run of which only kubeadm's error is known.
+    /// Returns the clues for a failure of which only kubeadm's `error` is known.
     pub(crate) fn from_error(node: &str, error: &str) -> Self {
         let mut clues = Self {
             failed_node: Some(node.to_owned()),
-            kubeadm_error: Some(quote_from(error, "")),
+            kubeadm_error: Some(quote_first_line(error)),
             ..Self::default()
         };
 
@@ -168,7 +185,7 @@ impl Clues {
         clues
     }
 
-    /// Searches a text with anything in it: logs, kubeadm's output, etcdctl's.
+    /// Searches a pasted text for known messages, and for the output of etcdctl.
     pub(crate) fn read_text(&mut self, source: Source, text: impl BufRead) -> io::Result<()> {
         let mut search = SourceSearch::default();
         let mut joiner = EntryJoiner::default();
@@ -176,36 +193,39 @@ impl Clues {
 
         read_lines(text, |line, line_number| {
             etcdctl.read_line(line);
-            joiner.push(line, line_number, |entry| search.read_entry(entry, 1));
+            joiner.push(line, line_number, |entry| search.read_entry(entry));
         })?;
-        joiner.flush(|entry| search.read_entry(entry, 1));
+        joiner.flush(|entry| search.read_entry(entry));
 
         self.add_source(source, search);
-        self.facts
-            .extend(facts_of_members(&etcdctl.members, |_| false));
-        self.facts.extend(facts_of_statuses(&etcdctl.statuses));
+        self.add_etcdctl_facts(&etcdctl);
         Ok(())
+    }
+
+    fn add_etcdctl_facts(&mut self, etcdctl: &EtcdctlOutput) {
+        // The output of etcdctl does not show whether a member is still joining, so no member counts as joining.
+        let member_facts = facts_of_members(&etcdctl.members, |_member| false);
+        self.facts.extend(member_facts);
+        self.facts.extend(facts_of_statuses(&etcdctl.statuses));
     }
 
     /// Searches a log that a run has collected.
     pub(super) fn read_log(&mut self, source: Source, lines: &[FoldedLine]) {
-        let is_kubeadm = matches!(
-            source,
-            Source::Log {
-                program: Program::Kubeadm,
-                ..
-            }
-        );
         let mut search = SourceSearch::default();
 
         for line in lines {
-            let kind = kind_of_entry_begun_by(&line.text).filter(|_| is_kubeadm);
+            // Only kubeadm makes attempts and announces progress. Lines of other programs may merely look the same.
+            let kind = if source.is_log_of(Program::Kubeadm) {
+                kind_of_entry_begun_by(&line.text).unwrap_or(EntryKind::Other)
+            } else {
+                EntryKind::Other
+            };
             let entry = Entry {
                 text: line.text.clone(),
-                kind: kind.unwrap_or_default(),
+                kind,
                 line_number: 0,
             };
-            search.read_entry(&entry, line.count);
+            search.read_repeated_entry(&entry, line.count);
         }
 
         self.add_source(source, search);
@@ -216,10 +236,12 @@ impl Clues {
     }
 
     fn add_source(&mut self, source: Source, mut search: SourceSearch) {
+        // The source has ended, so kubeadm never got past its last attempts.
         search.keep_attempts();
 
         if self.kubeadm_error.is_none() {
-            self.kubeadm_error = search.errors.into_values().next();
+            let best_error = search.errors.into_values().next();
+            self.kubeadm_error = best_error;
         }
         self.sources.push(SearchedSource {
             source,
@@ -229,71 +251,76 @@ impl Clues {
 
     /// Whether there is output of a cluster: a message that the catalog knows, or a member list.
     pub(crate) fn has_output(&self) -> bool {
-        let has_member_list = self.facts.iter().any(|fact| {
-            matches!(
-                fact.kind,
-                FactKind::AbandonedLearner | FactKind::NoAbandonedLearner
-            )
-        });
+        // Every member list gives one of these two facts.
+        let has_member_list = self.has_fact(FactKind::AbandonedLearner)
+            || self.has_fact(FactKind::NoAbandonedLearner);
+        let has_known_message = self.sources.iter().any(|source| !source.found.is_empty());
 
-        has_member_list
-            || self
-                .sources
-                .iter()
-                .any(|searched| !searched.found.is_empty())
+        has_member_list || has_known_message
+    }
+
+    pub(super) fn has_fact(&self, kind: FactKind) -> bool {
+        self.find_fact(kind).is_some()
+    }
+
+    pub(super) fn has_message(&self, patterns: &'static Patterns) -> bool {
+        self.find_message(patterns).is_some()
     }
 
     pub(super) fn find_fact(&self, kind: FactKind) -> Option<&Fact> {
         self.facts.iter().find(|fact| fact.kind == kind)
     }
 
-    /// A message of any program that matches one of the patterns.
-    pub(super) fn find(&self, patterns: &'static Patterns) -> Option<Message<'_>> {
-        self.find_all(None, patterns, &NO_PATTERNS)
-            .into_iter()
-            .next()
+    /// Finds a message of any program that matches one of the patterns.
+    pub(super) fn find_message(&self, patterns: &'static Patterns) -> Option<Message<'_>> {
+        self.find_best_message(None, patterns, &NO_PATTERNS)
     }
 
-    /// Returns the messages that match one of `patterns` and may be from `program`, in the order of the patterns, but
-    /// with kubeadm's attempts last. A message is left out if a match of `until` follows it in the same source, because
-    /// the program has then recovered.
-    pub(super) fn find_all(
+    pub(super) fn find_kubeadm_message(&self, patterns: &'static Patterns) -> Option<Message<'_>> {
+        self.find_best_message(Some(Program::Kubeadm), patterns, &NO_PATTERNS)
+    }
+
+    /// Finds a message of `program` (`None`: of any program) that matches one of `patterns`. A message does not count
+    /// if a match of `until` follows it, because the program has then recovered.
+    pub(super) fn find_best_message(
         &self,
         program: Option<Program>,
         patterns: &'static Patterns,
         until: &'static Patterns,
-    ) -> Vec<Message<'_>> {
+    ) -> Option<Message<'_>> {
         let mut messages = Vec::new();
-
         for pattern in &patterns.expanded {
-            for searched in &self.sources {
-                messages.extend(searched.messages(pattern).filter(|message| {
-                    message.may_be_from(program) && !searched.has_after(message, until)
-                }));
+            for source in &self.sources {
+                let unresolved = source
+                    .messages(pattern)
+                    .filter(|message| !source.has_match_after(message, until));
+                messages.extend(unresolved);
             }
         }
 
+        if let Some(program) = program {
+            messages.retain(|message| message.may_be_from(program));
+        }
+        // An attempt that kubeadm has retried is the weakest evidence, so it goes last.
         messages.sort_by_key(Message::is_attempt);
-        messages
+        messages.into_iter().next()
     }
 }
 
 impl SearchedSource {
     fn messages(&self, pattern: &'static Pattern) -> impl Iterator<Item = Message<'_>> {
-        let found = self
-            .found
+        self.found
             .iter()
-            .filter(|((text, _), _)| *text == pattern.text);
-
-        found.map(move |(&(_, kind), occurrences)| Message {
-            source: &self.source,
-            pattern,
-            kind,
-            occurrences,
-        })
+            .filter(|(key, _)| key.pattern_text == pattern.text)
+            .map(move |(key, occurrences)| Message {
+                source: &self.source,
+                pattern,
+                kind: key.entry_kind,
+                occurrences,
+            })
     }
 
-    fn has_after(&self, message: &Message<'_>, patterns: &'static Patterns) -> bool {
+    fn has_match_after(&self, message: &Message<'_>, patterns: &'static Patterns) -> bool {
         patterns
             .expanded
             .iter()
@@ -308,64 +335,77 @@ struct SourceSearch {
     found: OccurrencesByPattern,
     /// Matches in kubeadm's attempts at its current step. They only count if it never gets further.
     attempts: OccurrencesByPattern,
-    /// The first error that each of the catalog's patterns for a failure has matched, by its position there.
-    errors: BTreeMap<usize, String>,
+    /// The first error of each rank.
+    errors: BTreeMap<ErrorRank, String>,
+    /// The number of the current entry.
     position: usize,
-    /// That of the current entry.
+    /// The skeleton of the current entry.
     skeleton: Vec<u8>,
 }
 
 impl SourceSearch {
-    /// Searches the next entry of the source for all patterns of the catalog. `count` is the number of repeated entries
-    /// that were folded into this entry.
-    fn read_entry(&mut self, entry: &Entry, count: u64) {
+    fn read_entry(&mut self, entry: &Entry) {
+        self.read_repeated_entry(entry, 1);
+    }
+
+    /// Searches the source's next entry, which has occurred `count` times, for all patterns of the catalog.
+    fn read_repeated_entry(&mut self, entry: &Entry, count: u64) {
         self.position += 1;
         if entry.kind == EntryKind::Progress {
+            // kubeadm has reached its next step, so its failed attempts at the previous step no longer matter.
             self.attempts.clear();
         }
 
         write_skeleton(&entry.text, &mut self.skeleton);
         for pattern in SEARCH.candidates(&self.skeleton) {
-            self.try_pattern(pattern, entry, count);
+            if let Some(ranges) = pattern.find(&self.skeleton) {
+                self.count_match(pattern, &ranges, entry, count);
+                self.track_kubeadm_outcome(pattern, entry);
+            }
         }
     }
 
-    /// Records a match of `pattern` in the current entry, if there is a match.
-    ///
-    /// A match also decides about kubeadm's pending attempts. If the pattern marks a failure, the attempts are kept and
-    /// the error is quoted. If it marks progress, the attempts are dropped, because their step has succeeded.
-    fn try_pattern(&mut self, pattern: &'static Pattern, entry: &Entry, count: u64) {
-        let Some(ranges) = pattern.find(&self.skeleton) else {
-            return;
-        };
-
-        let list = match entry.kind {
+    /// Adds `count` occurrences of `pattern`. Only the first match keeps its values and its line number.
+    fn count_match(
+        &mut self,
+        pattern: &'static Pattern,
+        ranges: &[Range<usize>],
+        entry: &Entry,
+        count: u64,
+    ) {
+        let matches = match entry.kind {
             EntryKind::Attempt => &mut self.attempts,
             _ => &mut self.found,
         };
-        let occurrences = list
-            .entry((&pattern.text, entry.kind))
-            .or_insert_with(|| Occurrences {
-                values: pattern.read_values(&entry.text, &self.skeleton, &ranges),
-                line_number: entry.line_number,
-                count: 0,
-                last_position: 0,
-            });
+        let key = MatchKey {
+            pattern_text: &pattern.text,
+            entry_kind: entry.kind,
+        };
+
+        let occurrences = matches.entry(key).or_insert_with(|| Occurrences {
+            values: pattern.read_values(&entry.text, &self.skeleton, ranges),
+            line_number: entry.line_number,
+            count: 0,
+            last_position: 0,
+        });
         occurrences.count = occurrences.count.saturating_add(count);
         occurrences.last_position = self.position;
+    }
 
-        if let Some(rank) = CATALOG.failure.position(pattern) {
+    /// Handles a `pattern` that shows how a step of kubeadm has ended. After a failure, the error is stored and the
+    /// step's failed attempts become evidence. After progress, those attempts are dropped.
+    fn track_kubeadm_outcome(&mut self, pattern: &Pattern, entry: &Entry) {
+        if let Some(position) = CATALOG.failure.position(pattern) {
             self.keep_attempts();
             self.errors
-                .entry(rank)
+                .entry(ErrorRank::Stated(position))
                 .or_insert_with(|| quote_from(&entry.text, &pattern.text));
-        } else if CATALOG.after_failure.position(pattern).is_some() {
+        } else if CATALOG.after_failure.contains(pattern) {
             self.keep_attempts();
             self.errors
-                // The error is only inferred from the line that follows it, so it ranks after all other errors.
-                .entry(usize::MAX)
+                .entry(ErrorRank::Inferred)
                 .or_insert_with(|| quote_before(&entry.text, &pattern.text));
-        } else if CATALOG.progress.position(pattern).is_some() {
+        } else if CATALOG.progress.contains(pattern) {
             self.attempts.clear();
         }
     }
@@ -391,5 +431,9 @@ fn quote_from(entry: &str, marker: &str) -> String {
 /// line, and if the marker is not found, the last line.
 fn quote_before(entry: &str, marker: &str) -> String {
     let lines_before = entry.lines().take_while(|line| !line.contains(marker));
-    quote_from(lines_before.last().unwrap_or(entry), "")
+    quote_first_line(lines_before.last().unwrap_or(entry))
+}
+
+fn quote_first_line(entry: &str) -> String {
+    quote_from(entry, "")
 }

@@ -1,10 +1,12 @@
 //! From clues to a diagnosis: which causes the input proves, or else which ones it leaves open.
 
-use super::catalog::{CATALOG, Cause, Reproduction, Sign, Symptom};
+use std::collections::BTreeSet;
+
+use super::catalog::{CATALOG, Cause, Sign, Symptom};
 use super::clues::{Clues, Message};
 use super::diagnosis::{Candidate, Diagnosis, Finding, ProvenCause, Undecided};
 use super::fact::FactKind;
-use super::pattern::{NO_PATTERNS, Patterns};
+use super::pattern::Patterns;
 use super::repair::{FailedJoin, repair_steps};
 use super::template::Values;
 use crate::event::failure::Program;
@@ -27,27 +29,29 @@ struct Proof {
 }
 
 impl Proof {
-    /// Returns whether the proven cause can be why kubeadm has failed. That is so if the cause is one of
-    /// `named_causes`, which kubeadm's error proves, if it explains one of those, or if it can lead to one of the
-    /// `symptoms`.
-    fn fits_error(&self, named_causes: &[&str], symptoms: &[SeenSymptom<'_>]) -> bool {
-        if named_causes.contains(&self.cause.id.as_str()) {
+    /// Returns whether the proven cause can be why kubeadm has failed. `causes_in_error` are the ids of the causes that
+    /// kubeadm's final error proves.
+    fn fits_error(&self, causes_in_error: &[&str], symptoms: &[SeenSymptom<'_>]) -> bool {
+        let cause = self.cause;
+        if causes_in_error.contains(&cause.id.as_str()) {
             return true;
         }
         // This proof rests on a failed attempt. kubeadm's error names another cause, so the attempt did not stop it.
-        if self.is_from_kubeadm() && !named_causes.is_empty() {
+        if self.is_from_kubeadm() && !causes_in_error.is_empty() {
             return false;
         }
 
-        let Cause {
-            ends_in, explains, ..
-        } = self.cause;
-        symptoms
+        let leads_to_symptom = symptoms.iter().any(|seen| cause.can_lead_to(seen.symptom));
+        let explains_error = cause
+            .explains
             .iter()
-            .any(|seen| ends_in.contains(&seen.symptom.id))
-            || explains
-                .iter()
-                .any(|other| named_causes.contains(&other.as_str()))
+            .any(|id| causes_in_error.contains(&id.as_str()));
+        leads_to_symptom || explains_error
+    }
+
+    fn add_evidence(&mut self, description: String, values: &Values) {
+        self.evidence.push(description);
+        self.values.add_all(values);
     }
 
     /// Whether it rests on kubeadm's output: on its error, or on a failed attempt.
@@ -56,32 +60,23 @@ impl Proof {
     }
 }
 
-/// Draws the most specific conclusion that the clues allow: the proven causes, or else a symptom with its possible
-/// causes, or else kubeadm's error without a cause, or else that nothing has failed.
+/// Draws the most specific conclusion that the clues allow.
 pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
     let symptoms = find_symptoms(clues);
     let values = common_values(clues, &symptoms);
-
-    let mut proofs = find_proofs(clues, &symptoms);
-    drop_proofs_of_other_failures(&mut proofs, clues, &symptoms);
-    drop_consequences(&mut proofs);
-    let causes = state_causes(
-        &proofs,
-        &values,
-        find_failed_join(clues, &symptoms, &proofs),
-    );
+    let causes = find_proven_causes(clues, &symptoms, &values);
 
     let finding = if !causes.is_empty() {
         Finding::Proven { causes }
-    } else if let Some(seen) = symptoms.first() {
-        Finding::Undecided(leave_undecided(seen, clues, &values))
+    } else if let Some(symptom) = symptoms.first() {
+        Finding::Undecided(leave_undecided(symptom, clues, &values))
     } else if let Some(error) = &clues.kubeadm_error {
         Finding::UnknownError {
-            evidence: with_exits(error.clone(), clues),
+            evidence: evidence_with_exited_components(error.clone(), clues),
         }
     } else {
         Finding::NoFailure {
-            succeeded: clues.find(&CATALOG.success).is_some(),
+            succeeded: clues.has_message(&CATALOG.success),
             harmless: explain_harmless_messages(clues),
         }
     };
@@ -92,41 +87,66 @@ pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
     }
 }
 
-/// Finds the catalog's symptoms in kubeadm's output. Symptoms in the logs of other programs are used only if kubeadm's
-/// output shows no symptom, no error and no success.
+fn find_proven_causes(
+    clues: &Clues,
+    symptoms: &[SeenSymptom<'_>],
+    common_values: &Values,
+) -> Vec<ProvenCause> {
+    let mut proofs = find_proofs(clues, symptoms);
+    drop_proofs_of_other_failures(&mut proofs, clues, symptoms);
+    drop_consequences(&mut proofs);
+    let failed_join = find_failed_join(clues, symptoms, &proofs);
+
+    proofs
+        .chunk_by(|a, b| a.cause.id == b.cause.id)
+        .map(|proofs_of_cause| describe_cause(proofs_of_cause, common_values, failed_join))
+        .collect()
+}
+
+/// Finds the symptoms in kubeadm's output. The logs of other programs are only used if that output shows nothing.
 fn find_symptoms(clues: &Clues) -> Vec<SeenSymptom<'_>> {
-    let mut from_kubeadm = Vec::new();
-    let mut from_logs = Vec::new();
+    let from_kubeadm = find_symptoms_of_kubeadm(clues);
+    let has_kubeadm_ended = clues.kubeadm_error.is_some() || clues.has_message(&CATALOG.success);
 
+    if from_kubeadm.is_empty() && !has_kubeadm_ended {
+        find_symptoms_in_logs(clues)
+    } else {
+        from_kubeadm
+    }
+}
+
+fn find_symptoms_of_kubeadm(clues: &Clues) -> Vec<SeenSymptom<'_>> {
+    let mut symptoms = Vec::new();
     for symptom in &CATALOG.symptoms {
-        let in_output = clues.find_all(Some(Program::Kubeadm), &symptom.kubeadm, &NO_PATTERNS);
-
-        if let Some(message) = in_output.into_iter().next() {
-            from_kubeadm.push(SeenSymptom {
+        if let Some(message) = clues.find_kubeadm_message(&symptom.kubeadm) {
+            symptoms.push(SeenSymptom {
                 symptom,
                 message,
                 is_from_kubeadm: true,
             });
-        } else if let Some(message) = clues.find(&symptom.logs) {
-            from_logs.push(SeenSymptom {
+        }
+    }
+
+    // What kubeadm has logged while it retried only counts if its final error shows no symptom.
+    let has_error_symptom = symptoms.iter().any(|seen| !seen.message.is_attempt());
+    if has_error_symptom {
+        symptoms.retain(|seen| !seen.message.is_attempt());
+    }
+    symptoms
+}
+
+fn find_symptoms_in_logs(clues: &Clues) -> Vec<SeenSymptom<'_>> {
+    let mut symptoms = Vec::new();
+    for symptom in &CATALOG.symptoms {
+        if let Some(message) = clues.find_message(&symptom.logs) {
+            symptoms.push(SeenSymptom {
                 symptom,
                 message,
                 is_from_kubeadm: false,
             });
         }
     }
-
-    // What kubeadm has logged while it retried only counts if its error shows no symptom.
-    if from_kubeadm.iter().any(|seen| !seen.message.is_attempt()) {
-        from_kubeadm.retain(|seen| !seen.message.is_attempt());
-    }
-
-    let has_kubeadm_ended = clues.kubeadm_error.is_some() || clues.find(&CATALOG.success).is_some();
-    if from_kubeadm.is_empty() && !has_kubeadm_ended {
-        from_logs
-    } else {
-        from_kubeadm
-    }
+    symptoms
 }
 
 /// The values that any sentence can use: the node, its member, and those in kubeadm's error.
@@ -149,70 +169,63 @@ fn common_values(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Values {
 fn find_proofs(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Vec<Proof> {
     let mut proofs = Vec::new();
     for cause in &CATALOG.causes {
-        proofs.extend(
-            cause
-                .signs
-                .iter()
-                .filter_map(|sign| prove(cause, sign, clues, symptoms)),
-        );
+        for sign in &cause.signs {
+            if let Some(proof) = prove(cause, sign, clues, symptoms) {
+                proofs.push(proof);
+            }
+        }
     }
     proofs
 }
 
-/// Checks one sign of a cause against the input, and collects the evidence and the values for its sentences. Returns
-/// `None` unless all conditions of the sign are met. `last_resort` is left to `drop_consequences`.
+/// Collects the evidence for one sign of a cause. Returns `None` unless the input meets all conditions of the sign.
 fn prove(
     cause: &'static Cause,
     sign: &'static Sign,
     clues: &Clues,
     symptoms: &[SeenSymptom<'_>],
 ) -> Option<Proof> {
-    if clues.find(&sign.unless).is_some() {
+    if clues.has_message(&sign.unless) {
         return None;
     }
 
-    let mut evidence = Vec::new();
-    let mut values = Values::default();
-    let mut is_from_error = sign.symptom.is_some();
+    let mut proof = Proof {
+        cause,
+        sign,
+        is_from_error: false,
+        evidence: Vec::new(),
+        values: Values::default(),
+    };
 
     if let Some(kind) = sign.fact {
         let fact = clues.find_fact(kind)?;
-        evidence.push(fact.description.clone());
-        values.add_all(&fact.values);
+        proof.add_evidence(fact.description.clone(), &fact.values);
     }
 
     for (program, patterns) in sign.messages() {
-        let messages = clues.find_all(program, patterns, &sign.until);
-        let message = messages.first()?;
-        is_from_error |= program == Some(Program::Kubeadm) && !message.is_attempt();
-        evidence.push(message.describe());
-        values.add_all(message.values());
+        let message = clues.find_best_message(program, patterns, &sign.until)?;
+        proof.add_evidence(message.describe(), message.values());
+        if program == Some(Program::Kubeadm) && !message.is_attempt() {
+            proof.is_from_error = true;
+        }
     }
 
     if let Some([first, second]) = &sign.differ
-        && values.get(first)? == values.get(second)?
+        && proof.values.get(first)? == proof.values.get(second)?
     {
         return None;
     }
 
     if let Some(id) = &sign.symptom {
         let seen = symptoms.iter().find(|seen| seen.symptom.id == *id)?;
-        evidence.push(seen.message.describe());
+        proof.evidence.push(seen.message.describe());
+        proof.is_from_error = true;
     }
 
-    Some(Proof {
-        cause,
-        sign,
-        is_from_error,
-        evidence,
-        values,
-    })
+    Some(proof)
 }
 
-/// Drops the proofs of problems that exist, but are not why kubeadm has failed.
-///
-/// A proof is evidence in the user's input for one known cause of a failed join. Logs can also prove unrelated causes,
-/// so kubeadm's own output decides which proofs are kept.
+/// Drops the proofs of problems that the logs show, but that are not why kubeadm has failed.
 fn drop_proofs_of_other_failures(
     proofs: &mut Vec<Proof>,
     clues: &Clues,
@@ -234,89 +247,86 @@ fn drop_proofs_of_other_failures(
         // A cause that always prints an error of its own would have been recognized. Keep those that end in a general
         // symptom, such as a timeout.
         proofs.retain(|proof| !proof.cause.ends_in.is_empty());
-    } else if clues.find(&CATALOG.success).is_some() {
-        // kubeadm has succeeded, so the logs show no failure. Only the output of another join, which is still retrying, can.
+    } else if clues.has_message(&CATALOG.success) {
+        // Errors in the logs did no harm. Keep kubeadm's own errors: the input may also have a second, failing join.
         proofs.retain(Proof::is_from_kubeadm);
     }
 }
 
-/// Drops each cause that follows from another proven one, and the signs of last resort if there are others.
+/// Drops each cause that follows from another proven cause. A cause with only a `last_resort` sign is dropped too,
+/// unless nothing else is proven.
 fn drop_consequences(proofs: &mut Vec<Proof>) {
-    let firm_causes: Vec<&Cause> = proofs
-        .iter()
-        .filter(|proof| !proof.sign.last_resort)
-        .map(|proof| proof.cause)
-        .collect();
+    let mut firm_causes = BTreeSet::new();
+    let mut consequences = BTreeSet::new();
+    for proof in proofs.iter().filter(|proof| !proof.sign.last_resort) {
+        firm_causes.insert(&proof.cause.id);
+        consequences.extend(&proof.cause.explains);
+    }
     if firm_causes.is_empty() {
         return;
     }
 
-    proofs.retain(|Proof { cause, .. }| {
-        firm_causes.iter().any(|firm| firm.id == cause.id)
-            && !firm_causes
-                .iter()
-                .any(|firm| firm.explains.contains(&cause.id))
+    proofs.retain(|proof| {
+        let id = &proof.cause.id;
+        firm_causes.contains(id) && !consequences.contains(id)
     });
 }
 
-/// Returns what is known about the failed join, which decides what the repair must undo.
-///
-/// Returns `None` if the input does not show that a join has failed, as with logs or a configuration alone. That
-/// includes the output of an upgrade, whose node is in use and must not be told to reset itself.
+/// Returns what the repair must know about the failed join, or `None` if the input does not show a failed join.
 fn find_failed_join(
     clues: &Clues,
     symptoms: &[SeenSymptom<'_>],
     proofs: &[Proof],
 ) -> Option<FailedJoin> {
-    let has_failed = clues.kubeadm_error.is_some()
+    let has_kubeadm_failed = clues.kubeadm_error.is_some()
         || symptoms.iter().any(|seen| seen.is_from_kubeadm)
         || proofs.iter().any(Proof::is_from_kubeadm);
-
-    if !has_failed || clues.find(&CATALOG.upgrade).is_some() {
+    if !has_kubeadm_failed {
         return None;
     }
+    // A node whose upgrade has failed is in use, and must not be told to reset itself.
+    if clues.has_message(&CATALOG.upgrade) {
+        return None;
+    }
+
     Some(FailedJoin {
-        is_worker: clues.find_fact(FactKind::Worker).is_some(),
+        is_worker: clues.has_fact(FactKind::Worker),
         to_undo: symptoms.iter().filter_map(|seen| seen.symptom.then).max(),
     })
 }
 
-/// One entry for each cause, in the words of its first sign that is met, and with the evidence of all.
-fn state_causes(
+/// Describes a cause in the words of its first proof, with the evidence of all its `proofs`.
+fn describe_cause(
     proofs: &[Proof],
     common_values: &Values,
     failed_join: Option<FailedJoin>,
-) -> Vec<ProvenCause> {
-    let mut causes = Vec::new();
+) -> ProvenCause {
+    let Proof { cause, sign, .. } = proofs[0];
+    let sentence = sign.says.as_ref().unwrap_or(&cause.title);
 
-    for proofs in proofs.chunk_by(|a, b| a.cause.id == b.cause.id) {
-        let Proof { cause, sign, .. } = proofs[0];
-
-        let mut values = Values::default();
-        let mut evidence = Vec::new();
-        for proof in proofs {
-            values.add_all(&proof.values);
-            for line in &proof.evidence {
-                if !evidence.contains(line) {
-                    evidence.push(line.clone());
-                }
-            }
-        }
-        values.add_all(common_values);
-
-        causes.push(ProvenCause {
-            id: &cause.id,
-            cause: values.fill(sign.says.as_ref().unwrap_or(&cause.title)),
-            evidence,
-            repair: repair_steps(cause, &values, failed_join),
-            reproduce: match &cause.reproduce {
-                Reproduction::Run(arguments) => Some(format!("joinder run {arguments}")),
-                Reproduction::Impossible(_) => None,
-            },
-        });
+    let mut values = Values::default();
+    for proof in proofs {
+        values.add_all(&proof.values);
     }
+    values.add_all(common_values);
 
-    causes
+    ProvenCause {
+        id: &cause.id,
+        cause: values.fill(sentence),
+        evidence: distinct_evidence(proofs),
+        repair: repair_steps(cause, &values, failed_join),
+        reproduce: cause.reproduce.command(),
+    }
+}
+
+fn distinct_evidence(proofs: &[Proof]) -> Vec<String> {
+    let mut evidence = Vec::new();
+    for line in proofs.iter().flat_map(|proof| &proof.evidence) {
+        if !evidence.contains(line) {
+            evidence.push(line.clone());
+        }
+    }
+    evidence
 }
 
 /// Describes a symptom whose cause is not proven: the causes that can lead to it, and the command that decides between
@@ -327,18 +337,18 @@ fn leave_undecided(seen: &SeenSymptom<'_>, clues: &Clues, values: &Values) -> Un
     let mut candidates: Vec<Candidate> = CATALOG
         .causes
         .iter()
-        .filter(|cause| cause.ends_in.contains(&symptom.id))
+        .filter(|cause| cause.can_lead_to(symptom))
         .map(|cause| Candidate {
             id: &cause.id,
             title: &cause.title,
-            hint: quote(clues, &cause.hints),
+            hint: quote_message(clues, &cause.hints),
         })
         .collect();
     candidates.sort_by_key(|candidate| candidate.hint.is_none());
 
     Undecided {
         symptom: values.fill(&symptom.says),
-        evidence: with_exits(seen.message.describe(), clues),
+        evidence: evidence_with_exited_components(seen.message.describe(), clues),
         candidates,
         check: values.fill(&symptom.check.how),
         command: values.fill(&symptom.check.command),
@@ -347,7 +357,7 @@ fn leave_undecided(seen: &SeenSymptom<'_>, clues: &Clues, values: &Values) -> Un
 
 /// Returns the lines of evidence: `error`, then each component that has exited. When no cause is proven, the exits tell
 /// the user where to look.
-fn with_exits(error: String, clues: &Clues) -> Vec<String> {
+fn evidence_with_exited_components(error: String, clues: &Clues) -> Vec<String> {
     let exits = clues
         .facts
         .iter()
@@ -359,19 +369,15 @@ fn with_exits(error: String, clues: &Clues) -> Vec<String> {
 }
 
 fn explain_harmless_messages(clues: &Clues) -> Vec<String> {
-    CATALOG
-        .harmless
-        .iter()
-        .filter_map(|harmless| {
-            Some(format!(
-                "\"{}\": {}",
-                quote(clues, &harmless.message)?,
-                harmless.why
-            ))
-        })
-        .collect()
+    let mut explanations = Vec::new();
+    for harmless in &CATALOG.harmless {
+        if let Some(quote) = quote_message(clues, &harmless.message) {
+            explanations.push(format!("\"{quote}\": {}", harmless.why));
+        }
+    }
+    explanations
 }
 
-fn quote(clues: &Clues, patterns: &'static Patterns) -> Option<String> {
-    clues.find(patterns).map(|message| message.quote())
+fn quote_message(clues: &Clues, patterns: &'static Patterns) -> Option<String> {
+    clues.find_message(patterns).map(|message| message.quote())
 }

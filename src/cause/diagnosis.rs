@@ -1,5 +1,7 @@
 //! The answer to why kubeadm has failed, and the rows in which all formats show it.
 
+use std::fmt::Write as _;
+
 use serde::Serialize;
 
 /// The longest label, `reproduce`, and a space.
@@ -82,7 +84,7 @@ impl Row {
         }
     }
 
-    /// Its lines, each with the label that stands before it: the row's own before the first, and an empty one before the others.
+    /// Pairs the first line with the row's label, and each further line with an empty label.
     pub(crate) fn labelled_lines(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let labels = std::iter::once(self.label).chain(std::iter::repeat(""));
         labels.zip(self.lines.iter().map(String::as_str))
@@ -92,10 +94,11 @@ impl Row {
     pub(crate) fn to_text(rows: &[Self]) -> String {
         let mut text = String::new();
         for (label, line) in rows.iter().flat_map(Self::labelled_lines) {
-            if label == "cause" && !text.is_empty() {
+            let begins_further_cause = label == "cause" && !text.is_empty();
+            if begins_further_cause {
                 text.push('\n');
             }
-            text += &[&format!("{label:LABEL_WIDTH$}"), line, "\n"].concat();
+            let _ = writeln!(text, "{label:LABEL_WIDTH$}{line}");
         }
         text
     }
@@ -162,7 +165,7 @@ impl ProvenCause {
 }
 
 impl Undecided {
-    fn rows(&self) -> Vec<Row> {
+    fn candidate_lines(&self) -> Vec<String> {
         let mut candidates = Vec::new();
         for candidate in self.candidates.iter().take(MAX_LISTED_CANDIDATES) {
             candidates.push(match &candidate.hint {
@@ -177,14 +180,17 @@ impl Undecided {
                 "- {unlisted} more, which `joinder explain -o json` lists"
             ));
         }
+        candidates
+    }
 
+    fn rows(&self) -> Vec<Row> {
         vec![
             Row::new(
                 "undecided",
                 [format!("{}; the input does not show why", self.symptom)],
             ),
             Row::new("evidence", self.evidence.clone()),
-            Row::new("may be", candidates),
+            Row::new("may be", self.candidate_lines()),
             Row::new(
                 "to decide",
                 [format!("{}:", self.check), self.command.clone()],

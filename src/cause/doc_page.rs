@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::catalog::{CATALOG, Cause, Reproduction, Retry, Symptom};
+use super::catalog::{CATALOG, Cause, Reproduction, Retry, Sign, Symptom};
 use super::pattern::{Patterns, expand_choices};
 use super::template::Values;
 
@@ -46,7 +46,7 @@ fn write_symptom(text: &mut String, symptom: &Symptom) {
     let causes: Vec<String> = CATALOG
         .causes
         .iter()
-        .filter(|cause| cause.ends_in.contains(&symptom.id))
+        .filter(|cause| cause.can_lead_to(symptom))
         .map(|cause| format!("[{0}](#{0})", cause.id))
         .collect();
 
@@ -67,19 +67,11 @@ fn write_cause(text: &mut String, cause: &Cause) {
         cause.id, cause.title, cause.about
     );
 
-    let mut messages = Vec::new();
-    for sign in cause
-        .signs
-        .iter()
-        .filter(|sign| sign.symptom.is_none() && sign.fact.is_none())
-    {
-        for (program, patterns) in sign.messages() {
-            let label = program.map_or("Any program", |program| program.as_str());
-            messages.push(format!("- {label}: {}", quote_all(patterns).join(" · ")));
+    for sign in &cause.signs {
+        let needs_only_messages = sign.symptom.is_none() && sign.fact.is_none();
+        if needs_only_messages {
+            write_messages(text, sign);
         }
-    }
-    for message in messages {
-        let _ = writeln!(text, "{message}");
     }
 
     let mut steps: Vec<String> = cause.repair.iter().map(|step| fill(step)).collect();
@@ -94,6 +86,13 @@ fn write_cause(text: &mut String, cause: &Cause) {
     };
 }
 
+fn write_messages(text: &mut String, sign: &Sign) {
+    for (program, patterns) in sign.messages() {
+        let label = program.map_or("Any program", |program| program.as_str());
+        let _ = writeln!(text, "- {label}: {}", quote_all(patterns).join(" · "));
+    }
+}
+
 fn describe_retry(retry: Retry) -> Option<&'static str> {
     match retry {
         Retry::Nothing => None,
@@ -105,21 +104,19 @@ fn describe_retry(retry: Retry) -> Option<&'static str> {
     }
 }
 
-/// Each pattern once, with its first choices.
 fn quote_all(patterns: &Patterns) -> Vec<String> {
-    let first_choices = patterns
+    patterns
         .written
         .iter()
-        .map(|written| expand_choices(written).remove(0));
-
-    first_choices
-        .map(|pattern| {
-            format!(
-                "`{}`",
-                fill(pattern.split(" !! ").next().unwrap_or_default()).trim()
-            )
-        })
+        .map(|written| quote(written))
         .collect()
+}
+
+/// Turns `dial {host}: <reset|refused> !! again` into `dial HOST: reset`, in backticks.
+fn quote(written: &str) -> String {
+    let first_choice = expand_choices(written).remove(0);
+    let wanted = first_choice.split(" !! ").next().unwrap_or_default();
+    format!("`{}`", fill(wanted).trim())
 }
 
 fn fill(template: &str) -> String {

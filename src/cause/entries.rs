@@ -15,6 +15,9 @@ const MAX_JOINED_BYTES: usize = 8 << 10;
 /// What journald, cloud-init, Terraform and others put before a line is shorter.
 const MAX_PREFIX_BYTES: usize = 120;
 
+/// The byte that begins a terminal's code for a colour.
+const ESCAPE: u8 = b'\x1b';
+
 /// Ansible prints each stream twice: as a text, and under these keys as a list of lines.
 const ANSIBLE_LINE_LISTS: [&str; 2] = ["\"stderr_lines\": [\"", "\"stdout_lines\": [\""];
 
@@ -39,7 +42,7 @@ pub(super) enum EntryKind {
     Progress,
 }
 
-/// Calls `on_line` with each line of a text and its number. A line of the file can hold several, as in Ansible's output.
+/// Calls `on_line` with each line of a text, and with the number of that line.
 pub(super) fn read_lines(
     mut text: impl BufRead,
     mut on_line: impl FnMut(&str, usize),
@@ -47,46 +50,67 @@ pub(super) fn read_lines(
     let mut bytes = Vec::new();
     let mut line_number = 1;
 
-    while text
-        .by_ref()
-        .take(MAX_LINE_BYTES)
-        .read_until(b'\n', &mut bytes)?
-        > 0
-    {
-        let line = match str::from_utf8(&bytes) {
-            Ok(line) => Cow::Borrowed(line),
-            Err(_) => String::from_utf8_lossy(&bytes),
-        };
-        let line = line.trim_end_matches(['\n', '\r']);
-
-        if memchr::memchr3(b'\\', b'\x1b', b'\r', line.as_bytes()).is_some() {
-            for part in unescape(line).split(['\n', '\r']) {
-                on_line(part, line_number);
-            }
-        } else {
-            on_line(line, line_number);
+    loop {
+        bytes.clear();
+        text.by_ref()
+            .take(MAX_LINE_BYTES)
+            .read_until(b'\n', &mut bytes)?;
+        if bytes.is_empty() {
+            return Ok(());
         }
 
-        line_number += usize::from(bytes.ends_with(b"\n"));
-        bytes.clear();
-    }
+        split_escaped_lines(&decode(&bytes), |line| on_line(line, line_number));
 
-    Ok(())
+        // A line that is longer than the limit arrives in pieces, which share its number.
+        if bytes.ends_with(b"\n") {
+            line_number += 1;
+        }
+    }
 }
 
-/// Removes colours. If the line has an escaped line feed (`\n`), also turns each into a real one and each `\t` into a
-/// space, and drops Ansible's lists of lines, which would make every message count twice.
-fn unescape(line: &str) -> Cow<'_, str> {
-    let mut line = Cow::Borrowed(line);
-    if memchr::memchr(b'\x1b', line.as_bytes()).is_some() {
-        line = without_colours(&line).into();
+/// Gives the same result as `String::from_utf8_lossy`, but is faster for valid UTF-8.
+fn decode(bytes: &[u8]) -> Cow<'_, str> {
+    match str::from_utf8(bytes) {
+        Ok(text) => Cow::Borrowed(text),
+        Err(_) => String::from_utf8_lossy(bytes),
+    }
+}
+
+/// Calls `on_line` with each line that one line of a file holds. Ansible, for example, prints `first\nsecond`.
+fn split_escaped_lines(file_line: &str, mut on_line: impl FnMut(&str)) {
+    let file_line = file_line.trim_end_matches(['\n', '\r']);
+
+    let is_plain = memchr::memchr3(b'\\', ESCAPE, b'\r', file_line.as_bytes()).is_none();
+    if is_plain {
+        on_line(file_line);
+        return;
     }
 
-    if memchr::memmem::find(line.as_bytes(), br"\n").is_none() {
+    for line in unescape(file_line).split(['\n', '\r']) {
+        on_line(line);
+    }
+}
+
+/// Removes colours. In a line that has the escape `\n`, also resolves the escapes `\n` and `\t`.
+fn unescape(line: &str) -> Cow<'_, str> {
+    let has_colours = memchr::memchr(ESCAPE, line.as_bytes()).is_some();
+    let line = if has_colours {
+        Cow::from(without_colours(line))
+    } else {
+        Cow::from(line)
+    };
+
+    let has_escaped_line_feed = memchr::memmem::find(line.as_bytes(), br"\n").is_some();
+    if !has_escaped_line_feed {
         return line;
     }
 
-    let mut line = line.into_owned();
+    let line = without_ansible_line_lists(line.into_owned());
+    line.replace(r"\n", "\n").replace(r"\t", " ").into()
+}
+
+/// Removes `"stderr_lines": […]` and `"stdout_lines": […]`, which would make every message count twice.
+fn without_ansible_line_lists(mut line: String) -> String {
     for key in ANSIBLE_LINE_LISTS {
         if let Some(start) = line.find(key)
             && let Some(end) = find_end_of_list(&line, start)
@@ -94,18 +118,21 @@ fn unescape(line: &str) -> Cow<'_, str> {
             line.replace_range(start..end, "\n");
         }
     }
-
-    line.replace(r"\n", "\n").replace(r"\t", " ").into()
+    line
 }
 
 /// The position after the list of JSON strings that is open at `start`.
 fn find_end_of_list(line: &str, start: usize) -> Option<usize> {
-    let mut ends = line[start..]
-        .match_indices("\"]")
-        .map(|(offset, _)| start + offset);
-    let end = ends.find(|end| !line[..*end].ends_with('\\'))?;
+    const LIST_END: &str = "\"]";
 
-    Some(end + "\"]".len())
+    for (offset, _) in line[start..].match_indices(LIST_END) {
+        let quote = start + offset;
+        let is_escaped = line[..quote].ends_with('\\');
+        if !is_escaped {
+            return Some(quote + LIST_END.len());
+        }
+    }
+    None
 }
 
 /// Joins lines to entries. A line continues the previous one unless it begins as entries do.
@@ -115,24 +142,20 @@ pub(super) struct EntryJoiner {
 }
 
 impl EntryJoiner {
-    /// Adds a line. If it begins an entry, `on_entry` gets the previous one.
-    pub(super) fn push(
-        &mut self,
-        line: &str,
-        line_number: usize,
-        mut on_entry: impl FnMut(&Entry),
-    ) {
-        let kind = kind_of_entry_begun_by(line);
+    /// Adds a line. If the line completes the previous entry, `on_entry` gets that entry.
+    pub(super) fn push(&mut self, line: &str, line_number: usize, on_entry: impl FnOnce(&Entry)) {
+        let new_entry_kind = kind_of_entry_begun_by(line);
         let is_blank = line.trim_start().is_empty();
+        let is_entry_full = self.current.text.len() > MAX_JOINED_BYTES;
 
-        if kind.is_some() || is_blank || self.current.text.len() > MAX_JOINED_BYTES {
+        if new_entry_kind.is_some() || is_blank || is_entry_full {
             self.flush(on_entry);
         } else if self.current.kind == EntryKind::Attempt && follows_error(line) {
-            self.flush_first_line(&mut on_entry);
+            self.split_error_from_attempt(on_entry);
         }
 
         if self.current.text.is_empty() {
-            self.current.kind = kind.unwrap_or_default();
+            self.current.kind = new_entry_kind.unwrap_or(EntryKind::Other);
             self.current.line_number = line_number;
         }
 
@@ -146,10 +169,10 @@ impl EntryJoiner {
     ///
     /// kubeadm's error can begin without any mark. It is then joined to the log line before it, and only the stack
     /// trace or the hint that follows shows that it is an error.
-    fn flush_first_line(&mut self, on_entry: impl FnOnce(&Entry)) {
-        let end = self.current.text.find('\n').map_or(0, |index| index + 1);
+    fn split_error_from_attempt(&mut self, on_entry: impl FnOnce(&Entry)) {
+        let second_line_start = self.current.text.find('\n').map_or(0, |index| index + 1);
         let error = Entry {
-            text: self.current.text.split_off(end),
+            text: self.current.text.split_off(second_line_start),
             kind: EntryKind::Other,
             line_number: self.current.line_number + 1,
         };
@@ -171,36 +194,50 @@ fn follows_error(line: &str) -> bool {
     line.contains("k8s.io/kubernetes/cmd/kubeadm/") || line.contains("To see the stack trace")
 }
 
-/// The kind of the entry that a line begins, after any prefix; `None` if it may be the rest of a wrapped line.
+/// Returns the kind of the entry that a line begins, or `None` if the line may be the rest of a wrapped line.
 pub(super) fn kind_of_entry_begun_by(line: &str) -> Option<EntryKind> {
-    let bytes = line.as_bytes();
-    let mut has_journal_prefix = false;
-
-    for (index, byte) in bytes.iter().enumerate().take(MAX_PREFIX_BYTES) {
-        match byte {
-            b'I' if is_klog_header(&bytes[index..]) => return Some(EntryKind::Attempt),
-            b'W' | b'E' | b'F' if is_klog_header(&bytes[index..]) => return Some(EntryKind::Other),
-            b'e' | b'E' if begins_error(&bytes[index..]) => {
-                return Some(EntryKind::Other);
-            }
-            b'T' if bytes[index..].starts_with(b"This node has joined") => {
-                return Some(EntryKind::Progress);
-            }
-            b'{' if is_json_log(&line[index..]) => return Some(kind_of_json_entry(line)),
-            b'[' if index == 0 || bytes[index - 1] == b' ' || bytes[index - 1] == b'\t' => {
-                if let Some(kind) = kind_of_labelled_entry(&line[index..]) {
-                    return Some(kind);
-                }
-            }
-            b']' if index > 0 && bytes[index - 1].is_ascii_digit() => {
-                has_journal_prefix |= bytes[index..].starts_with(b"]: ");
-            }
-            _ => {}
+    // Tools such as journald put a prefix of unknown length before the entry.
+    let possible_starts = 0..line.len().min(MAX_PREFIX_BYTES);
+    for start in possible_starts {
+        if let Some(kind) = kind_of_entry_at(line, start) {
+            return Some(kind);
         }
     }
 
-    let is_error = line.starts_with("error: ");
-    (has_journal_prefix || is_error).then_some(EntryKind::Other)
+    if has_journal_prefix(line) || line.starts_with("error: ") {
+        return Some(EntryKind::Other);
+    }
+    None
+}
+
+/// Returns the kind of the entry that begins at byte `start` of a line, if an entry begins there.
+fn kind_of_entry_at(line: &str, start: usize) -> Option<EntryKind> {
+    let (before, rest) = line.as_bytes().split_at(start);
+
+    match rest.first()? {
+        // klog begins a line with its level: Info, Warning, Error or Fatal.
+        b'I' if is_klog_header(rest) => Some(EntryKind::Attempt),
+        b'W' | b'E' | b'F' if is_klog_header(rest) => Some(EntryKind::Other),
+        b'e' | b'E' if begins_error(rest) => Some(EntryKind::Other),
+        b'T' if rest.starts_with(b"This node has joined") => Some(EntryKind::Progress),
+        b'{' if is_json_log(&line[start..]) => Some(kind_of_json_entry(line)),
+        b'[' if is_empty_or_ends_with_space(before) => kind_of_labelled_entry(&line[start..]),
+        _ => None,
+    }
+}
+
+fn is_empty_or_ends_with_space(text: &[u8]) -> bool {
+    matches!(text.last(), None | Some(b' ' | b'\t'))
+}
+
+/// Returns whether a line has a process id near its start, as in `May 12 09:32:58 node kubelet[812]: `.
+fn has_journal_prefix(line: &str) -> bool {
+    let prefix = &line.as_bytes()[..line.len().min(MAX_PREFIX_BYTES)];
+
+    memchr::memchr_iter(b']', prefix).any(|bracket| {
+        let (before, rest) = line.split_at(bracket);
+        before.ends_with(|c: char| c.is_ascii_digit()) && rest.starts_with("]: ")
+    })
 }
 
 /// As kubeadm and the other components begin the error with which they exit.

@@ -34,44 +34,46 @@ pub(super) struct EtcdctlOutput {
 }
 
 impl EtcdctlOutput {
-    /// Reads one line of pasted text as part of a JSON document, as a line of the format `fields`, or as a row. Lines
-    /// that are not etcdctl's add no member and no status.
+    /// Reads one line of pasted text, in any of etcdctl's formats. Other lines add no member and no status.
     pub(super) fn read_line(&mut self, line: &str) {
         let line = line.trim_start_matches(['>', ' ', '\t']).trim_end();
 
-        // A lone bracket inside an unfinished document opens a nested value, and must not start a new document.
-        if begins_json(line) && (self.json.is_empty() || line.len() > 1) {
+        if self.begins_json(line) {
             self.json.clear();
             self.read_json_line(line);
-        } else if !self.json.is_empty() && continues_json(line) {
+        } else if self.continues_json(line) {
             self.read_json_line(line);
         } else if line.len() <= MAX_ROW_BYTES {
             self.json.clear();
-            match line
-                .strip_prefix('"')
-                .and_then(|rest| rest.split_once("\" : "))
-            {
+            match split_field(line) {
                 Some((key, value)) => self.read_field(key, value),
                 None => self.read_row(line),
             }
         }
     }
 
+    fn begins_json(&self, line: &str) -> bool {
+        match line {
+            // `jq` prints lone brackets. Inside an unfinished document, they only open a nested value.
+            "{" | "[" => self.json.is_empty(),
+            _ => line.starts_with("{\"header\"") || line.starts_with("[{\"Endpoint\""),
+        }
+    }
+
+    fn continues_json(&self, line: &str) -> bool {
+        !self.json.is_empty() && line.starts_with(['"', '{', '}', '[', ']'])
+    }
+
+    /// Adds a line to the current JSON document, and reads the document once all its brackets are closed.
     fn read_json_line(&mut self, line: &str) {
         if self.json.is_empty() {
             self.json_depth = 0;
         }
         self.json.push_str(line);
+        self.json_depth += depth_change(line);
 
-        for byte in line.bytes() {
-            match byte {
-                b'{' | b'[' => self.json_depth += 1,
-                b'}' | b']' => self.json_depth -= 1,
-                _ => {}
-            }
-        }
-
-        if self.json_depth <= 0 || self.json.len() > MAX_JSON_BYTES {
+        let is_complete = self.json_depth <= 0;
+        if is_complete || self.json.len() > MAX_JSON_BYTES {
             if let Ok(document) = serde_json::from_str(&self.json) {
                 self.read_document(&document);
             }
@@ -79,114 +81,53 @@ impl EtcdctlOutput {
         }
     }
 
+    /// Reads the JSON of `member list`, which is `{"members": […]}`, or of `endpoint status`: `[{"Status": {…}}, …]`.
     fn read_document(&mut self, document: &Value) {
-        for member in items(&document["members"]) {
-            let urls = items(&member["peerURLs"]).iter().filter_map(Value::as_str);
-            self.add_member(Member {
-                id: read_id(&member["ID"]).unwrap_or_default(),
-                name: member["name"].as_str().unwrap_or_default().to_owned(),
-                peer_urls: urls.map(str::to_owned).collect(),
-                is_learner: member["isLearner"] == true,
-            });
+        for member in array_items(&document["members"]) {
+            self.add_member(member_from_json(member));
         }
 
-        for status in items(document).iter().map(|endpoint| &endpoint["Status"]) {
-            if let Some(id) = read_id(&status["header"]["member_id"]) {
-                self.add_status(EndpointStatus {
-                    id,
-                    is_leader: read_id(&status["leader"]) == Some(id),
-                    is_learner: status["isLearner"] == true,
-                    term: status["raftTerm"].as_u64().unwrap_or_default(),
-                });
+        for endpoint in array_items(document) {
+            if let Some(status) = status_from_json(&endpoint["Status"]) {
+                self.add_status(status);
             }
         }
     }
 
-    /// Collects one line of the format `fields`, and adds the member or the status once its last field has arrived. A
-    /// member's fields end with `IsLearner`, and those of a status with `Endpoint`.
+    /// Collects one line of the format `fields`, and adds the member or the status once its last field has arrived.
     fn read_field(&mut self, key: &str, value: &str) {
         if self.fields.len() > MAX_ROWS {
             self.fields.clear();
         }
-        // `--hex` prints ids without quotes.
-        let value = serde_json::from_str(value).unwrap_or_else(|_| Value::from(value));
-        self.fields.insert(key.to_owned(), value);
+        self.fields.insert(key.to_owned(), parse_field_value(value));
 
-        let ends_member = key == "IsLearner" && self.fields.contains_key("PeerURL");
-        if !ends_member && key != "Endpoint" {
-            return;
-        }
+        // A status has `IsLearner` too, but no `PeerURL`.
+        let is_last_of_member = key == "IsLearner" && self.fields.contains_key("PeerURL");
+        let is_last_of_status = key == "Endpoint";
 
-        let fields = Value::Object(std::mem::take(&mut self.fields));
-        if ends_member {
-            self.add_member(Member {
-                id: read_id(&fields["ID"]).unwrap_or_default(),
-                name: fields["Name"].as_str().unwrap_or_default().to_owned(),
-                peer_urls: fields["PeerURL"]
-                    .as_str()
-                    .map(str::to_owned)
-                    .into_iter()
-                    .collect(),
-                is_learner: fields["IsLearner"] == true,
-            });
-        } else if let Some(id) = read_id(&fields["MemberID"]) {
-            self.add_status(EndpointStatus {
-                id,
-                is_leader: read_id(&fields["Leader"]) == Some(id),
-                is_learner: fields["IsLearner"] == true,
-                term: fields["RaftTerm"].as_u64().unwrap_or_default(),
-            });
+        if is_last_of_member {
+            let fields = self.take_fields();
+            self.add_member(member_from_fields(&fields));
+        } else if is_last_of_status {
+            let fields = self.take_fields();
+            if let Some(status) = status_from_fields(&fields) {
+                self.add_status(status);
+            }
         }
     }
 
-    /// A row of the format `simple` or `table`.
+    fn take_fields(&mut self) -> Value {
+        Value::Object(std::mem::take(&mut self.fields))
+    }
+
+    /// Reads a row of `member list` or `endpoint status`, in the format `simple` or `table`.
     fn read_row(&mut self, line: &str) {
-        let cells: Vec<&str> = if line.starts_with(['|', '│']) {
-            line.split(['|', '│']).skip(1).map(str::trim).collect()
-        } else if line
-            .split_once(", ")
-            .is_some_and(|(first, _)| !first.contains(' '))
-        {
-            line.split(", ").map(str::trim).collect()
-        } else {
-            return;
-        };
+        let cells = split_cells(line);
 
-        match cells[..] {
-            [id, "started" | "unstarted", name, peer_urls, ref rest @ ..] => {
-                if let Ok(id) = id.parse() {
-                    self.add_member(Member {
-                        id,
-                        name: name.to_owned(),
-                        peer_urls: peer_urls.split(',').map(str::to_owned).collect(),
-                        // A paste may cut the last cell, or have a prompt after it.
-                        is_learner: rest.get(1).is_some_and(|cell| cell.starts_with('t')),
-                    });
-                }
-            }
-            [endpoint, id, ref rest @ ..] if endpoint.contains(':') => {
-                self.read_status_row(id, rest);
-            }
-            _ => {}
-        }
-    }
-
-    /// Adds the status in a row of `endpoint status`. `cells` are the cells after the id.
-    ///
-    /// The columns before `IS LEADER` differ between versions of etcdctl, so that column is found as the first boolean.
-    fn read_status_row(&mut self, id: &str, cells: &[&str]) {
-        let from_leader = cells.iter().position(|cell| cell.parse::<bool>().is_ok());
-
-        if let Some([is_leader, is_learner, term, ..]) = from_leader.map(|index| &cells[index..])
-            && let Ok(id) = id.parse()
-            && let Ok(term) = term.parse()
-        {
-            self.add_status(EndpointStatus {
-                id,
-                is_leader: *is_leader == "true",
-                is_learner: *is_learner == "true",
-                term,
-            });
+        if let Some(member) = member_from_row(&cells) {
+            self.add_member(member);
+        } else if let Some(status) = status_from_row(&cells) {
+            self.add_status(status);
         }
     }
 
@@ -205,18 +146,133 @@ impl EtcdctlOutput {
     }
 }
 
-/// As etcdctl prints it, or after `jq`.
-fn begins_json(line: &str) -> bool {
-    matches!(line, "{" | "[")
-        || line.starts_with("{\"header\"")
-        || line.starts_with("[{\"Endpoint\"")
+/// Returns the number of opening brackets in a line, less the number of closing brackets.
+fn depth_change(line: &str) -> isize {
+    line.bytes()
+        .map(|byte| match byte {
+            b'{' | b'[' => 1,
+            b'}' | b']' => -1,
+            _ => 0,
+        })
+        .sum()
 }
 
-fn continues_json(line: &str) -> bool {
-    line.starts_with(['"', '{', '}', '[', ']'])
+fn member_from_json(member: &Value) -> Member {
+    let peer_urls = array_items(&member["peerURLs"])
+        .iter()
+        .filter_map(Value::as_str);
+
+    Member {
+        id: read_id(&member["ID"]).unwrap_or_default(),
+        name: member["name"].as_str().unwrap_or_default().to_owned(),
+        peer_urls: peer_urls.map(str::to_owned).collect(),
+        is_learner: member["isLearner"] == true,
+    }
 }
 
-fn items(list: &Value) -> &[Value] {
+fn status_from_json(status: &Value) -> Option<EndpointStatus> {
+    let id = read_id(&status["header"]["member_id"])?;
+
+    Some(EndpointStatus {
+        id,
+        is_leader: read_id(&status["leader"]) == Some(id),
+        is_learner: status["isLearner"] == true,
+        term: status["raftTerm"].as_u64().unwrap_or_default(),
+    })
+}
+
+/// Splits a line such as `"RaftTerm" : 2` into its key and its value.
+fn split_field(line: &str) -> Option<(&str, &str)> {
+    line.strip_prefix('"')?.split_once("\" : ")
+}
+
+/// A value is JSON, except that `--hex` prints ids without quotes.
+fn parse_field_value(value: &str) -> Value {
+    serde_json::from_str(value).unwrap_or_else(|_| Value::from(value))
+}
+
+fn member_from_fields(fields: &Value) -> Member {
+    let peer_url = fields["PeerURL"].as_str().map(str::to_owned);
+
+    Member {
+        id: read_id(&fields["ID"]).unwrap_or_default(),
+        name: fields["Name"].as_str().unwrap_or_default().to_owned(),
+        peer_urls: Vec::from_iter(peer_url),
+        is_learner: fields["IsLearner"] == true,
+    }
+}
+
+fn status_from_fields(fields: &Value) -> Option<EndpointStatus> {
+    let id = read_id(&fields["MemberID"])?;
+
+    Some(EndpointStatus {
+        id,
+        is_leader: read_id(&fields["Leader"]) == Some(id),
+        is_learner: fields["IsLearner"] == true,
+        term: fields["RaftTerm"].as_u64().unwrap_or_default(),
+    })
+}
+
+/// Splits `| a | b |` or `a, b` into its cells. Any other line has no cells.
+fn split_cells(line: &str) -> Vec<&str> {
+    const BORDERS: [char; 2] = ['|', '│'];
+
+    if let Some(table_row) = line.strip_prefix(BORDERS) {
+        return table_row.split(BORDERS).map(str::trim).collect();
+    }
+
+    // A row begins with an id or an endpoint. If that part has a space, the line is a sentence with commas.
+    if let Some((first_cell, _)) = line.split_once(", ")
+        && !first_cell.contains(' ')
+    {
+        return line.split(", ").map(str::trim).collect();
+    }
+    Vec::new()
+}
+
+/// Reads a row such as `8e9e05c52164694d, started, cp-1, https://10.0.0.1:2380, https://10.0.0.1:2379, false`.
+fn member_from_row(cells: &[&str]) -> Option<Member> {
+    let [id, "started" | "unstarted", name, peer_urls, rest @ ..] = cells else {
+        return None;
+    };
+    let is_learner = match rest {
+        // A paste may cut `true` short, or have a prompt after it.
+        [_client_urls, learner_cell, ..] => learner_cell.starts_with('t'),
+        _ => false,
+    };
+
+    Some(Member {
+        id: id.parse().ok()?,
+        name: (*name).to_owned(),
+        peer_urls: peer_urls.split(',').map(str::to_owned).collect(),
+        is_learner,
+    })
+}
+
+/// Reads a row such as `https://10.0.0.1:2379, 8e9e05c52164694d, 3.5.21, 20 kB, true, false, 2, 9, 9,`.
+fn status_from_row(cells: &[&str]) -> Option<EndpointStatus> {
+    let [endpoint, id, rest @ ..] = cells else {
+        return None;
+    };
+    if !endpoint.contains(':') {
+        return None;
+    }
+
+    // The columns before `IS LEADER` differ between versions of etcdctl, but it is always the first boolean.
+    let leader_column = rest.iter().position(|cell| cell.parse::<bool>().is_ok())?;
+    let [is_leader, is_learner, term, ..] = rest[leader_column..] else {
+        return None;
+    };
+
+    Some(EndpointStatus {
+        id: id.parse().ok()?,
+        is_leader: is_leader == "true",
+        is_learner: is_learner == "true",
+        term: term.parse().ok()?,
+    })
+}
+
+fn array_items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
 

@@ -9,16 +9,17 @@ use crate::event::Member;
 /// VirtualBox gives it to the first interface of every machine.
 const NAT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 
-/// Finds the problems in a member list: abandoned learners, voters that never started, and unusable peer URLs. If a
-/// list has no abandoned learner, that is a fact too.
+/// Finds the problems in a member list. If the list has no abandoned learner, that is a fact too.
 ///
-/// `is_joining` says whether kubeadm is known to work on a member, or to have just failed on it. Such a learner is not
-/// abandoned.
+/// A learner is abandoned unless `is_joining` says that kubeadm works on it, or has just failed on it.
 pub(super) fn facts_of_members(
     members: &[Member],
     is_joining: impl Fn(&Member) -> bool,
 ) -> Vec<Fact> {
     let mut facts = Vec::new();
+    if members.is_empty() {
+        return facts;
+    }
 
     for member in members {
         if member.is_learner && !is_joining(member) {
@@ -38,7 +39,7 @@ pub(super) fn facts_of_members(
     let has_abandoned_learner = facts
         .iter()
         .any(|fact| fact.kind == FactKind::AbandonedLearner);
-    if !members.is_empty() && !has_abandoned_learner {
+    if !has_abandoned_learner {
         let description = "the member list has no learner that was left behind";
         facts.push(Fact::new(FactKind::NoAbandonedLearner, description));
     }
@@ -88,15 +89,26 @@ fn find_leaders_of_one_term<'a>(
 /// An ordinary network can have that address too. So it only counts if another member has the same address, or an
 /// address outside 10.0.0.0/16.
 fn is_behind_nat(member: &Member, members: &[Member]) -> bool {
-    let others = members.iter().filter(|other| other.id != member.id);
-
-    member
+    let has_nat_address = member
         .peer_addresses()
-        .any(|address| address == NAT_ADDRESS)
-        && others.flat_map(Member::peer_addresses).any(|address| {
-            address == NAT_ADDRESS
-                || !matches!(address, IpAddr::V4(v4) if v4.octets().starts_with(&[10, 0]))
-        })
+        .any(|address| address == NAT_ADDRESS);
+    if !has_nat_address {
+        return false;
+    }
+
+    members
+        .iter()
+        .filter(|other| other.id != member.id)
+        .flat_map(Member::peer_addresses)
+        .any(|address| address == NAT_ADDRESS || !is_near_nat_address(address))
+}
+
+/// Returns whether an address is in 10.0.0.0/16.
+fn is_near_nat_address(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => matches!(address.octets(), [10, 0, _, _]),
+        IpAddr::V6(_) => false,
+    }
 }
 
 fn has_loopback_peer_url(member: &Member) -> bool {
@@ -120,21 +132,18 @@ pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
         "never started"
     };
     let url = member.peer_urls.first().map_or("no URL", String::as_str);
+    let description = format!(
+        "the member list has {role} {} ({state}) at {url}",
+        member.id
+    );
 
-    // `{member}` is always that of the node which is to join again.
-    let id_name = if kind == FactKind::OwnMember {
+    // In the text of a repair, `{member}` stands for the failed node's id, and `{learner}` or `{voter}` for another id.
+    let placeholder = if kind == FactKind::OwnMember {
         "member"
     } else {
         role
     };
-    Fact::new(
-        kind,
-        format!(
-            "the member list has {role} {} ({state}) at {url}",
-            member.id
-        ),
-    )
-    .with(id_name, &member.id)
+    Fact::new(kind, description).with(placeholder, &member.id)
 }
 
 #[cfg(test)]

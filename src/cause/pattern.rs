@@ -56,6 +56,10 @@ impl Patterns {
             .iter()
             .position(|own| own.text == pattern.text)
     }
+
+    pub(super) fn contains(&self, pattern: &Pattern) -> bool {
+        self.position(pattern).is_some()
+    }
 }
 
 /// `a <b|c>` gives `a b` and `a c`.
@@ -88,35 +92,64 @@ struct Part {
     value_name: Option<String>,
 }
 
+impl Part {
+    /// Returns how many bytes may lie between this part and the next part.
+    fn max_distance_to_next(&self) -> usize {
+        match self.value_name {
+            Some(_) => MAX_VALUE_LENGTH,
+            None => MAX_GAP_LENGTH,
+        }
+    }
+}
+
+/// Splits `dial {host}: … refused` into `dial` with the value `host`, `:` and `refused`. Returns `None` if there is no
+/// part, or if a part has no text.
+fn parse_parts(pattern: &str) -> Option<Vec<Part>> {
+    let mut parts = Vec::new();
+    let mut rest = pattern;
+
+    loop {
+        let literal_end = rest.find([GAP, '{']).unwrap_or(rest.len());
+        let (literal, after_literal) = rest.split_at(literal_end);
+        let (value_name, after_part) = split_off_value_or_gap(after_literal);
+
+        let skeleton = skeleton_of(literal);
+        if skeleton.is_empty() {
+            return None;
+        }
+        parts.push(Part {
+            skeleton,
+            value_name: value_name.map(str::to_owned),
+        });
+
+        if after_part.is_empty() {
+            return Some(parts);
+        }
+        rest = after_part;
+    }
+}
+
+/// Removes a leading `{name}` or `…`. Returns the name, if there is one, and the remaining text.
+fn split_off_value_or_gap(text: &str) -> (Option<&str>, &str) {
+    if let Some(after_brace) = text.strip_prefix('{')
+        && let Some((name, rest)) = after_brace.split_once('}')
+    {
+        return (Some(name), rest);
+    }
+    (None, text.trim_start_matches(GAP))
+}
+
 impl Pattern {
+    /// Parses `WANTED`, or `WANTED !! UNWANTED`.
     fn parse(text: String) -> Result<Self, InvalidPattern> {
-        let mut parts = Vec::new();
-        let (mut rest, not_followed_by) = match text.split_once(NOT_FOLLOWED_BY) {
+        let (wanted, not_followed_by) = match text.split_once(NOT_FOLLOWED_BY) {
             Some((wanted, unwanted)) => (wanted, Some(skeleton_of(unwanted))),
             None => (text.as_str(), None),
         };
-
-        while !rest.is_empty() {
-            let (literal, after) = rest.split_at(rest.find([GAP, '{']).unwrap_or(rest.len()));
-            let value = after
-                .strip_prefix('{')
-                .and_then(|name| name.split_once('}'));
-
-            let skeleton = skeleton_of(literal);
-            if skeleton.is_empty() {
-                return Err(InvalidPattern(text));
-            }
-
-            parts.push(Part {
-                skeleton,
-                value_name: value.map(|(name, _)| name.to_owned()),
-            });
-            rest = value.map_or(after.trim_start_matches(GAP), |(_, rest)| rest);
-        }
-
-        if parts.is_empty() {
+        let Some(parts) = parse_parts(wanted) else {
             return Err(InvalidPattern(text));
-        }
+        };
+
         Ok(Self {
             text,
             parts,
@@ -138,39 +171,45 @@ impl Pattern {
             .unwrap_or_default()
     }
 
-    /// Matches the pattern against a skeleton, and returns the range of each of its parts. Returns `None` if a part is
-    /// missing, if two parts are too far apart, or if the text after `!!` follows the match.
+    /// Matches the pattern against a skeleton, and returns the range of each of its parts.
     pub(super) fn find(&self, skeleton: &[u8]) -> Option<Vec<Range<usize>>> {
-        let mut end = 0;
-        for part in &self.parts {
-            end += memmem::find(&skeleton[end..], &part.skeleton)? + part.skeleton.len();
-        }
+        let end = self.find_earliest_end(skeleton)?;
+        let (up_to_end, after_match) = skeleton.split_at(end);
 
-        if self
-            .not_followed_by
-            .as_ref()
-            .is_some_and(|text| skeleton[end..].starts_with(text))
+        if let Some(unwanted) = &self.not_followed_by
+            && after_match.starts_with(unwanted)
         {
             return None;
         }
+        self.find_parts_backwards(up_to_end)
+    }
 
-        // The search above has found the earliest end of a match. Searching backwards from there keeps the gaps short,
-        // so that a value does not reach back to an earlier occurrence of the part before it.
-        let mut ranges: Vec<Range<usize>> = Vec::new();
+    /// Finds the parts one after the other, and returns the position after the last part.
+    fn find_earliest_end(&self, skeleton: &[u8]) -> Option<usize> {
+        let mut end = 0;
+        for part in &self.parts {
+            let start = end + memmem::find(&skeleton[end..], &part.skeleton)?;
+            end = start + part.skeleton.len();
+        }
+        Some(end)
+    }
+
+    /// Returns the range of each part in a skeleton that ends with the last part, unless two parts are too far apart.
+    ///
+    /// Searching backwards keeps values short: `dial {host}: refused` finds `b` in `dial a: ok, dial b: refused`.
+    fn find_parts_backwards(&self, skeleton: &[u8]) -> Option<Vec<Range<usize>>> {
+        let mut ranges = Vec::new();
+        let mut next_part_start = skeleton.len();
+
         for part in self.parts.iter().rev() {
-            let start = memmem::rfind(&skeleton[..end], &part.skeleton)?;
-            let range = start..start + part.skeleton.len();
-
-            let max_distance = match part.value_name {
-                Some(_) => MAX_VALUE_LENGTH,
-                None => MAX_GAP_LENGTH,
-            };
-            if end - range.end > max_distance {
+            let start = memmem::rfind(&skeleton[..next_part_start], &part.skeleton)?;
+            let end = start + part.skeleton.len();
+            if next_part_start - end > part.max_distance_to_next() {
                 return None;
             }
 
-            end = start;
-            ranges.push(range);
+            ranges.push(start..end);
+            next_part_start = start;
         }
 
         ranges.reverse();
@@ -190,14 +229,14 @@ impl Pattern {
             let Some(name) = &part.value_name else {
                 continue;
             };
-            let start = ranges[index].end;
+            let value_start = ranges[index].end;
 
-            match ranges.get(index + 1) {
-                Some(next) => {
-                    values.add(name, &String::from_utf8_lossy(&skeleton[start..next.start]));
-                }
-                // No part marks the end of this value, and the skeleton has no spaces, so the text must show it.
-                None => values.add(name, word_at(text, start)),
+            if let Some(next_part) = ranges.get(index + 1) {
+                let value = &skeleton[value_start..next_part.start];
+                values.add(name, &String::from_utf8_lossy(value));
+            } else {
+                // The last value ends with its word, which only the text shows: a skeleton has no spaces.
+                values.add(name, word_at(text, value_start));
             }
         }
 
@@ -223,21 +262,25 @@ fn is_in_skeleton(byte: u8) -> bool {
     matches!(byte, b'!' | b'#'..=b'&' | b'('..=b'[' | b']'..=b'_' | b'a'..=b'~')
 }
 
-/// The word of `text` that begins at this position of its skeleton, without punctuation after it.
-fn word_at(text: &str, position: usize) -> &str {
-    let mut kept = text
-        .bytes()
-        .enumerate()
-        .filter(|(_, byte)| is_in_skeleton(*byte));
-    let Some((start, _)) = kept.nth(position) else {
+/// Returns the word of `text` that begins at this position of its skeleton, without the punctuation after it.
+fn word_at(text: &str, skeleton_position: usize) -> &str {
+    let Some(start) = position_in_text(text, skeleton_position) else {
         return "";
     };
 
-    let length = text[start..]
+    let rest = &text[start..];
+    let word_length = rest
         .bytes()
         .take_while(|byte| is_in_skeleton(*byte))
         .count();
-    text[start..start + length].trim_end_matches([':', ',', '.', ')', '}', ']'])
+    rest[..word_length].trim_end_matches([':', ',', '.', ')', '}', ']'])
+}
+
+fn position_in_text(text: &str, skeleton_position: usize) -> Option<usize> {
+    let bytes = text.as_bytes();
+    (0..bytes.len())
+        .filter(|&index| is_in_skeleton(bytes[index]))
+        .nth(skeleton_position)
 }
 
 #[cfg(test)]

@@ -43,32 +43,39 @@ impl FailedJoin {
     }
 }
 
+/// Returns the cause's own steps, then those that lead to a new join, with the `values` filled in.
 pub(super) fn repair_steps(
     cause: &Cause,
     values: &Values,
     failed_join: Option<FailedJoin>,
 ) -> Vec<String> {
+    let mut steps: Vec<&str> = cause.repair.iter().map(String::as_str).collect();
+
+    if let Some(join) = failed_join {
+        steps.extend(steps_to_join_again(join.retry(cause), values));
+    } else if cause.then >= Retry::Reset {
+        // The input shows no failed join, so the node may be in use and must not simply be reset.
+        steps.push(IF_JOIN_HAS_FAILED);
+    }
+
+    steps.iter().map(|step| values.fill(step)).collect()
+}
+
+fn steps_to_join_again(retry: Retry, values: &Values) -> Vec<&'static str> {
     let remove_member = match values.get("member") {
         Some(_) => REMOVE_KNOWN_MEMBER,
         None => REMOVE_MEMBER,
     };
 
-    let retry_steps: &[&str] = match failed_join.map(|join| join.retry(cause)) {
-        None if cause.then >= Retry::Reset => &[IF_JOIN_HAS_FAILED],
-        None | Some(Retry::Nothing) => &[],
-        Some(Retry::Join) => &[JOIN],
-        Some(Retry::Reset) => &[RESET, JOIN_AFTER_RESET],
-        Some(Retry::CleanUp) => &[
+    match retry {
+        Retry::Nothing => Vec::new(),
+        Retry::Join => vec![JOIN],
+        Retry::Reset => vec![RESET, JOIN_AFTER_RESET],
+        Retry::CleanUp => vec![
             remove_member,
             RESET_AFTER_REMOVAL,
             DELETE_NODE,
             JOIN_AFTER_RESET,
         ],
-    };
-
-    let own_steps = cause.repair.iter().map(String::as_str);
-    own_steps
-        .chain(retry_steps.iter().copied())
-        .map(|step| values.fill(step))
-        .collect()
+    }
 }

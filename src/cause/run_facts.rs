@@ -5,7 +5,8 @@ use super::entries::{EntryKind, kind_of_entry_begun_by};
 use super::fact::{Fact, FactKind};
 use super::member_facts::{fact_about, facts_of_members};
 use crate::event::failure::{
-    Connection, ConnectionResult, FailureFacts, Listener, NodeFacts, ProcessState, Program,
+    ComponentFacts, Connection, ConnectionResult, FailureFacts, Listener, NodeFacts, ProcessState,
+    Program,
 };
 use crate::event::upstream::etcd::Alarm;
 use crate::event::{Member, parse_address};
@@ -60,21 +61,29 @@ struct FailedCluster<'a> {
 impl<'a> FailedCluster<'a> {
     /// `None` if the failed node itself has not answered.
     fn new(failed_node: &str, facts: &'a FailureFacts) -> Option<Self> {
-        let answering = facts.nodes.iter().filter_map(|(name, facts)| {
-            let facts = facts.as_ref().ok()?;
-            Some(Node { name, facts })
-        });
-        let (failed, others): (Vec<Node<'_>>, _) =
-            answering.partition(|node| node.name == failed_node);
+        let mut failed = None;
+        let mut others = Vec::new();
+
+        for (name, answer) in &facts.nodes {
+            let Ok(facts) = answer else {
+                continue;
+            };
+            let node = Node { name, facts };
+            if name == failed_node {
+                failed = Some(node);
+            } else {
+                others.push(node);
+            }
+        }
 
         Some(Self {
             endpoint: &facts.endpoint,
-            failed: *failed.first()?,
+            failed: failed?,
             others,
         })
     }
 
-    fn all(&self) -> impl Iterator<Item = Node<'a>> {
+    fn nodes(&self) -> impl Iterator<Item = Node<'a>> {
         std::iter::once(self.failed).chain(self.others.iter().copied())
     }
 
@@ -84,20 +93,14 @@ impl<'a> FailedCluster<'a> {
         lists.next().map_or(&[], Vec::as_slice)
     }
 
-    /// All logs of the failed node. Of the others only etcd's, and only of voters: a node that is joining has its own problems.
+    /// Searches all logs of the failed node, etcd's log of each other voter, and the alarms of all members.
     fn read_logs(&self, clues: &mut Clues) {
-        for node in self.all() {
-            let is_failed = node.name == self.failed.name;
-            let is_voter = self
-                .members()
-                .iter()
-                .any(|member| !member.is_learner && node.facts.has_member(member));
-
-            for (program, component) in &node.facts.components {
-                if let Ok(log) = &component.log
-                    && (is_failed || (is_voter && *program == Program::Etcd))
+        for node in self.nodes() {
+            for (&program, component) in &node.facts.components {
+                if self.is_log_relevant(node, program)
+                    && let Ok(log) = &component.log
                 {
-                    clues.read_log(Source::log(*program, node.name), log);
+                    clues.read_log(Source::log(program, node.name), log);
                 }
             }
 
@@ -105,7 +108,21 @@ impl<'a> FailedCluster<'a> {
         }
     }
 
-    /// Ports of etcd on which a node listens, but which the failed node does not reach, or the other way round.
+    fn is_log_relevant(&self, node: Node<'_>, program: Program) -> bool {
+        if node.name == self.failed.name {
+            return true;
+        }
+        // Another node that is no voter may be joining too, and then logs problems of its own.
+        program == Program::Etcd && self.is_voter(node)
+    }
+
+    fn is_voter(&self, node: Node<'_>) -> bool {
+        self.members()
+            .iter()
+            .any(|member| !member.is_learner && node.facts.has_member(member))
+    }
+
+    /// Finds the ports of etcd that are blocked between the failed node and another control plane.
     fn blocked_ports(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
 
@@ -113,6 +130,7 @@ impl<'a> FailedCluster<'a> {
             facts.extend(self.failed.blocked_port(other, Listener::EtcdClients));
             facts.extend(self.failed.blocked_port(other, Listener::EtcdPeers));
 
+            // Only a working member needs to reach the failed node.
             if other.facts.etcd_status.is_ok() {
                 facts.extend(other.blocked_port(self.failed, Listener::EtcdPeers));
             }
@@ -121,76 +139,81 @@ impl<'a> FailedCluster<'a> {
         facts
     }
 
-    /// Finds out why the failed node gets no API server at the endpoint, by comparing its connection with those of the
-    /// other nodes. Returns `None` if the endpoint answers and an API server listens, if the endpoint's name is
-    /// unknown, or if there is too little to compare.
+    /// Finds out why the failed node gets no API server at the endpoint, if it has that problem.
     fn endpoint_fact(&self) -> Option<Fact> {
-        let Self {
-            endpoint, failed, ..
-        } = self;
-        let result = failed.facts.connection(None, Listener::ApiServer)?.result;
-        let attempt = format!("from {}, the endpoint {endpoint} {result}", failed.name);
-
-        let is_holder = parse_address(endpoint)
-            .is_some_and(|address| failed.facts.addresses.contains(&address));
-        let server = self.all().find(|node| node.listens(Listener::ApiServer));
-        let client = self
-            .others
-            .iter()
-            .find(|node| node.facts.reaches(None, Listener::ApiServer));
-
-        let fact = match (result, server, client) {
+        let result = self.failed.endpoint_connection()?.result;
+        if result == ConnectionResult::UnknownName {
             // kubeadm's own error already says that the name cannot be resolved.
-            (ConnectionResult::UnknownName, ..) => return None,
-            (_, None, _) if self.others.is_empty() => return None,
-            (_, None, _) => Fact::new(
+            return None;
+        }
+
+        let server = self.nodes().find(|node| node.listens(Listener::ApiServer));
+        let fact = match server {
+            // Without an answer from another control plane, there is too little to conclude from.
+            None if self.others.is_empty() => return None,
+            None => Fact::new(
                 FactKind::NoApiServer,
                 "no control plane listens on the API server's port",
             ),
-            (ConnectionResult::Open, ..) => return None,
-            _ if is_holder => Fact::new(
-                FactKind::EndpointHeldByNode,
-                format!(
-                    "{attempt}; {} has that address on an interface",
-                    failed.name
-                ),
-            ),
-            (_, _, Some(client)) => Fact::new(
-                FactKind::EndpointBlocked,
-                format!("{attempt}; from {} it answers", client.name),
-            ),
-            (_, Some(server), None) => Fact::new(
-                FactKind::EndpointLeadsNowhere,
-                format!(
-                    "{attempt}, as from all nodes; the API server of {} listens",
-                    server.name
-                ),
-            ),
+            Some(_) if result == ConnectionResult::Open => return None,
+            Some(server) => self.explain_unreachable_endpoint(result, server),
         };
 
-        Some(fact.with("endpoint", *endpoint))
+        Some(fact.with("endpoint", self.endpoint))
+    }
+
+    /// Explains why the failed node cannot connect to the endpoint, although the API server of `server` listens.
+    fn explain_unreachable_endpoint(&self, result: ConnectionResult, server: Node<'_>) -> Fact {
+        let failed_name = self.failed.name;
+        let attempt = format!(
+            "from {failed_name}, the endpoint {} {result}",
+            self.endpoint
+        );
+
+        if let Some(address) = parse_address(self.endpoint)
+            && self.failed.facts.addresses.contains(&address)
+        {
+            let description = format!("{attempt}; {failed_name} has that address on an interface");
+            return Fact::new(FactKind::EndpointHeldByNode, description);
+        }
+
+        if let Some(client) = self.others.iter().find(|node| node.reaches_endpoint()) {
+            let description = format!("{attempt}; from {} it answers", client.name);
+            return Fact::new(FactKind::EndpointBlocked, description);
+        }
+
+        let description = format!(
+            "{attempt}, as from all nodes; the API server of {} listens",
+            server.name
+        );
+        Fact::new(FactKind::EndpointLeadsNowhere, description)
     }
 
     fn member_facts(&self) -> Vec<Fact> {
-        let mut facts = Vec::from_iter(self.missing_leader());
         let members = self.members();
 
+        let mut facts = Vec::new();
+        facts.extend(self.missing_leader());
         facts.extend(facts_of_members(members, |member| self.is_joining(member)));
-
         for member in members {
             if self.is_member_of_failed_node(member) {
-                facts.push(fact_about(FactKind::OwnMember, member));
-                if member.is_learner && member.has_started() {
-                    facts.push(fact_about(FactKind::OwnLearnerStarted, member));
-                }
-            } else if !member.is_learner && !self.is_answering(member) {
-                let mut fact = fact_about(FactKind::VoterDown, member);
-                fact.description += ", which does not answer";
-                facts.push(fact);
+                facts.extend(own_member_facts(member));
+            } else {
+                facts.extend(self.voter_down(member));
             }
         }
-
         facts
+    }
+
+    /// Returns a fact if `member` is a voter that does not answer.
+    fn voter_down(&self, member: &Member) -> Option<Fact> {
+        if member.is_learner || self.is_answering(member) {
+            return None;
+        }
+
+        let mut fact = fact_about(FactKind::VoterDown, member);
+        fact.description += ", which does not answer";
+        Some(fact)
     }
 
     /// Returns whether a member has an address of the failed node, and of no other node. A node that advertises another
@@ -206,7 +229,7 @@ impl<'a> FailedCluster<'a> {
     }
 
     fn is_answering(&self, member: &Member) -> bool {
-        self.all()
+        self.nodes()
             .filter_map(|node| node.facts.etcd_status.as_ref().ok())
             .any(|status| status.id == member.id)
     }
@@ -231,55 +254,82 @@ impl<'a> FailedCluster<'a> {
 
     fn certificate_facts(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
-
-        for Node { name, facts: node } in self.all() {
-            for (path, certificate) in &node.certificates {
-                if certificate.not_after < node.clock {
-                    let description =
-                        format!("{path} on {name} expired at {}", certificate.not_after);
-                    facts.push(Fact::new(FactKind::CertificateExpired, description));
-                }
-                if let Some(behind) = self
-                    .all()
-                    .find(|other| other.facts.clock < certificate.not_before)
-                {
-                    let description = format!(
-                        "{path} on {name} is valid from {}; the clock of {} says {:.0}",
-                        certificate.not_before, behind.name, behind.facts.clock
-                    );
-                    facts.push(Fact::new(FactKind::CertificateNotYetValid, description));
-                }
-            }
+        for node in self.nodes() {
+            facts.extend(self.invalid_certificates(node));
         }
-
         facts.extend(self.different_etcd_ca());
         facts
     }
 
+    /// Finds the certificates of `owner` that have expired, or that are not valid yet by the clock of some node.
+    fn invalid_certificates(&self, owner: Node<'_>) -> Vec<Fact> {
+        let mut facts = Vec::new();
+
+        for (path, certificate) in &owner.facts.certificates {
+            let subject = format!("{path} on {}", owner.name);
+
+            if certificate.not_after < owner.facts.clock {
+                let description = format!("{subject} expired at {}", certificate.not_after);
+                facts.push(Fact::new(FactKind::CertificateExpired, description));
+            }
+
+            let node_with_slow_clock = self
+                .nodes()
+                .find(|node| node.facts.clock < certificate.not_before);
+            if let Some(node) = node_with_slow_clock {
+                let description = format!(
+                    "{subject} is valid from {}; the clock of {} says {:.0}",
+                    certificate.not_before, node.name, node.facts.clock
+                );
+                facts.push(Fact::new(FactKind::CertificateNotYetValid, description));
+            }
+        }
+
+        facts
+    }
+
+    /// Returns a fact if the failed node has another CA for etcd than a node whose etcd answers.
     fn different_etcd_ca(&self) -> Option<Fact> {
-        let own_key = &self.failed.facts.certificates.get(ETCD_CA)?.public_key;
         let member = self
             .others
             .iter()
             .find(|node| node.facts.etcd_status.is_ok())?;
-        let clusters_key = &member.facts.certificates.get(ETCD_CA)?.public_key;
+        let own_key = &self.failed.facts.certificates.get(ETCD_CA)?.public_key;
+        let cluster_key = &member.facts.certificates.get(ETCD_CA)?.public_key;
+        if own_key == cluster_key {
+            return None;
+        }
 
         let description = format!(
-            "{ETCD_CA} has the key {own_key} on {}, and {clusters_key} on {}",
+            "{ETCD_CA} has the key {own_key} on {}, and {cluster_key} on {}",
             self.failed.name, member.name
         );
-        (own_key != clusters_key).then(|| Fact::new(FactKind::EtcdCaDiffers, description))
+        Some(Fact::new(FactKind::EtcdCaDiffers, description))
     }
 }
 
-impl Node<'_> {
+impl<'a> Node<'a> {
+    fn connection_to(self, server: Node<'_>, listener: Listener) -> Option<&'a Connection> {
+        self.facts.connection(Some(server.name), listener)
+    }
+
+    fn endpoint_connection(self) -> Option<&'a Connection> {
+        self.facts.connection(None, Listener::ApiServer)
+    }
+
+    fn reaches_endpoint(self) -> bool {
+        self.facts.reaches(None, Listener::ApiServer)
+    }
+
     /// Whether it reaches a port of its own.
     fn listens(self, listener: Listener) -> bool {
         self.facts.reaches(Some(self.name), listener)
     }
 
+    /// Returns a fact if etcd on `server` listens on a port that this node cannot connect to. For comparison, the fact
+    /// also has the result for etcd's other port.
     fn blocked_port(self, server: Node<'_>, listener: Listener) -> Option<Fact> {
-        let Connection { target, result } = self.facts.connection(Some(server.name), listener)?;
+        let Connection { target, result } = self.connection_to(server, listener)?;
         if *result == ConnectionResult::Open || !server.listens(listener) {
             return None;
         }
@@ -288,7 +338,7 @@ impl Node<'_> {
             Listener::EtcdPeers => (FactKind::PeerPortBlocked, Listener::EtcdClients),
             _ => (FactKind::ClientPortBlocked, Listener::EtcdPeers),
         };
-        let other = self.facts.connection(Some(server.name), other_listener)?;
+        let other = self.connection_to(server, other_listener)?;
 
         let description = format!(
             "from {}, port {} of {} {result}, although etcd listens on it; port {} {}",
@@ -303,13 +353,13 @@ impl Node<'_> {
 
     /// The alarms in its member's status, as lines of a log.
     fn alarms(self) -> Vec<FoldedLine> {
-        let errors = self
-            .facts
-            .etcd_status
-            .iter()
-            .flat_map(|status| &status.errors);
+        let Ok(status) = &self.facts.etcd_status else {
+            return Vec::new();
+        };
 
-        errors
+        status
+            .errors
+            .iter()
             .filter(|error| Alarm::parse(error).is_some())
             .map(|alarm| FoldedLine {
                 text: alarm.clone(),
@@ -321,10 +371,7 @@ impl Node<'_> {
     /// Returns a fact if this node is a worker. A run only tries to connect to the API server's port of control planes,
     /// so a node without such an attempt at its own port is a worker.
     fn worker_fact(self) -> Option<Fact> {
-        let is_worker = self
-            .facts
-            .connection(Some(self.name), Listener::ApiServer)
-            .is_none();
+        let is_worker = self.connection_to(self, Listener::ApiServer).is_none();
         is_worker.then(|| Fact::new(FactKind::Worker, format!("{} is a worker", self.name)))
     }
 
@@ -335,11 +382,13 @@ impl Node<'_> {
             return None;
         }
 
-        let usable =
-            self.facts.addresses.iter().filter(|address| {
-                address.is_ipv4() == advertised.is_ipv4() && !address.is_loopback()
-            });
-        let usable: Vec<String> = usable.map(ToString::to_string).collect();
+        let mut usable = Vec::new();
+        for address in &self.facts.addresses {
+            let has_same_version = address.is_ipv4() == advertised.is_ipv4();
+            if has_same_version && !address.is_loopback() {
+                usable.push(address.to_string());
+            }
+        }
 
         let description = format!(
             "{} advertises {advertised}, and has {}",
@@ -351,53 +400,62 @@ impl Node<'_> {
         )
     }
 
+    /// Finds the files of an earlier cluster that the node had before kubeadm began.
     fn leftovers(self) -> Vec<Fact> {
         let mut facts = Vec::new();
 
         for path in &self.facts.older_files {
+            let file_name = path.rsplit('/').next().unwrap_or(path);
+            let kind = match file_name {
+                "member" => FactKind::OldEtcdData,
+                "kubelet.conf" | "kube-apiserver.yaml" => FactKind::OldKubeadmFiles,
+                _ => continue,
+            };
             let description = format!("{} had {path} before kubeadm began", self.name);
-            match path.rsplit('/').next() {
-                Some("member") => facts.push(Fact::new(FactKind::OldEtcdData, description)),
-                Some("kubelet.conf" | "kube-apiserver.yaml") => {
-                    facts.push(Fact::new(FactKind::OldKubeadmFiles, description));
-                }
-                _ => {}
-            }
+            facts.push(Fact::new(kind, description));
         }
 
         facts
     }
 
     fn component_facts(self) -> Vec<Fact> {
-        let mut facts = Vec::new();
-
-        for (program, component) in &self.facts.components {
-            let subject = format!("{} on {}", program.as_str(), self.name);
-
-            match (program, &component.state) {
-                (Program::Kubelet, Ok(ProcessState::NotStarted)) => {
-                    facts.push(Fact::new(
-                        FactKind::KubeletStopped,
-                        format!("systemd does not run the {subject}"),
-                    ));
-                }
-                (Program::Kubelet, Ok(ProcessState::Suspended)) => {
-                    facts.push(Fact::new(
-                        FactKind::KubeletStopped,
-                        format!("the process of the {subject} is suspended"),
-                    ));
-                }
-                (_, Ok(ProcessState::Exited(code))) => {
-                    let last_words = last_words(component.log.as_deref().unwrap_or_default());
-                    let description = format!("{subject} has exited with code {code}{last_words}");
-                    facts.push(Fact::new(FactKind::ComponentExited, description));
-                }
-                _ => {}
-            }
-        }
-
-        facts
+        let components = self.facts.components.iter();
+        components
+            .filter_map(|(&program, component)| self.stopped_component(program, component))
+            .collect()
     }
+
+    /// Returns a fact if a component has exited, or if it is a kubelet that does not run.
+    fn stopped_component(self, program: Program, component: &ComponentFacts) -> Option<Fact> {
+        let subject = format!("{} on {}", program.as_str(), self.name);
+        let is_kubelet = program == Program::Kubelet;
+
+        match &component.state {
+            Ok(ProcessState::NotStarted) if is_kubelet => {
+                let description = format!("systemd does not run the {subject}");
+                Some(Fact::new(FactKind::KubeletStopped, description))
+            }
+            Ok(ProcessState::Suspended) if is_kubelet => {
+                let description = format!("the process of the {subject} is suspended");
+                Some(Fact::new(FactKind::KubeletStopped, description))
+            }
+            Ok(ProcessState::Exited(code)) => {
+                let last_words = last_words(component.log.as_deref().unwrap_or_default());
+                let description = format!("{subject} has exited with code {code}{last_words}");
+                Some(Fact::new(FactKind::ComponentExited, description))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Returns the facts about the member of the node on which kubeadm has failed.
+fn own_member_facts(member: &Member) -> Vec<Fact> {
+    let mut facts = vec![fact_about(FactKind::OwnMember, member)];
+    if member.is_learner && member.has_started() {
+        facts.push(fact_about(FactKind::OwnLearnerStarted, member));
+    }
+    facts
 }
 
 /// Returns a colon and the last line of a log, to be appended to a sentence. klog's informational lines and the retries

@@ -5,36 +5,42 @@ use std::collections::BTreeMap;
 /// Longer words are not a name, an address or a path.
 pub(super) const MAX_VALUE_LENGTH: usize = 120;
 
-/// Names, addresses and paths that the input has shown, by the name of their place.
+/// Names, addresses and paths that the input has shown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Values(BTreeMap<String, String>);
+pub(super) struct Values {
+    by_name: BTreeMap<String, String>,
+}
+
+/// Values end up in commands that people copy. So a value must have nothing that a shell would interpret, and no `@`,
+/// before which a password can stand.
+fn is_safe_in_command(value: &str) -> bool {
+    let is_plain_word = value
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-_.:/[]=+,".contains(c));
+    is_plain_word && (1..=MAX_VALUE_LENGTH).contains(&value.len())
+}
 
 impl Values {
-    /// Keeps the first value for each name. Values end up in commands that people copy, so one that a shell would interpret is dropped,
-    /// as is one with `@`, before which a password can stand.
+    /// Adds a value, unless `name` already has a value or this value is unsafe to copy into a shell.
     pub(super) fn add(&mut self, name: &str, value: &str) {
-        let is_plain_word = value
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || "-_.:/[]=+,".contains(c));
-
-        if is_plain_word && (1..=MAX_VALUE_LENGTH).contains(&value.len()) {
-            self.0
+        if is_safe_in_command(value) {
+            self.by_name
                 .entry(name.to_owned())
                 .or_insert_with(|| value.to_owned());
         }
     }
 
     pub(super) fn add_all(&mut self, other: &Self) {
-        for (name, value) in &other.0 {
+        for (name, value) in &other.by_name {
             self.add(name, value);
         }
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str)
+        self.by_name.get(name).map(String::as_str)
     }
 
-    /// Fills in a template. A place without a value gets its name in capitals, for the reader to fill in.
+    /// Replaces each `{name}` by its value. Without a value, `remove {member}` becomes `remove MEMBER`.
     pub(super) fn fill(&self, template: &str) -> String {
         let mut text = String::new();
         let mut rest = template;
