@@ -10,7 +10,7 @@ use ipnet::IpNet;
 use super::changes::ConfigReport;
 use super::host_scanner::{Mention, replace_mentions};
 use crate::cluster::node::Role;
-use crate::cluster::{ClusterNetwork, FIRST_NODE_INDEX, Host, PlannedNode};
+use crate::cluster::{ClusterNetwork, FIRST_NODE_INDEX, Host, PlannedNode, PodSubnets};
 use crate::workflow::{Endpoint, IpVersion};
 
 /// Their ranges are those of pods and Services, which are the same in the test cluster.
@@ -34,11 +34,23 @@ const SINGLE_HOST_FIELDS: [&str; 6] = [
     "external-hostname",
     "hostnameoverride",
 ];
+/// Their values look like host names, but name no machine.
+const DOMAIN_FIELDS: [&str; 3] = ["apiVersion", "dnsDomain", "clusterDomain"];
 /// etcd's flags that have the names of members, which are those of their nodes.
 const MEMBER_NAME_FIELDS: [&str; 2] = ["name", "initial-cluster"];
 
 pub(super) fn is_cluster_range_field(field: &str) -> bool {
     CLUSTER_RANGE_FIELDS.contains(&field)
+}
+
+/// Returns whether each word in the value `text` of this field is a host, even a word without a dot.
+fn has_only_hosts(field: &str, text: &str) -> bool {
+    if CERTIFICATE_NAME_FIELDS.contains(&field) || OTHER_HOST_LISTS.contains(&field) {
+        return true;
+    }
+
+    let is_url_or_path = text.contains('/');
+    SINGLE_HOST_FIELDS.contains(&field.to_lowercase().as_str()) && !is_url_or_path
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,13 +71,19 @@ impl Machine {
     }
 }
 
+/// An address or a name in the user's file, and the machine that stands for it.
+struct Assignment {
+    mention: Mention,
+    machine: Machine,
+}
+
 pub(super) struct AddressMap<'a> {
     network: &'a ClusterNetwork,
     nodes: &'a [PlannedNode],
     pod_ranges: Vec<IpNet>,
     service_ranges: Vec<IpNet>,
     /// In the order in which they were found.
-    machines: Vec<(Mention, Machine)>,
+    assignments: Vec<Assignment>,
     other_ranges: Vec<IpNet>,
 }
 
@@ -73,15 +91,14 @@ impl<'a> AddressMap<'a> {
     pub(super) fn new(
         network: &'a ClusterNetwork,
         nodes: &'a [PlannedNode],
-        pod_ranges: Vec<IpNet>,
-        service_ranges: Vec<IpNet>,
+        PodSubnets(subnets): &PodSubnets,
     ) -> Self {
         Self {
             network,
             nodes,
-            pod_ranges,
-            service_ranges,
-            machines: Vec::new(),
+            pod_ranges: subnets.iter().map(|subnet| subnet.pods).collect(),
+            service_ranges: subnets.iter().map(|subnet| subnet.services).collect(),
+            assignments: Vec::new(),
             other_ranges: Vec::new(),
         }
     }
@@ -92,66 +109,62 @@ impl<'a> AddressMap<'a> {
         if let Some(earlier) = self.find(&mention) {
             return earlier.clone();
         }
-        self.machines.push((mention, machine.clone()));
+        self.assignments.push(Assignment {
+            mention,
+            machine: machine.clone(),
+        });
         machine
     }
 
     pub(super) fn find(&self, mention: &Mention) -> Option<&Machine> {
-        let entry = self.machines.iter().find(|(known, _)| known == mention);
-        entry.map(|(_, machine)| machine)
+        let assignment = self
+            .assignments
+            .iter()
+            .find(|known| known.mention == *mention)?;
+        Some(&assignment.machine)
     }
 
-    /// If `text` is an unknown address in a list of certificate names, assigns it to the first control plane that has
-    /// no address of that version yet. Such addresses most likely belong to the control planes that the file says
-    /// nothing else about.
+    /// Assigns an address in a list such as `certSANs` to the first control plane that has no address yet. Such a list
+    /// most likely names the control planes that the file says nothing else about.
     pub(super) fn assign_certificate_address(&mut self, field: &str, text: &str) {
+        if !CERTIFICATE_NAME_FIELDS.contains(&field) {
+            return;
+        }
         let mention = Mention::of_host(text);
         let Mention::Address(address) = mention else {
             return;
         };
-        if !CERTIFICATE_NAME_FIELDS.contains(&field) || self.is_kept(&mention) {
+        if self.is_valid_in_test_cluster(&mention) {
             return;
         }
 
-        let mut control_planes = self
-            .nodes
-            .iter()
-            .filter(|node| node.role == Role::ControlPlane);
-        if let Some(node) =
-            control_planes.find(|node| !self.has_address(node, IpVersion::of(address)))
-        {
+        if let Some(node) = self.control_plane_without_address(IpVersion::of(address)) {
             self.assign(mention, Machine::Node(node.clone()));
         }
     }
 
-    fn has_address(&self, node: &PlannedNode, version: IpVersion) -> bool {
-        self.known_addresses().any(|(address, machine)| {
-            IpVersion::of(address) == version && *machine == Machine::Node(node.clone())
-        })
-    }
-
-    fn known_addresses(&self) -> impl Iterator<Item = (IpAddr, &Machine)> {
-        self.machines
+    fn control_plane_without_address(&self, version: IpVersion) -> Option<&'a PlannedNode> {
+        self.nodes
             .iter()
-            .filter_map(|(mention, machine)| match mention {
-                Mention::Address(address) => Some((*address, machine)),
-                _ => None,
-            })
+            .find(|node| node.role == Role::ControlPlane && !self.has_address(node, version))
     }
 
-    /// Replaces all addresses and names in the value of a key or a flag.
+    fn has_address(&self, node: &PlannedNode, version: IpVersion) -> bool {
+        let machine = Machine::Node(node.clone());
+        self.assignments
+            .iter()
+            .filter(|known| known.machine == machine)
+            .filter_map(|known| known.mention.as_address())
+            .any(|address| IpVersion::of(address) == version)
+    }
+
+    /// Replaces all addresses and names in `text`, which is the value of the key or flag `field`.
     pub(super) fn replace_in(&mut self, field: &str, text: &str) -> String {
-        if is_cluster_range_field(field)
-            || matches!(field, "apiVersion" | "dnsDomain" | "clusterDomain")
-        {
+        if is_cluster_range_field(field) || DOMAIN_FIELDS.contains(&field) {
             return text.to_owned();
         }
 
-        let is_single_host =
-            SINGLE_HOST_FIELDS.contains(&field.to_lowercase().as_str()) && !text.contains('/');
-        let is_host_list = is_single_host
-            || CERTIFICATE_NAME_FIELDS.contains(&field)
-            || OTHER_HOST_LISTS.contains(&field);
+        let is_host_list = has_only_hosts(field, text);
         let text = if MEMBER_NAME_FIELDS.contains(&field) {
             self.replace_member_names(text)
         } else {
@@ -160,7 +173,7 @@ impl<'a> AddressMap<'a> {
         replace_mentions(&text, is_host_list, |mention| self.replace(mention))
     }
 
-    /// In `NAME`, or in `NAME=URL,NAME=URL`.
+    /// Replaces each `NAME` of a known node in `NAME`, or in `NAME=URL,NAME=URL`.
     fn replace_member_names(&self, text: &str) -> String {
         let members = text.split(',').map(|member| {
             let name = member.split('=').next().unwrap_or(member);
@@ -172,79 +185,93 @@ impl<'a> AddressMap<'a> {
         members.collect::<Vec<_>>().join(",")
     }
 
-    /// Returns the text that replaces a mention in the test cluster, or `None` if the mention stays. An unknown address
-    /// or name is assigned a new `Machine::Other`. A mere word is only replaced if it is known as a host's name.
+    /// Returns the text that replaces a mention in the test cluster, or `None` if the mention stays.
     fn replace(&mut self, mention: &Mention) -> Option<String> {
-        let machine = match mention {
-            Mention::Word(word) => self.find(&Mention::Name(word.clone()))?.clone(),
-            _ if self.is_kept(mention) => return None,
+        match mention {
+            // A mere word is only replaced if the file uses it elsewhere as a host's name.
+            Mention::Word(word) => {
+                let machine = self.find(&Mention::Name(word.clone()))?;
+                Some(self.replacement(mention, machine))
+            }
+            _ if self.is_valid_in_test_cluster(mention) => None,
             Mention::Range(range) => {
                 self.other_ranges.push(*range);
-                return Some(self.node_range_like(*range).to_string());
+                Some(self.node_range_like(*range).to_string())
             }
             Mention::Address(_) | Mention::Name(_) => {
-                self.assign(mention.clone(), self.next_other_machine())
+                let machine = self.assign(mention.clone(), self.next_other_machine());
+                Some(self.replacement(mention, &machine))
             }
-        };
-        Some(self.replacement(mention, &machine))
+        }
     }
 
     fn next_other_machine(&self) -> Machine {
         let others = self
-            .machines
+            .assignments
             .iter()
-            .filter(|(_, machine)| matches!(machine, Machine::Other(_)));
+            .filter(|known| matches!(known.machine, Machine::Other(_)));
         Machine::Other(u8::try_from(others.count() + 1).unwrap_or(u8::MAX))
     }
 
-    /// Returns whether a mention is also right in the test cluster: a universal one such as loopback, the address of a
-    /// well-known Service that no machine has, or a range that covers a subnet of pods or Services.
-    fn is_kept(&self, mention: &Mention) -> bool {
+    /// Returns whether a mention is also right in the test cluster, and so needs no replacement.
+    fn is_valid_in_test_cluster(&self, mention: &Mention) -> bool {
+        if mention.is_universal() {
+            return true;
+        }
+        let is_known_machine = self.find(mention).is_some();
+        if is_known_machine {
+            return false;
+        }
+
         match mention {
-            _ if mention.is_universal() => true,
-            _ if self.find(mention).is_some() => false,
-            Mention::Address(address) => self.is_of_service(*address),
-            Mention::Range(range) => {
-                let mut cluster_ranges = self.pod_ranges.iter().chain(&self.service_ranges);
-                cluster_ranges.any(|own| range.contains(own))
-            }
+            Mention::Address(address) => self.is_of_well_known_service(*address),
+            Mention::Range(range) => self.covers_pods_or_services(range),
             Mention::Name(_) | Mention::Word(_) => false,
         }
+    }
+
+    fn covers_pods_or_services(&self, range: &IpNet) -> bool {
+        let mut subnets = self.pod_ranges.iter().chain(&self.service_ranges);
+        subnets.any(|subnet| range.contains(subnet))
     }
 
     /// Returns whether an address is among the first of a subnet for Services, where the API server and DNS have
     /// theirs. The rest does not count, because the default subnet is so wide that the user's machines may be in it
     /// too.
-    fn is_of_service(&self, address: IpAddr) -> bool {
+    fn is_of_well_known_service(&self, address: IpAddr) -> bool {
         const WELL_KNOWN_ADDRESSES: usize = 16;
 
-        let mut ranges = self.service_ranges.iter();
-        ranges.any(|range| {
-            range
-                .hosts()
-                .take(WELL_KNOWN_ADDRESSES)
-                .any(|host| host == address)
-        })
+        self.service_ranges
+            .iter()
+            .flat_map(|range| range.hosts().take(WELL_KNOWN_ADDRESSES))
+            .any(|well_known| well_known == address)
     }
 
     fn node_range_like(&self, range: IpNet) -> IpNet {
         self.network.range(IpVersion::of(range.addr()))
     }
 
-    /// An address gets an address of its version, and a name gets a name.
+    /// Returns the address of `machine` if the mention is an address, and otherwise its name.
     fn replacement(&self, mention: &Mention, machine: &Machine) -> String {
+        let Mention::Address(original) = mention else {
+            return self.name_of(machine);
+        };
+
+        let version = IpVersion::of(*original);
+        let address = self.host_of(machine).address(self.network.subnet, version);
+        address.to_string()
+    }
+
+    fn name_of(&self, machine: &Machine) -> String {
         let network = self.network;
-        match (mention, machine) {
-            (Mention::Address(address), _) => self
-                .host_of(machine)
-                .address(network.subnet, IpVersion::of(*address))
-                .to_string(),
-            (_, Machine::Node(node)) => node.name.clone(),
-            (_, Machine::Endpoint) if network.options.endpoint == Endpoint::DnsName => {
+        match machine {
+            Machine::Node(node) => node.name.clone(),
+            Machine::Endpoint if network.options.endpoint == Endpoint::DnsName => {
                 network.endpoint_host(FIRST_NODE_INDEX)
             }
-            (_, Machine::Endpoint) => network.address(self.host_of(machine)).to_string(),
-            (_, Machine::Other(number)) => network.dns_name(&format!("host-{number}")),
+            // This endpoint has no name, so its address stands in.
+            Machine::Endpoint => network.address(self.host_of(machine)).to_string(),
+            Machine::Other(number) => network.dns_name(&format!("host-{number}")),
         }
     }
 
@@ -257,7 +284,7 @@ impl<'a> AddressMap<'a> {
     }
 
     pub(super) fn add_to_report(&self, report: &mut ConfigReport) {
-        for (mention, machine) in &self.machines {
+        for Assignment { mention, machine } in &self.assignments {
             report.add(
                 machine.describe(),
                 mention.to_string(),

@@ -3,7 +3,10 @@
 use serde_json::{Value, json};
 
 use super::changes::ConfigReport;
-use super::document::{Document, KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS};
+use super::document::{
+    API_SERVER_FLAGS, Document, KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS,
+    flag_name, setting_name,
+};
 use super::host_scanner::visit_texts;
 use crate::cluster::node::path;
 use crate::kubeadm::api_versions::remove_value;
@@ -26,6 +29,15 @@ const IMAGE_SETTINGS: [&str; 6] = [
     "/dns/imageRepository",
     "/dns/imageTag",
     "/nodeRegistration/imagePullPolicy",
+];
+
+/// joinder and kubeadm choose these values anyway, so their removal is not worth a report.
+const DEFAULT_VALUES: [&str; 5] = [
+    "",
+    "systemd",
+    "registry.k8s.io",
+    "IfNotPresent",
+    "10.96.0.10",
 ];
 
 const SECRETS: [&str; 8] = [
@@ -79,14 +91,8 @@ pub(super) fn adapt_to_containers(document: &mut Document, report: &mut ConfigRe
     match document.kind {
         CLUSTER_CONFIGURATION => adapt_cluster(document, report),
         INIT_CONFIGURATION | JOIN_CONFIGURATION => adapt_node(document, report),
-        KUBELET_CONFIGURATION => {
-            for (setting, _) in KUBELET_MACHINE_SETTINGS {
-                remove_setting(document, &format!("/{setting}"), OF_CONTAINER, report);
-            }
-            // It may be that of a cache on each node, which the test cluster lacks.
-            remove_setting(document, "/clusterDNS", OF_DNS_SERVICE, report);
-        }
-        // The table of connections is the host's.
+        KUBELET_CONFIGURATION => adapt_kubelet(document, report),
+        // A container shares the kernel's table of connections with the host.
         KUBE_PROXY_CONFIGURATION => remove_setting(document, "/conntrack", OF_CONTAINER, report),
         _ => {}
     }
@@ -94,55 +100,72 @@ pub(super) fn adapt_to_containers(document: &mut Document, report: &mut ConfigRe
     for pointer in IMAGE_SETTINGS {
         remove_setting(document, pointer, OF_NODE_IMAGE, report);
     }
-    remove_secrets(document, report);
+    remove_tokens_and_keys(document, report);
+    remove_secrets_from_texts(document, report);
+}
+
+fn adapt_kubelet(document: &mut Document, report: &mut ConfigReport) {
+    for (setting, _flag) in KUBELET_MACHINE_SETTINGS {
+        remove_setting(document, &format!("/{setting}"), OF_CONTAINER, report);
+    }
+    // The address may be that of a DNS cache on each node, which the test cluster lacks.
+    remove_setting(document, "/clusterDNS", OF_DNS_SERVICE, report);
 }
 
 fn adapt_cluster(document: &mut Document, report: &mut ConfigReport) {
-    // The node image decides.
+    // The node image decides the version.
     remove_value(&mut document.value, "/kubernetesVersion");
 
-    if remove_value(&mut document.value, "/etcd/external").is_some() {
+    let had_external_etcd = remove_value(&mut document.value, "/etcd/external").is_some();
+    if had_external_etcd {
         report.add("etcd", "external", "on the control planes");
         report.warn("the test cluster has no external etcd, so its joins also add etcd members");
-        if let Some(flags) = document.flags_mut("/apiServer/extraArgs") {
-            flags.retain(|flag| !EXTERNAL_ETCD_FLAGS.iter().any(|name| flag["name"] == *name));
-        }
+        document.remove_flags(API_SERVER_FLAGS, &EXTERNAL_ETCD_FLAGS);
     }
 }
 
 fn adapt_node(document: &mut Document, report: &mut ConfigReport) {
     remove_value(&mut document.value, "/dryRun");
-    if let Some(Value::String(socket)) =
-        remove_value(&mut document.value, "/nodeRegistration/criSocket")
-    {
+
+    let socket = remove_value(&mut document.value, "/nodeRegistration/criSocket");
+    if let Some(Value::String(socket)) = socket {
         report.add("criSocket", socket, path::CRI_ENDPOINT);
     }
+
     append_missing(
         document,
         "/nodeRegistration/ignorePreflightErrors",
         IGNORED_PREFLIGHT_ERRORS,
     );
-
     if let Some(flags) = document.flags_mut(KUBELET_FLAGS) {
-        flags.retain(|flag| {
-            let name = flag["name"].as_str().unwrap_or_default();
-            let Some(replacement) = replacement_of_kubelet_flag(name) else {
-                return true;
-            };
-            report.add(name, describe_value(&flag["value"]), replacement);
-            false
-        });
+        remove_unusable_kubelet_flags(flags, report);
+    }
+}
+
+fn remove_unusable_kubelet_flags(flags: &mut Vec<Value>, report: &mut ConfigReport) {
+    for flag in std::mem::take(flags) {
+        let name = flag_name(&flag);
+        match replacement_of_kubelet_flag(name) {
+            Some(replacement) => report.add(name, describe_value(&flag["value"]), replacement),
+            None => flags.push(flag),
+        }
     }
 }
 
 /// For a flag of the kubelet that must be removed, returns the report's words for what the test cluster has instead.
 /// Returns `None` for a flag that stays.
 fn replacement_of_kubelet_flag(name: &str) -> Option<&'static str> {
-    let of_machine = KUBELET_MACHINE_SETTINGS.map(|(_, flag)| (flag, OF_CONTAINER));
-    let mut flags = of_machine.into_iter().chain(OTHER_KUBELET_FLAGS);
-    flags
-        .find(|(flag, _)| *flag == name)
-        .map(|(_, replacement)| replacement)
+    for (_setting, flag) in KUBELET_MACHINE_SETTINGS {
+        if flag == name {
+            return Some(OF_CONTAINER);
+        }
+    }
+    for (flag, replacement) in OTHER_KUBELET_FLAGS {
+        if flag == name {
+            return Some(replacement);
+        }
+    }
+    None
 }
 
 /// Adds the `needed` entries to the list at `pointer`, if the document has that list. A list in a patch replaces
@@ -152,11 +175,11 @@ pub(super) fn append_missing(document: &mut Document, pointer: &str, needed: &[&
         return;
     };
     // kubeadm refuses other entries next to `all` in `ignorePreflightErrors`.
-    if list
+    let has_entry_all = list
         .iter()
         .filter_map(Value::as_str)
-        .any(|entry| entry.eq_ignore_ascii_case("all"))
-    {
+        .any(|entry| entry.eq_ignore_ascii_case("all"));
+    if has_entry_all {
         return;
     }
 
@@ -167,6 +190,7 @@ pub(super) fn append_missing(document: &mut Document, pointer: &str, needed: &[&
     }
 }
 
+/// Removes the setting at `pointer`, and reports that the test cluster has `replacement` instead.
 fn remove_setting(
     document: &mut Document,
     pointer: &str,
@@ -177,17 +201,9 @@ fn remove_setting(
         return;
     };
 
-    // These are what joinder and kubeadm choose anyway.
-    let usual = [
-        "",
-        "systemd",
-        "registry.k8s.io",
-        "IfNotPresent",
-        "10.96.0.10",
-    ];
-    if !usual.contains(&describe_value(&value).as_str()) {
-        let setting = pointer.trim_start_matches('/').replace('/', ".");
-        report.add(setting, describe_value(&value), replacement);
+    let value = describe_value(&value);
+    if !DEFAULT_VALUES.contains(&value.as_str()) {
+        report.add(setting_name(pointer), value, replacement);
     }
 }
 
@@ -200,24 +216,28 @@ fn describe_value(value: &Value) -> String {
     }
 }
 
-fn remove_secrets(document: &mut Document, report: &mut ConfigReport) {
-    let mut has_secrets = false;
+fn remove_tokens_and_keys(document: &mut Document, report: &mut ConfigReport) {
+    let mut removed = Vec::new();
     for pointer in SECRETS {
-        has_secrets |= remove_value(&mut document.value, pointer).is_some();
-    }
-    if let Some(Value::Array(tokens)) = document.value.get_mut("bootstrapTokens") {
-        // The first one gets the test cluster's token, with which the nodes join.
-        tokens.truncate(1);
-        for token in tokens {
-            has_secrets |= remove_value(token, "/token").is_some();
-            remove_value(token, "/expires");
-        }
-    }
-    if has_secrets {
-        report.add("tokens and keys", A_SECRET, NEW_SECRET);
+        removed.extend(remove_value(&mut document.value, pointer));
     }
 
-    visit_texts(&mut document.value, "", &mut |field, text| {
+    if let Some(Value::Array(tokens)) = document.value.get_mut("bootstrapTokens") {
+        // The first entry stays, and later gets the test cluster's token.
+        tokens.truncate(1);
+        if let Some(entry) = tokens.first_mut() {
+            removed.extend(remove_value(entry, "/token"));
+            remove_value(entry, "/expires");
+        }
+    }
+
+    if !removed.is_empty() {
+        report.add("tokens and keys", A_SECRET, NEW_SECRET);
+    }
+}
+
+fn remove_secrets_from_texts(document: &mut Document, report: &mut ConfigReport) {
+    visit_texts(&mut document.value, &mut |field, text| {
         if let Some(cleaned) = without_secret(field, text) {
             report.add(field, A_SECRET, REMOVED_SECRET);
             *text = cleaned;
@@ -225,40 +245,59 @@ fn remove_secrets(document: &mut Document, report: &mut ConfigReport) {
     });
 }
 
-/// The value of a flag or a variable without the secret that it has; `None` if it has no secret.
+/// Returns `text`, the value of the flag or variable `field`, without its secret. Returns `None` if it has no secret.
 fn without_secret(field: &str, text: &str) -> Option<String> {
     if text.contains("://") {
-        let cleaned = urls_without_secrets(text);
+        let cleaned = without_secret_query(without_logins(text));
         return (cleaned != text).then_some(cleaned);
     }
 
+    // A proxy can also be given as `USER:PASSWORD@HOST`, without a scheme.
     if field.to_lowercase().ends_with("_proxy")
-        && let Some((_, host)) = text.rsplit_once('@')
+        && let Some((_login, host)) = text.rsplit_once('@')
     {
         return Some(host.to_owned());
     }
 
-    // A file's name, a duration or a switch is no secret, whatever the flag is called. etcd's token only tells clusters apart.
-    let is_harmless = text.starts_with('/')
-        || field.ends_with("-ttl")
-        || field.ends_with("-expiration")
-        || field == "initial-cluster-token";
-    let assignment = format!("{field}={text}");
-    (!is_harmless && mask(&assignment) != assignment).then(|| REMOVED_SECRET.to_owned())
+    is_secret(field, text).then(|| REMOVED_SECRET.to_owned())
 }
 
-/// Removes `USER:PASSWORD@` from each URL in the text, and a query that has a secret.
-fn urls_without_secrets(text: &str) -> String {
-    let mut parts = text.split("://");
-    let mut cleaned = parts.next().unwrap_or_default().to_owned();
-    for after_scheme in parts {
-        let authority = after_scheme.split('/').next().unwrap_or_default();
-        let host_start = authority.rfind('@').map_or(0, |index| index + "@".len());
-        cleaned.extend(["://", &after_scheme[host_start..]]);
+fn is_secret(field: &str, text: &str) -> bool {
+    let is_path = text.starts_with('/');
+    let is_duration = field.ends_with("-ttl") || field.ends_with("-expiration");
+    // Despite its name, this flag of etcd only tells clusters apart.
+    let is_cluster_token = field == "initial-cluster-token";
+    if is_path || is_duration || is_cluster_token {
+        return false;
     }
 
-    match cleaned.split_once('?') {
-        Some((before_query, query)) if mask(query) != query => before_query.to_owned(),
-        _ => cleaned,
+    has_secret(&format!("{field}={text}"))
+}
+
+fn has_secret(text: &str) -> bool {
+    mask(text) != text
+}
+
+/// Turns each `https://USER:PASSWORD@HOST` in a text into `https://HOST`.
+fn without_logins(text: &str) -> String {
+    let mut parts = text.split("://");
+    let mut cleaned = parts.next().unwrap_or_default().to_owned();
+
+    for after_scheme in parts {
+        let authority = after_scheme.split('/').next().unwrap_or_default();
+        let host_start = match authority.rfind('@') {
+            Some(at_sign) => at_sign + 1,
+            None => 0,
+        };
+        cleaned.push_str("://");
+        cleaned.push_str(&after_scheme[host_start..]);
+    }
+    cleaned
+}
+
+fn without_secret_query(url: String) -> String {
+    match url.split_once('?') {
+        Some((before_query, query)) if has_secret(query) => before_query.to_owned(),
+        _ => url,
     }
 }

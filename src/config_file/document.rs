@@ -7,16 +7,17 @@ use super::kubeadm_shapes;
 use super::reader::{Reader, position_at, text_of};
 use super::shape::Shape;
 use crate::kubeadm::api_versions::{
-    V1BETA3, V1BETA4, set_value, write_flags_as_lists, write_flags_as_maps,
+    V1BETA3, V1BETA4, remove_value, set_value, write_flags_as_lists, write_flags_as_maps,
 };
 use crate::kubeadm::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, flag_value,
 };
-use crate::workflow::file::{Position, Problem, YamlNode};
+use crate::workflow::file::{Position, YamlNode};
 use crate::workflow::{SelectorTerm, closest_name};
 
 pub(super) const KUBELET_CONFIGURATION: &str = "KubeletConfiguration";
 pub(super) const KUBE_PROXY_CONFIGURATION: &str = "KubeProxyConfiguration";
+pub(super) const API_SERVER_FLAGS: &str = "/apiServer/extraArgs";
 pub(super) const KUBELET_FLAGS: &str = "/nodeRegistration/kubeletExtraArgs";
 pub(super) const NODE_NAME: &str = "/nodeRegistration/name";
 pub(super) const NODE_NAME_FLAG: &str = "hostname-override";
@@ -31,6 +32,13 @@ const SHAPES: [(&str, Shape); 5] = [
     (KUBE_PROXY_CONFIGURATION, Shape::Any),
 ];
 
+/// kubeadm has these kinds too, but not for `init` or `join`.
+const KINDS_OF_OTHER_COMMANDS: [&str; 3] = [
+    "UpgradeConfiguration",
+    "ResetConfiguration",
+    "ClusterStatus",
+];
+
 #[derive(Clone, Debug)]
 pub(super) struct Document {
     pub(super) kind: &'static str,
@@ -43,19 +51,23 @@ pub(super) struct Document {
 }
 
 impl Document {
-    /// Reads a document of kubeadm. `None` after an error or a warning, if joinder has no use for it.
+    /// Reads a document of kubeadm. If joinder cannot use it, reports why and returns `None`.
     pub(super) fn read(source: &YamlNode, reader: &mut Reader) -> Option<Self> {
         let (kind, shape) = find_kind(source, reader)?;
         let api_version = text_of(source, "apiVersion");
-        let is_kubeadms_own = !matches!(shape, Shape::Any);
-        if is_kubeadms_own && !matches!(api_version, None | Some(V1BETA3 | V1BETA4)) {
-            let problem = Problem::at(
+
+        // The documents of the kubelet and of kube-proxy have versions of their own.
+        let has_kubeadms_version =
+            !matches!(kind, KUBELET_CONFIGURATION | KUBE_PROXY_CONFIGURATION);
+        let is_version_supported = matches!(api_version, None | Some(V1BETA3 | V1BETA4));
+        if has_kubeadms_version && !is_version_supported {
+            reader.error_with_help(
                 position_at(source, "/apiVersion"),
                 "joinder reads only v1beta3 and v1beta4",
+                format!(
+                    "write {V1BETA3} or {V1BETA4}; `kubeadm config migrate` converts an older file"
+                ),
             );
-            reader.errors.push(problem.with_help(format!(
-                "write {V1BETA3} or {V1BETA4}; `kubeadm config migrate` converts an older file"
-            )));
             return None;
         }
 
@@ -69,7 +81,7 @@ impl Document {
         })
     }
 
-    /// A document that has only this value, for a setting at `source` that another program would write into kubeadm's configuration.
+    /// Makes a document that has only one `setting`, at `pointer`. `source` is the part of the file that asks for it.
     pub(super) fn with_setting(
         kind: &'static str,
         pointer: &str,
@@ -120,24 +132,43 @@ impl Document {
         self.value.get("controlPlane").is_some()
     }
 
-    /// The addresses and names that an `InitConfiguration` or a `JoinConfiguration` gives to its node.
+    /// Returns the addresses and names that an `InitConfiguration` or a `JoinConfiguration` gives to its node.
     pub(super) fn own_hosts(&self) -> Vec<Mention> {
-        let flags = self.value.pointer(KUBELET_FLAGS).unwrap_or(&Value::Null);
-        let values = [
+        let settings = [
             self.text(self.advertise_address_pointer()),
-            flag_value(flags, NODE_ADDRESS_FLAG).as_str(),
+            self.kubelet_flag(NODE_ADDRESS_FLAG),
             self.text(NODE_NAME),
-            flag_value(flags, NODE_NAME_FLAG).as_str(),
+            self.kubelet_flag(NODE_NAME_FLAG),
         ];
 
-        let hosts = values
-            .into_iter()
-            .flatten()
-            .flat_map(|list| list.split(','));
+        let mut hosts = Vec::new();
+        for setting in settings.into_iter().flatten() {
+            // With IPv4 and IPv6, `--node-ip` has two addresses.
+            hosts.extend(setting.split(',').map(Mention::of_host));
+        }
+        hosts.retain(|host| !host.is_universal());
         hosts
-            .map(Mention::of_host)
-            .filter(|host| !host.is_universal())
-            .collect()
+    }
+
+    /// Returns a copy without the settings that `own_hosts` reads.
+    pub(super) fn without_own_hosts(&self) -> Self {
+        let mut copy = self.clone();
+        remove_value(&mut copy.value, self.advertise_address_pointer());
+        remove_value(&mut copy.value, NODE_NAME);
+        copy.remove_flags(KUBELET_FLAGS, &[NODE_ADDRESS_FLAG, NODE_NAME_FLAG]);
+        copy
+    }
+
+    pub(super) fn kubelet_flag(&self, name: &str) -> Option<&str> {
+        let flags = self.value.pointer(KUBELET_FLAGS)?;
+        flag_value(flags, name).as_str()
+    }
+
+    /// Removes the flags with these `names` from the list at `pointer`.
+    pub(super) fn remove_flags(&mut self, pointer: &str, names: &[&str]) {
+        if let Some(flags) = self.flags_mut(pointer) {
+            flags.retain(|flag| !names.contains(&flag_name(flag)));
+        }
     }
 
     /// The flags at a JSON pointer, each with `name` and `value`.
@@ -156,39 +187,57 @@ impl Document {
     }
 }
 
-/// Returns the document's `kind` and the shape of that kind, or reports why the document is not used. A missing kind,
-/// or a likely misspelling of a known kind, is an error. Any other unknown kind is only a warning, because a file can
-/// also hold documents for other commands.
+/// Returns the name of a flag in the form `{"name": …, "value": …}`.
+pub(super) fn flag_name(flag: &Value) -> &str {
+    flag["name"].as_str().unwrap_or_default()
+}
+
+/// Turns the JSON pointer `/patches/directory` into `patches.directory`.
+pub(super) fn setting_name(pointer: &str) -> String {
+    pointer.trim_start_matches('/').replace('/', ".")
+}
+
+/// Returns the document's `kind` and the shape of that kind, or reports why the document is not used.
 fn find_kind(source: &YamlNode, reader: &mut Reader) -> Option<(&'static str, Shape)> {
     let Some(kind) = text_of(source, "kind") else {
-        let problem = Problem::at(source.position, "this document has no `kind`");
-        reader
-            .errors
-            .push(problem.with_help("add one, such as `kind: ClusterConfiguration`"));
+        reader.error_with_help(
+            source.position,
+            "this document has no `kind`",
+            "add one, such as `kind: ClusterConfiguration`",
+        );
         return None;
     };
-    if let Some(known) = SHAPES.into_iter().find(|(name, _)| *name == kind) {
-        return Some(known);
-    }
 
-    let position = position_at(source, "/kind");
-    let is_for_other_command = matches!(
-        kind,
-        "UpgradeConfiguration" | "ResetConfiguration" | "ClusterStatus"
-    );
-    match closest_name(kind, SHAPES.map(|(name, _)| name)) {
-        Some(meant) if !is_for_other_command && strsim::damerau_levenshtein(kind, meant) <= 3 => {
-            let problem = Problem::at(position, format!("kubeadm has no document {kind}"));
-            reader
-                .errors
-                .push(problem.with_help(format!("did you mean `{meant}`?")));
-        }
-        _ => reader.warn(
+    let known = SHAPES.into_iter().find(|(name, _)| *name == kind);
+    if known.is_none() {
+        report_unknown_kind(kind, position_at(source, "/kind"), reader);
+    }
+    known
+}
+
+/// A misspelling is an error. Any other kind only gets a warning, because a file can have documents for other commands.
+fn report_unknown_kind(kind: &str, position: Position, reader: &mut Reader) {
+    match correct_misspelled_kind(kind) {
+        Some(meant) => reader.error_with_help(
+            position,
+            format!("kubeadm has no document {kind}"),
+            format!("did you mean `{meant}`?"),
+        ),
+        None => reader.warn(
             position,
             format!("{kind} is not for `kubeadm init` or `join`, and is ignored"),
         ),
     }
-    None
+}
+
+fn correct_misspelled_kind(kind: &str) -> Option<&'static str> {
+    const MAX_TYPOS: usize = 3;
+
+    if KINDS_OF_OTHER_COMMANDS.contains(&kind) {
+        return None;
+    }
+    let closest = closest_name(kind, SHAPES.map(|(name, _)| name))?;
+    (strsim::damerau_levenshtein(kind, closest) <= MAX_TYPOS).then_some(closest)
 }
 
 /// Removes the keys whose value is an empty text, list or map. In a file, an empty value asks for the default, but in a

@@ -3,46 +3,41 @@
 use std::net::IpAddr;
 use std::num::NonZeroU16;
 
+use serde_json::Value;
+
 use super::document::{Document, KUBELET_FLAGS};
 use super::host_scanner::{Mention, split_endpoint};
 use super::reader::Reader;
+use super::topology_settings::{DISCOVERY_SERVER, ENDPOINT};
+use crate::workflow::file::Position;
 
+const BIND_PORTS: [&str; 2] = [
+    "/localAPIEndpoint/bindPort",
+    "/controlPlane/localAPIEndpoint/bindPort",
+];
+
+/// Warns of mistakes that the test cluster will not show, because it has its own values for those settings.
 pub(super) fn warn_of_hidden_mistakes(document: &Document, reader: &mut Reader) {
-    let mut warn = |pointer: &str, expected: &str| {
-        let message = format!(
-            "kubeadm refuses this, because it is not {expected}; the test cluster has its own value"
-        );
-        reader.warn(document.position(pointer), message);
-    };
-
-    for pointer in [
-        "/controlPlaneEndpoint",
-        "/discovery/bootstrapToken/apiServerEndpoint",
-    ] {
-        if document
-            .text(pointer)
-            .is_some_and(|endpoint| !is_endpoint(endpoint))
+    for pointer in [ENDPOINT, DISCOVERY_SERVER] {
+        if let Some(endpoint) = document.text(pointer)
+            && !is_endpoint(endpoint)
         {
-            warn(pointer, "HOST or HOST:PORT");
+            warn_of_refused_value(document.position(pointer), "HOST or HOST:PORT", reader);
         }
     }
+
     let address_pointer = document.advertise_address_pointer();
-    if document
-        .text(address_pointer)
-        .is_some_and(|address| address.parse::<IpAddr>().is_err())
+    if let Some(address) = document.text(address_pointer)
+        && address.parse::<IpAddr>().is_err()
     {
-        warn(address_pointer, "an IP address");
+        warn_of_refused_value(document.position(address_pointer), "an IP address", reader);
     }
-    for pointer in [
-        "/localAPIEndpoint/bindPort",
-        "/controlPlane/localAPIEndpoint/bindPort",
-    ] {
-        let port = document
-            .value
-            .pointer(pointer)
-            .and_then(serde_json::Value::as_i64);
-        if port.is_some_and(|port| u16::try_from(port).is_err()) {
-            warn(pointer, "a port");
+
+    for pointer in BIND_PORTS {
+        if let Some(port) = document.value.pointer(pointer).and_then(Value::as_i64)
+            && u16::try_from(port).is_err()
+        {
+            warn_of_refused_value(document.position(pointer), "a port", reader);
         }
     }
 
@@ -54,24 +49,30 @@ pub(super) fn warn_of_hidden_mistakes(document: &Document, reader: &mut Reader) 
     }
 }
 
+fn warn_of_refused_value(position: Position, expected: &str, reader: &mut Reader) {
+    let message = format!(
+        "kubeadm refuses this, because it is not {expected}; the test cluster has its own value"
+    );
+    reader.warn(position, message);
+}
+
+/// Returns whether a text has the form `HOST` or `HOST:PORT`.
 pub(super) fn is_endpoint(text: &str) -> bool {
     let (host, port) = split_endpoint(text);
-    let is_host = match Mention::of_host(host) {
+
+    let is_host_valid = match Mention::of_host(host) {
         Mention::Name(name) => name
             .chars()
-            .all(|character| character.is_ascii_alphanumeric() || "-.".contains(character)),
+            .all(|c| c.is_ascii_alphanumeric() || "-.".contains(c)),
         _ => true,
     };
-    is_host && port.is_none_or(|port| port.parse::<NonZeroU16>().is_ok())
+    let is_port_valid = port.is_none_or(|port| port.parse::<NonZeroU16>().is_ok());
+    is_host_valid && is_port_valid
 }
 
 fn has_two_addresses_of_one_version(document: &Document) -> bool {
-    let mut addresses = Vec::new();
-    for host in document.own_hosts() {
-        if let Mention::Address(address) = host {
-            addresses.push(address);
-        }
-    }
+    let hosts = document.own_hosts();
+    let addresses: Vec<IpAddr> = hosts.iter().filter_map(Mention::as_address).collect();
 
     let Some((first, others)) = addresses.split_first() else {
         return false;

@@ -25,22 +25,44 @@ impl Mention {
         }
     }
 
+    /// Returns the host of `HOST` or `HOST:PORT`.
+    pub(super) fn of_endpoint(endpoint: &str) -> Self {
+        let (host, _port) = split_endpoint(endpoint);
+        Self::of_host(host)
+    }
+
+    pub(super) fn as_address(&self) -> Option<IpAddr> {
+        match self {
+            Self::Address(address) => Some(*address),
+            _ => None,
+        }
+    }
+
     /// Whether it means the same in every cluster: loopback, all interfaces, or a Service.
     pub(super) fn is_universal(&self) -> bool {
         match self {
             Self::Address(address) => address.is_loopback() || address.is_unspecified(),
             Self::Range(range) => range.addr().is_loopback() || range.addr().is_unspecified(),
-            Self::Name(name) | Self::Word(name) => {
-                let is_service =
-                    name.split('.').any(|label| label == "svc") || name.ends_with("cluster.local");
-                is_service
-                    || matches!(
-                        name.as_str(),
-                        "localhost" | "localhost.localdomain" | "kubernetes" | "kubernetes.default"
-                    )
-            }
+            Self::Name(name) | Self::Word(name) => is_loopback_name(name) || is_service_name(name),
         }
     }
+}
+
+fn is_loopback_name(name: &str) -> bool {
+    matches!(name, "localhost" | "localhost.localdomain")
+}
+
+fn is_service_name(name: &str) -> bool {
+    matches!(name, "kubernetes" | "kubernetes.default")
+        || name.split('.').any(|label| label == "svc")
+        || name.ends_with("cluster.local")
+}
+
+/// A mention at the start of a text.
+struct Token {
+    mention: Mention,
+    /// How many bytes of the text it takes up.
+    length: usize,
 }
 
 impl std::fmt::Display for Mention {
@@ -62,33 +84,35 @@ pub(super) fn split_endpoint(endpoint: &str) -> (&str, Option<&str>) {
 }
 
 /// Calls `visit` for each text in a document, with the name of its key, or of its flag or variable.
-pub(super) fn visit_texts(
-    value: &mut Value,
-    field: &str,
-    visit: &mut impl FnMut(&str, &mut String),
-) {
+pub(super) fn visit_texts(document: &mut Value, visit: &mut impl FnMut(&str, &mut String)) {
+    visit_texts_of_field("", document, visit);
+}
+
+fn visit_texts_of_field(field: &str, value: &mut Value, visit: &mut impl FnMut(&str, &mut String)) {
     match value {
         Value::String(text) => visit(field, text),
         Value::Array(items) => {
             for item in items {
-                visit_texts(item, field, visit);
+                visit_texts_of_field(field, item, visit);
             }
         }
-        Value::Object(fields) => {
-            let flag = fields
-                .get("name")
-                .and_then(Value::as_str)
-                .map(str::to_owned);
-            for (key, child) in fields {
-                let field = flag.as_deref().filter(|_| key == "value").unwrap_or(key);
-                visit_texts(child, field, visit);
+        Value::Object(map) => {
+            let name = map.get("name").and_then(Value::as_str).map(str::to_owned);
+            for (key, child) in map {
+                // In `{name: node-ip, value: 10.0.0.1}`, the address belongs to the field `node-ip`.
+                let field = match &name {
+                    Some(name) if key == "value" => name,
+                    _ => key,
+                };
+                visit_texts_of_field(field, child, visit);
             }
         }
         _ => {}
     }
 }
 
-/// Returns the text with each mention replaced for which `replace` has a replacement. With `is_host_list`, every word is a host.
+/// Replaces each address and host name in a text for which `replace` returns a replacement. With `is_host_list`, every
+/// word counts as a host name.
 pub(super) fn replace_mentions(
     text: &str,
     is_host_list: bool,
@@ -99,14 +123,15 @@ pub(super) fn replace_mentions(
 
     while let Some(character) = text[offset..].chars().next() {
         let (before, rest) = text.split_at(offset);
-        let found = find_address(before, rest).or_else(|| find_name(before, rest, is_host_list));
-        let replaced = found.and_then(|(mention, length)| Some((replace(&mention)?, length)));
+        let token = find_address(before, rest).or_else(|| find_name(before, rest, is_host_list));
 
-        if let Some((replacement, length)) = replaced {
+        if let Some(token) = token
+            && let Some(replacement) = replace(&token.mention)
+        {
             result += &replacement;
-            offset += length;
+            offset += token.length;
         } else {
-            // A word that stays may still have an address in it, as in `etcd-10.0.0.1`.
+            // Advance by only one character, because a word may have an address in it, as in `etcd-10.0.0.1`.
             result.push(character);
             offset += character.len_utf8();
         }
@@ -114,35 +139,51 @@ pub(super) fn replace_mentions(
     result
 }
 
+/// Returns the addresses and host names in a text. With `is_host_list`, every word counts as a host name.
+pub(super) fn find_mentions(text: &str, is_host_list: bool) -> Vec<Mention> {
+    let mut mentions = Vec::new();
+    replace_mentions(text, is_host_list, |mention| {
+        mentions.push(mention.clone());
+        None
+    });
+    mentions
+}
+
 fn is_name_char(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '.' | '-' | '_')
 }
 
-fn leading(text: &str, is_part: impl Fn(char) -> bool) -> &str {
+fn leading_chars(text: &str, is_part: impl Fn(char) -> bool) -> &str {
     &text[..text.len() - text.trim_start_matches(is_part).len()]
 }
 
-/// The address or range that `rest` begins with, and its length.
-fn find_address(before: &str, rest: &str) -> Option<(Mention, usize)> {
+/// Finds an address such as `10.0.0.1`, or a range such as `10.0.0.0/24`, at the start of `rest`.
+fn find_address(before: &str, rest: &str) -> Option<Token> {
     let (address, length) = find_ipv4(before, rest).or_else(|| find_ipv6(before, rest))?;
 
     // In a URL, a slash after the address begins the path, and not the length of a prefix.
     let is_in_url = before.ends_with("//");
-    if let Some(after_slash) = rest[length..].strip_prefix('/')
-        && !is_in_url
-    {
-        let digits = leading(after_slash, |c| c.is_ascii_digit());
-        if let Some(range) = digits
-            .parse()
-            .ok()
-            .and_then(|prefix| IpNet::new(address, prefix).ok())
-        {
-            return Some((Mention::Range(range), length + "/".len() + digits.len()));
-        }
+    if !is_in_url && let Some((range, suffix_length)) = parse_range(address, &rest[length..]) {
+        return Some(Token {
+            mention: Mention::Range(range),
+            length: length + suffix_length,
+        });
     }
-    Some((Mention::Address(address), length))
+
+    Some(Token {
+        mention: Mention::Address(address),
+        length,
+    })
 }
 
+/// If the text after an address begins with a suffix such as `/24`, returns the range and the length of that suffix.
+fn parse_range(address: IpAddr, after_address: &str) -> Option<(IpNet, usize)> {
+    let digits = leading_chars(after_address.strip_prefix('/')?, |c| c.is_ascii_digit());
+    let range = IpNet::new(address, digits.parse().ok()?).ok()?;
+    Some((range, "/".len() + digits.len()))
+}
+
+/// Returns the IPv4 address that `rest` begins with, and its length. `before` is the text that precedes `rest`.
 fn find_ipv4(before: &str, rest: &str) -> Option<(IpAddr, usize)> {
     let is_inside_number = before
         .trim_end_matches('.')
@@ -151,15 +192,27 @@ fn find_ipv4(before: &str, rest: &str) -> Option<(IpAddr, usize)> {
         return None;
     }
 
-    let digits_and_dots = leading(rest, |c| c.is_ascii_digit() || c == '.').trim_end_matches('.');
-    let address: Ipv4Addr = digits_and_dots.parse().ok()?;
-    // A name such as `10.0.0.1.example.com` is replaced as a whole.
-    let after = &rest[digits_and_dots.len()..];
-    let begins_name = !before.ends_with(is_name_char)
-        && after
-            .strip_prefix('.')
-            .is_some_and(|after| after.starts_with(char::is_alphabetic));
-    (!begins_name).then_some((address.into(), digits_and_dots.len()))
+    let candidate = leading_chars(rest, |c| c.is_ascii_digit() || c == '.').trim_end_matches('.');
+    let address: Ipv4Addr = candidate.parse().ok()?;
+
+    // `10.0.0.1.example.com` is a name, and no address.
+    let begins_word = !before.ends_with(is_name_char);
+    if begins_word && begins_with_domain(&rest[candidate.len()..]) {
+        return None;
+    }
+    Some((address.into(), candidate.len()))
+}
+
+/// Returns whether a text begins with a dot and a letter, as `.example.com` does.
+fn begins_with_domain(text: &str) -> bool {
+    text.strip_prefix('.')
+        .is_some_and(|domain| domain.starts_with(char::is_alphabetic))
+}
+
+/// Returns whether a text begins with a colon and a digit, as `:6443` does.
+fn begins_with_port(text: &str) -> bool {
+    text.strip_prefix(':')
+        .is_some_and(|port| port.starts_with(|c: char| c.is_ascii_digit()))
 }
 
 fn find_ipv6(before: &str, rest: &str) -> Option<(IpAddr, usize)> {
@@ -167,40 +220,48 @@ fn find_ipv6(before: &str, rest: &str) -> Option<(IpAddr, usize)> {
         return None;
     }
 
-    let candidate = leading(rest, |c| c.is_ascii_alphanumeric() || c == ':' || c == '.');
+    let candidate = leading_chars(rest, |c| c.is_ascii_alphanumeric() || c == ':' || c == '.');
     let address: Ipv6Addr = candidate.parse().ok()?;
     Some((address.into(), candidate.len()))
 }
 
-/// The name that `rest` begins with, and its length. `*.` and `.` before a domain are not part of it.
-fn find_name(before: &str, rest: &str, is_host_list: bool) -> Option<(Mention, usize)> {
-    let is_inside_word = before
-        .strip_suffix('.')
-        .unwrap_or(before)
-        .ends_with(is_name_char);
+/// Finds a host name at the start of `rest`, or a word with a dot that may be a host name.
+fn find_name(before: &str, rest: &str, is_host_list: bool) -> Option<Token> {
+    let word = find_word(before, rest)?;
+    let after = &rest[word.len()..];
+
+    let is_number = !word.contains(char::is_alphabetic);
+    let is_url_scheme = after.starts_with("://");
+    let is_in_ipv6_address = before.ends_with([':', '[']) || find_ipv6(before, rest).is_some();
+    if is_number || is_url_scheme || is_in_ipv6_address {
+        return None;
+    }
+
+    let has_dot = word.contains('.');
+    let is_host = is_host_list || before.ends_with("://") || (has_dot && begins_with_port(after));
+    let mention = if is_host {
+        Mention::Name(word.to_lowercase())
+    } else if has_dot {
+        Mention::Word(word.to_lowercase())
+    } else {
+        return None;
+    };
+
+    Some(Token {
+        mention,
+        length: word.len(),
+    })
+}
+
+/// Returns the word that begins where `rest` begins. In `*.example.org`, a word begins at `example`, but not at `org`.
+fn find_word<'a>(before: &str, rest: &'a str) -> Option<&'a str> {
+    let before_dot = before.strip_suffix('.').unwrap_or(before);
+    let is_inside_word = before_dot.ends_with(is_name_char);
     if is_inside_word || !rest.starts_with(|c: char| c.is_ascii_alphanumeric()) {
         return None;
     }
 
-    let word = leading(rest, is_name_char).trim_end_matches('.');
-    let after = &rest[word.len()..];
-    let is_part_of_address = !word.contains(char::is_alphabetic)
-        || before.ends_with([':', '['])
-        || after.starts_with("://");
-    if is_part_of_address || find_ipv6(before, rest).is_some() {
-        return None;
-    }
-
-    let has_port = after
-        .strip_prefix(':')
-        .is_some_and(|port| port.starts_with(|c: char| c.is_ascii_digit()));
-    let is_host = is_host_list || before.ends_with("://") || (has_port && word.contains('.'));
-    let name = word.to_lowercase();
-    match (is_host, word.contains('.')) {
-        (true, _) => Some((Mention::Name(name), word.len())),
-        (false, true) => Some((Mention::Word(name), word.len())),
-        (false, false) => None,
-    }
+    Some(leading_chars(rest, is_name_char).trim_end_matches('.'))
 }
 
 #[cfg(test)]

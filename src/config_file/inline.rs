@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use ipnet::IpNet;
 
 use super::address_map::is_cluster_range_field;
-use super::host_scanner::{Mention, replace_mentions, visit_texts};
-use crate::cluster::{NETWORK_RANGE, Topology};
+use super::host_scanner::{Mention, find_mentions, visit_texts};
+use crate::cluster::{NETWORK_RANGE, PodSubnets, Topology};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::workflow::IpVersion;
 
@@ -24,37 +24,48 @@ pub(crate) fn is_path(value: &str) -> bool {
 /// The addresses and servers in these documents that are not the test cluster's, and that a node might call.
 pub(crate) fn find_foreign_hosts(documents: &str, topology: &Topology) -> BTreeSet<String> {
     let own_ranges = own_ranges(topology);
-    let mut patches = KubeadmOverrides::from_documents(Some(documents)).unwrap_or_default();
 
-    let mut foreign = BTreeSet::new();
-    for patch in &mut patches.merges {
-        visit_texts(patch, "", &mut |field, text| {
-            replace_mentions(text, ENDPOINT_FIELDS.contains(&field), |mention| {
-                if !is_cluster_range_field(field) && is_foreign(mention, &own_ranges, topology) {
-                    foreign.insert(mention.to_string());
-                }
-                None
-            });
-        });
-    }
-    foreign
+    mentions_in_documents(documents)
+        .iter()
+        .filter(|mention| is_foreign(mention, &own_ranges, topology))
+        .map(Mention::to_string)
+        .collect()
 }
 
+/// Returns the addresses and host names in the documents, apart from the subnets of pods and Services.
+fn mentions_in_documents(documents: &str) -> Vec<Mention> {
+    let mut overrides = KubeadmOverrides::from_documents(Some(documents)).unwrap_or_default();
+
+    let mut mentions = Vec::new();
+    for document in &mut overrides.merges {
+        visit_texts(document, &mut |field, text| {
+            if !is_cluster_range_field(field) {
+                let is_host_list = ENDPOINT_FIELDS.contains(&field);
+                mentions.extend(find_mentions(text, is_host_list));
+            }
+        });
+    }
+    mentions
+}
+
+/// Returns the ranges of the test cluster's pods, Services and nodes.
 fn own_ranges(topology: &Topology) -> Vec<IpNet> {
+    let PodSubnets(pod_subnets) = &topology.pod_subnets;
     let mut ranges = Vec::new();
-    for subnet in &topology.pod_subnets.0 {
+    for subnet in pod_subnets {
         ranges.extend([subnet.pods, subnet.services]);
     }
 
-    match topology.subnet {
-        Some(subnet) => {
-            let network = topology.network_in(subnet);
-            ranges.extend([network.range(IpVersion::V4), network.range(IpVersion::V6)]);
-            if let Some(second) = network.second_subnet() {
-                ranges.extend([IpNet::from(second.ipv4_range()), second.ipv6_range().into()]);
-            }
-        }
-        None => ranges.extend(NETWORK_RANGE.parse::<IpNet>()),
+    let Some(node_subnet) = topology.subnet else {
+        // The subnet of the nodes is not chosen yet, and can be anywhere in this range.
+        ranges.extend(NETWORK_RANGE.parse::<IpNet>());
+        return ranges;
+    };
+
+    let network = topology.network_in(node_subnet);
+    ranges.extend([network.range(IpVersion::V4), network.range(IpVersion::V6)]);
+    if let Some(second) = network.second_subnet() {
+        ranges.extend([IpNet::from(second.ipv4_range()), second.ipv6_range().into()]);
     }
     ranges
 }
@@ -64,8 +75,8 @@ fn is_foreign(mention: &Mention, own_ranges: &[IpNet], topology: &Topology) -> b
         _ if mention.is_universal() => false,
         Mention::Address(address) => !own_ranges.iter().any(|range| range.contains(address)),
         Mention::Name(name) => {
-            !name.ends_with(&format!(".{}.test", topology.name))
-                && !topology.container_names().contains(name)
+            let own_domain = format!(".{}.test", topology.name);
+            !name.ends_with(&own_domain) && !topology.container_names().contains(name)
         }
         Mention::Range(_) | Mention::Word(_) => false,
     }

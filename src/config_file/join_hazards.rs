@@ -3,16 +3,16 @@
 use semver::Version;
 use serde_json::Value;
 
-use super::document::Document;
+use super::document::{API_SERVER_FLAGS, Document};
 use super::hidden_mistakes::is_endpoint;
-use super::host_scanner::{Mention, split_endpoint};
+use super::host_scanner::Mention;
 use super::read::ConfigFile;
+use super::topology_settings::{DISCOVERY_SERVER, ENDPOINT};
 use crate::cause::{Fact, FactKind};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
 use crate::kubeadm::version_rules::VersionRules;
 
 const ETCD_FLAGS: &str = "/etcd/local/extraArgs";
-const API_SERVER_FLAGS: &str = "/apiServer/extraArgs";
 
 /// kubeadm gives these a different value on each node.
 const ETCD_IDENTITY_FLAGS: [&str; 5] = [
@@ -61,13 +61,10 @@ impl ConfigFile {
     /// or to another node, so the joining node cannot have it.
     fn advertised_endpoint(&self, join: &Document) -> Option<Fact> {
         let address = join.text(join.advertise_address_pointer())?;
-        let endpoint = match self.find_text(CLUSTER_CONFIGURATION, "/controlPlaneEndpoint") {
-            Some((_, endpoint)) => endpoint,
-            None => join.text("/discovery/bootstrapToken/apiServerEndpoint")?,
-        };
-
-        let (host, _port) = split_endpoint(endpoint);
-        if Mention::of_host(host) != Mention::of_host(address) {
+        let endpoint = self
+            .text(CLUSTER_CONFIGURATION, ENDPOINT)
+            .or(join.text(DISCOVERY_SERVER))?;
+        if Mention::of_endpoint(endpoint) != Mention::of_host(address) {
             return None;
         }
 
@@ -77,7 +74,7 @@ impl ConfigFile {
 }
 
 fn endpoint_hazard(cluster: &Document) -> Option<Fact> {
-    match cluster.text("/controlPlaneEndpoint") {
+    match cluster.text(ENDPOINT) {
         None => Some(Fact::new(
             FactKind::NoEndpoint,
             "the ClusterConfiguration has no `controlPlaneEndpoint`",
@@ -90,21 +87,29 @@ fn endpoint_hazard(cluster: &Document) -> Option<Fact> {
     }
 }
 
+/// Finds the settings of etcd that can break a join. All control planes get the same flags for etcd.
 fn etcd_hazards(cluster: &Document) -> Vec<Fact> {
     let flags = Flags::new(cluster, ETCD_FLAGS, "etcd");
     let mut facts = Vec::new();
 
     for name in ETCD_IDENTITY_FLAGS {
-        facts.extend(flags.fact_if(name, FactKind::EtcdFlagOfOneNode, |_| true));
+        if let Some(flag) = flags.get(name) {
+            facts.push(flag.to_fact(FactKind::EtcdFlagOfOneNode));
+        }
     }
     for name in ETCD_LISTEN_FLAGS {
-        facts.extend(flags.fact_if(name, FactKind::EtcdFlagOfOneNode, names_one_node));
+        if let Some(flag) = flags.get(name)
+            && names_one_node(flag.value)
+        {
+            facts.push(flag.to_fact(FactKind::EtcdFlagOfOneNode));
+        }
     }
-    facts.extend(
-        flags.fact_if("max-learners", FactKind::SeveralLearnersAllowed, |count| {
-            count.parse().is_ok_and(|count: u32| count > 1)
-        }),
-    );
+    if let Some(flag) = flags.get("max-learners")
+        && let Ok(max_learners) = flag.value.parse::<u32>()
+        && max_learners > 1
+    {
+        facts.push(flag.to_fact(FactKind::SeveralLearnersAllowed));
+    }
 
     facts.extend(too_old_etcd(cluster));
     facts
@@ -120,38 +125,51 @@ fn too_old_etcd(cluster: &Document) -> Option<Fact> {
     Some(Fact::new(FactKind::EtcdTooOld, error.to_string()))
 }
 
+/// Finds the flags of the API server that can break a join. All control planes get the same flags.
 fn api_server_hazards(cluster: &Document) -> Vec<Fact> {
     let flags = Flags::new(cluster, API_SERVER_FLAGS, "API server");
     let mut facts = Vec::new();
 
     for name in API_SERVER_ADDRESS_FLAGS {
-        facts.extend(flags.fact_if(name, FactKind::ApiServerFlagOfOneNode, names_one_node));
+        if let Some(flag) = flags.get(name)
+            && names_one_node(flag.value)
+        {
+            facts.push(flag.to_fact(FactKind::ApiServerFlagOfOneNode));
+        }
     }
-    facts.extend(
-        flags.fact_if("anonymous-auth", FactKind::AnonymousAuthOff, |value| {
-            value == "false"
-        }),
-    );
-
-    let version = cluster.text("/kubernetesVersion").unwrap_or_default();
-    if let Ok(version) = Version::parse(version.trim_start_matches('v')) {
-        for (name, removed_in) in REMOVED_API_SERVER_FLAGS {
-            facts.extend(flags.fact_if(name, FactKind::RemovedApiServerFlag, |_| {
-                version.minor >= removed_in
-            }));
+    if let Some(flag) = flags.get("anonymous-auth")
+        && flag.value == "false"
+    {
+        facts.push(flag.to_fact(FactKind::AnonymousAuthOff));
+    }
+    for name in removed_api_server_flags(cluster) {
+        if let Some(flag) = flags.get(name) {
+            facts.push(flag.to_fact(FactKind::RemovedApiServerFlag));
         }
     }
 
     facts
 }
 
+/// Returns the flags that the API server no longer has in the cluster's `kubernetesVersion`, if that is known.
+fn removed_api_server_flags(cluster: &Document) -> Vec<&'static str> {
+    let version = cluster.text("/kubernetesVersion").unwrap_or_default();
+    let Ok(version) = Version::parse(version.trim_start_matches('v')) else {
+        return Vec::new();
+    };
+
+    REMOVED_API_SERVER_FLAGS
+        .into_iter()
+        .filter(|(_, removed_in)| version.minor >= *removed_in)
+        .map(|(name, _)| name)
+        .collect()
+}
+
 /// Whether a list of addresses or URLs has one that is neither loopback nor that of all interfaces.
 fn names_one_node(list: &str) -> bool {
     list.split(',').any(|item| {
         let endpoint = item.split_once("://").map_or(item, |(_scheme, rest)| rest);
-        let (host, _port) = split_endpoint(endpoint.trim().trim_end_matches('/'));
-
-        let host = Mention::of_host(host);
+        let host = Mention::of_endpoint(endpoint.trim().trim_end_matches('/'));
         matches!(host, Mention::Address(_)) && !host.is_universal()
     })
 }
@@ -170,18 +188,28 @@ impl<'a> Flags<'a> {
         }
     }
 
-    /// A fact about a flag, if it is set to a value that `is_hazard` accepts.
-    fn fact_if(
-        &self,
-        name: &str,
-        kind: FactKind,
-        is_hazard: impl Fn(&str) -> bool,
-    ) -> Option<Fact> {
-        let value = flag_value(self.list, name)
-            .as_str()
-            .filter(|value| is_hazard(value))?;
-        let description = format!("every {} gets `--{name}={value}`", self.component);
+    fn get(&self, name: &'static str) -> Option<Flag<'a>> {
+        Some(Flag {
+            component: self.component,
+            name,
+            value: flag_value(self.list, name).as_str()?,
+        })
+    }
+}
 
-        Some(Fact::new(kind, description).with("flag", name))
+/// A flag that a component gets on all control planes.
+struct Flag<'a> {
+    component: &'static str,
+    name: &'static str,
+    value: &'a str,
+}
+
+impl Flag<'_> {
+    fn to_fact(&self, kind: FactKind) -> Fact {
+        let description = format!(
+            "every {} gets `--{}={}`",
+            self.component, self.name, self.value
+        );
+        Fact::new(kind, description).with("flag", self.name)
     }
 }

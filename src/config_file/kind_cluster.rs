@@ -4,16 +4,21 @@ use std::path::{Path, absolute};
 
 use serde_json::{Value, json};
 
-use super::document::{Document, KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS};
+use super::document::{
+    API_SERVER_FLAGS, Document, KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS,
+};
 use super::reader::{Reader, items_of, position_at, text_of};
 use super::shape::Shape::{self, Any, Boolean, Fields, List, Text};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
-use crate::workflow::file::{Problem, YamlNode, YamlValue};
+use crate::workflow::file::{YamlNode, YamlValue};
 use crate::workflow::{ClusterSpec, NodeSettings, NodeVersion, Selector, SelectorTerm};
 
 const PATCHES: &str = "kubeadmConfigPatches";
 const JSON_PATCHES: &str = "kubeadmConfigPatchesJSON6902";
 const OLD_API_VERSIONS: [&str; 2] = ["kubeadm.k8s.io/v1beta1", "kubeadm.k8s.io/v1beta2"];
+
+/// The node that runs `kubeadm init`.
+const FIRST_CONTROL_PLANE: SelectorTerm = SelectorTerm::ControlPlane(1);
 
 const MOUNT: Shape = Fields(&[
     ("containerPath", Text),
@@ -92,12 +97,12 @@ pub(super) fn is_kind_cluster(document: &YamlNode) -> bool {
     is_of_kind && text_of(document, "kind") == Some("Cluster")
 }
 
-/// Returns what the file says about the nodes, and the documents for kubeadm.
+/// Reads kind's `Cluster`. Returns what it says about the nodes, and the documents for kubeadm.
 pub(super) fn read_kind_cluster(
     root: &YamlNode,
     reader: &mut Reader,
 ) -> (ClusterSpec, Vec<Document>) {
-    let settings = reader.read(root, CLUSTER, None);
+    let settings = reader.read_unversioned(root, CLUSTER);
     let mut cluster = KindCluster {
         reader,
         spec: ClusterSpec {
@@ -114,26 +119,11 @@ pub(super) fn read_kind_cluster(
     }
     cluster.add_feature_gates(&settings["featureGates"], root);
     if let Some(apis) = join_pairs(&settings["runtimeConfig"]) {
-        cluster.add_flag("/apiServer/extraArgs", "runtime-config", &apis, root);
+        cluster.add_flag(API_SERVER_FLAGS, "runtime-config", &apis, root);
     }
     cluster.add_patches(root, None);
-    for node in items_of(root, "nodes") {
-        cluster.add_node(node);
-    }
+    cluster.add_nodes(root);
 
-    // kind's default
-    if items_of(root, "nodes").is_empty() {
-        cluster.spec.control_planes = Some(1);
-    } else if cluster.spec.control_planes == Some(0) && cluster.reader.errors.is_empty() {
-        let problem = Problem::at(
-            position_at(root, "/nodes"),
-            "the cluster has no control plane",
-        );
-        cluster
-            .reader
-            .errors
-            .push(problem.with_help("add `- role: control-plane`"));
-    }
     (cluster.spec, cluster.documents)
 }
 
@@ -146,58 +136,66 @@ struct KindCluster<'a> {
 impl KindCluster<'_> {
     fn warn_of_ignored_keys(&mut self, map: &YamlNode) {
         for entry in map.entries() {
+            let Some((key, reason)) = IGNORED_KEYS.iter().find(|(key, _)| *key == entry.key) else {
+                continue;
+            };
+
             let is_switched_off = entry
                 .node
                 .as_scalar()
                 .is_some_and(|value| value.text == "false");
-            if let Some((key, reason)) = IGNORED_KEYS.iter().find(|(key, _)| *key == entry.key)
-                && !is_switched_off
-            {
-                self.reader
-                    .warn(entry.key_position, format!("`{key}` is ignored: {reason}"));
+            if !is_switched_off {
+                let message = format!("`{key}` is ignored: {reason}");
+                self.reader.warn(entry.key_position, message);
             }
         }
     }
 
     fn add_networking(&mut self, networking: &YamlNode) {
         self.warn_of_ignored_keys(networking);
+        self.add_ip_family(networking);
+        self.add_subnet(networking, "podSubnet");
+        self.add_subnet(networking, "serviceSubnet");
+        self.add_kube_proxy_mode(networking);
+    }
 
-        if let Some(family) = text_of(networking, "ipFamily") {
-            self.spec.ip_family = serde_json::from_value(family.into()).ok();
-            if self.spec.ip_family.is_none() {
-                let position = position_at(networking, "/ipFamily");
-                self.reader
-                    .errors
-                    .push(Problem::at(position, "this must be ipv4, ipv6 or dual"));
-            }
-        }
+    fn add_ip_family(&mut self, networking: &YamlNode) {
+        let Some(family) = text_of(networking, "ipFamily") else {
+            return;
+        };
 
-        for key in ["podSubnet", "serviceSubnet"] {
-            if let (Some(subnet), Some(source)) = (text_of(networking, key), networking.get(key)) {
-                self.add_setting(
-                    CLUSTER_CONFIGURATION,
-                    &format!("/networking/{key}"),
-                    subnet.into(),
-                    source,
-                );
-            }
-        }
-
-        match text_of(networking, "kubeProxyMode") {
-            Some("none") => self.add_setting(
-                INIT_CONFIGURATION,
-                "/skipPhases",
-                json!(["addon/kube-proxy"]),
-                networking,
-            ),
-            Some(mode) => {
-                self.add_setting(KUBE_PROXY_CONFIGURATION, "/mode", mode.into(), networking);
-            }
-            None => {}
+        if let Ok(family) = serde_json::from_value(family.into()) {
+            self.spec.ip_family = Some(family);
+        } else {
+            let position = position_at(networking, "/ipFamily");
+            self.reader
+                .error(position, "this must be ipv4, ipv6 or dual");
         }
     }
 
-    /// kind gives them to all components.
+    fn add_subnet(&mut self, networking: &YamlNode, key: &str) {
+        if let Some(source) = networking.get(key)
+            && let Some(subnet) = text_of(networking, key)
+        {
+            let pointer = format!("/networking/{key}");
+            self.add_setting(CLUSTER_CONFIGURATION, &pointer, subnet.into(), source);
+        }
+    }
+
+    fn add_kube_proxy_mode(&mut self, networking: &YamlNode) {
+        let Some(mode) = text_of(networking, "kubeProxyMode") else {
+            return;
+        };
+
+        if mode == "none" {
+            let phases = json!(["addon/kube-proxy"]);
+            self.add_setting(INIT_CONFIGURATION, "/skipPhases", phases, networking);
+        } else {
+            self.add_setting(KUBE_PROXY_CONFIGURATION, "/mode", mode.into(), networking);
+        }
+    }
+
+    /// Gives the feature gates to all components, as kind does.
     fn add_feature_gates(&mut self, gates: &Value, source: &YamlNode) {
         let Some(list) = join_pairs(gates) else {
             return;
@@ -230,6 +228,28 @@ impl KindCluster<'_> {
             .push(Document::with_setting(kind, pointer, value, source));
     }
 
+    fn add_nodes(&mut self, root: &YamlNode) {
+        let nodes = items_of(root, "nodes");
+        if nodes.is_empty() {
+            // This is kind's default.
+            self.spec.control_planes = Some(1);
+            return;
+        }
+
+        for node in nodes {
+            self.add_node(node);
+        }
+
+        // After an error, such as a misspelled role, the count may be wrong.
+        if self.spec.control_planes == Some(0) && self.reader.errors.is_empty() {
+            self.reader.error_with_help(
+                position_at(root, "/nodes"),
+                "the cluster has no control plane",
+                "add `- role: control-plane`",
+            );
+        }
+    }
+
     fn add_node(&mut self, node: &YamlNode) {
         let Some(term) = self.count_node(node) else {
             return;
@@ -238,7 +258,10 @@ impl KindCluster<'_> {
         self.add_image(node, &term);
         self.add_labels(node, &term);
         self.add_patches(node, Some(&term));
+        self.add_mounts(node, term);
+    }
 
+    fn add_mounts(&mut self, node: &YamlNode, term: SelectorTerm) {
         let mounts: Vec<String> = items_of(node, "extraMounts")
             .iter()
             .filter_map(|mount| self.read_mount(mount))
@@ -265,35 +288,33 @@ impl KindCluster<'_> {
             }
             Some(_) => {
                 let position = position_at(node, "/role");
-                self.reader.errors.push(Problem::at(
-                    position,
-                    "this must be control-plane or worker",
-                ));
+                self.reader
+                    .error(position, "this must be control-plane or worker");
                 None
             }
         }
     }
 
-    /// Takes over a node's `image`. The image of the first control plane becomes that of the whole cluster. A node with
-    /// a different image only gets kubeadm and the kubelet in the version that the image's tag names.
+    /// Takes over a node's `image`. A test cluster has only one image, which is that of the first control plane. A node
+    /// with another image only gets the version of Kubernetes that the image's tag names.
     fn add_image(&mut self, node: &YamlNode, term: &SelectorTerm) {
         let Some(image) = text_of(node, "image") else {
             return;
         };
-        if *term == SelectorTerm::ControlPlane(1) {
+        if *term == FIRST_CONTROL_PLANE {
             self.spec.image = Some(image.to_owned());
+            return;
         }
         if self.spec.image.as_deref() == Some(image) {
             return;
         }
 
-        let without_digest = image.split('@').next().unwrap_or(image);
-        match without_digest.rsplit_once(":v") {
-            Some((_, version)) if semver::Version::parse(version).is_ok() => self.spec.versions.push(NodeVersion {
+        match version_of_image(image) {
+            Some(kubernetes) => self.spec.versions.push(NodeVersion {
                 nodes: Selector(vec![term.clone()]),
-                kubernetes: format!("v{version}"),
+                kubernetes,
             }),
-            _ => self.reader.warn(
+            None => self.reader.warn(
                 position_at(node, "/image"),
                 "this image is ignored: its tag is no version, and nodes differ only in their versions",
             ),
@@ -304,7 +325,7 @@ impl KindCluster<'_> {
         let Some(source) = node.get("labels") else {
             return;
         };
-        let Some(labels) = join_pairs(&self.reader.read(source, Any, None)) else {
+        let Some(labels) = join_pairs(&self.reader.read_unversioned(source, Any)) else {
             return;
         };
 
@@ -320,10 +341,10 @@ impl KindCluster<'_> {
         self.warn_of_ignored_keys(mount);
         let (Some(from), Some(to)) = (text_of(mount, "hostPath"), text_of(mount, "containerPath"))
         else {
-            self.reader.errors.push(Problem::at(
+            self.reader.error(
                 mount.position,
                 "a mount needs `hostPath` and `containerPath`",
-            ));
+            );
             return None;
         };
         if !Path::new(from).exists() {
@@ -334,31 +355,21 @@ impl KindCluster<'_> {
             return None;
         }
 
-        let is_read_only = self.reader.read(mount, Any, None)["readOnly"] == true;
+        let is_read_only = self.reader.read_unversioned(mount, Any)["readOnly"] == true;
         let mode = if is_read_only { ":ro" } else { "" };
-        Some(format!("{}:{to}{mode}", absolute(from).ok()?.display()))
+        let from = absolute(from).ok()?;
+        Some(format!("{}:{to}{mode}", from.display()))
     }
 
-    /// Adds the patches of the cluster, or those of one `node`.
+    /// Adds the patches in `owner`, which is the whole cluster or the entry of one `node`.
     fn add_patches(&mut self, owner: &YamlNode, node: Option<&SelectorTerm>) {
-        for text in items_of(owner, PATCHES)
+        // The check of the file's shape has already reported each item that is no text.
+        let texts = items_of(owner, PATCHES)
             .iter()
-            .filter(|item| item.as_scalar().is_some())
-        {
-            for mut source in self.reader.parse_embedded(text) {
-                // Patches for old versions of kind have `metadata` to name their document. kubeadm has no such key.
-                if let YamlValue::Map(entries) = &mut source.value {
-                    entries.retain(|entry| entry.key != "metadata");
-                }
-                if text_of(&source, "apiVersion")
-                    .is_some_and(|version| OLD_API_VERSIONS.contains(&version))
-                {
-                    let message = "this patch is ignored, as with kind: no current kubeadm has this version; remove the line to apply it";
-                    self.reader
-                        .warn(position_at(&source, "/apiVersion"), message);
-                } else if let Some(document) = Document::read(&source, self.reader) {
-                    self.add_document(document, node);
-                }
+            .filter(|item| item.as_scalar().is_some());
+        for text in texts {
+            for patch in self.reader.parse_embedded(text) {
+                self.add_merge_patch(patch, node);
             }
         }
 
@@ -367,79 +378,125 @@ impl KindCluster<'_> {
         }
     }
 
-    /// Follows the operations of a JSON patch (RFC 6902) that set a key, or append to a list.
+    fn add_merge_patch(&mut self, mut patch: YamlNode, node: Option<&SelectorTerm>) {
+        // Patches for old versions of kind have `metadata` to name their document. kubeadm has no such key.
+        if let YamlValue::Map(entries) = &mut patch.value {
+            entries.retain(|entry| entry.key != "metadata");
+        }
+
+        if let Some(version) = text_of(&patch, "apiVersion")
+            && OLD_API_VERSIONS.contains(&version)
+        {
+            let message = "this patch is ignored, as with kind: no current kubeadm has this version; remove the line to apply it";
+            self.reader
+                .warn(position_at(&patch, "/apiVersion"), message);
+            return;
+        }
+
+        if let Some(document) = Document::read(&patch, self.reader) {
+            self.add_document(document, node);
+        }
+    }
+
+    /// Adds a document for each operation of a JSON patch (RFC 6902) that sets a key or appends to a list.
     fn add_json_patch(&mut self, patch: &YamlNode, node: Option<&SelectorTerm>) {
         let kind = text_of(patch, "kind").and_then(Document::find_kubeadms_kind);
         let (Some(kind), Some(text)) = (kind, patch.get("patch")) else {
-            return self.reader.warn(
-                patch.position,
-                "this patch is ignored: it is for no document of kubeadm",
-            );
+            let message = "this patch is ignored: it is for no document of kubeadm";
+            self.reader.warn(patch.position, message);
+            return;
         };
 
         for list in self.reader.parse_embedded(text) {
-            let operations = self.reader.read(&list, List(&Any), None);
-            for operation in operations.as_array().into_iter().flatten() {
-                match as_merge_patch(operation) {
-                    Some((pointer, value)) => {
-                        self.add_document(Document::with_setting(kind, pointer, value, text), node);
-                    }
-                    None => self.reader.warn(
-                        text.position,
-                        format!("the operation on {} is ignored: joinder only sets keys and appends to lists", operation["path"]),
-                    ),
+            for operation in self.read_operations(&list) {
+                if let Some((pointer, value)) = as_merge_patch(&operation) {
+                    self.add_document(Document::with_setting(kind, pointer, value, text), node);
+                } else {
+                    self.warn_of_ignored_operation(&operation, text);
                 }
             }
         }
     }
 
-    /// Adds a patch of the whole cluster, or of one `node`. A node's patch is ignored with a warning if kubeadm does
-    /// not read that kind of document there.
-    ///
-    /// kind gives each node all documents. kubeadm reads only the `JoinConfiguration` on a node that joins, and all the
-    /// others on the first control plane.
-    fn add_document(&mut self, mut document: Document, node: Option<&SelectorTerm>) {
-        let is_for_one_node = matches!(document.kind, INIT_CONFIGURATION | JOIN_CONFIGURATION);
-        match node {
-            None => {}
-            Some(term) if document.kind == own_document_kind(term) => {
-                document.nodes = Some(term.clone());
-            }
-            Some(SelectorTerm::ControlPlane(1)) if !is_for_one_node => {}
-            Some(term) => {
-                let message = format!(
-                    "this patch is ignored, as with kind: kubeadm reads no {} on {term}",
-                    document.kind
-                );
-                return self.reader.warn(document.position("/kind"), message);
-            }
+    fn read_operations(&mut self, list: &YamlNode) -> Vec<Value> {
+        match self.reader.read_unversioned(list, List(&Any)) {
+            Value::Array(operations) => operations,
+            _ => Vec::new(),
         }
-        self.documents.push(document);
+    }
+
+    fn warn_of_ignored_operation(&mut self, operation: &Value, patch: &YamlNode) {
+        let path = &operation["path"];
+        let message = format!(
+            "the operation on {path} is ignored: joinder only sets keys and appends to lists"
+        );
+        self.reader.warn(patch.position, message);
+    }
+
+    /// Adds a patch of the whole cluster, or of one `node`. A node's patch is ignored with a warning if kubeadm does
+    /// not read that kind of document on that node.
+    fn add_document(&mut self, mut document: Document, node: Option<&SelectorTerm>) {
+        let Some(node) = node else {
+            self.documents.push(document);
+            return;
+        };
+
+        let is_cluster_wide = !matches!(document.kind, INIT_CONFIGURATION | JOIN_CONFIGURATION);
+        if document.kind == own_document_kind(node) {
+            document.nodes = Some(node.clone());
+            self.documents.push(document);
+        } else if is_cluster_wide && *node == FIRST_CONTROL_PLANE {
+            // `kubeadm init` reads the document on this node, and applies it to the whole cluster.
+            self.documents.push(document);
+        } else {
+            let message = format!(
+                "this patch is ignored, as with kind: kubeadm reads no {} on {node}",
+                document.kind
+            );
+            self.reader.warn(document.position("/kind"), message);
+        }
     }
 }
 
 fn own_document_kind(node: &SelectorTerm) -> &'static str {
-    if *node == SelectorTerm::ControlPlane(1) {
+    if *node == FIRST_CONTROL_PLANE {
         INIT_CONFIGURATION
     } else {
         JOIN_CONFIGURATION
     }
 }
 
-/// The JSON pointer and the value with which a merge patch does the same as this operation; `None` if there is no such patch.
+/// Returns `v1.36.3` for `kindest/node:v1.36.3@sha256:…`, or `None` if the tag is no version.
+fn version_of_image(image: &str) -> Option<String> {
+    let without_digest = image.split('@').next().unwrap_or(image);
+    let (_name, version) = without_digest.rsplit_once(":v")?;
+
+    let is_valid = semver::Version::parse(version).is_ok();
+    is_valid.then(|| format!("v{version}"))
+}
+
+/// Converts an operation of a JSON patch, such as `{op: add, path: /a/b, value: 1}`, to the pointer and the value of a
+/// merge patch. Returns `None` if a merge patch cannot do the same.
 fn as_merge_patch(operation: &Value) -> Option<(&str, Value)> {
     let pointer = operation["path"].as_str()?;
     let sets_value = operation["op"] == "add" || operation["op"] == "replace";
-    let has_index_or_escape =
-        pointer.contains('~') || pointer.split('/').any(|key| key.parse::<usize>().is_ok());
-    if !sets_value || has_index_or_escape || !pointer.starts_with('/') {
+    if !sets_value || !is_plain_pointer(pointer) {
         return None;
     }
 
+    let value = &operation["value"];
+    // `/list/-` stands for the end of a list.
     match pointer.strip_suffix("/-") {
-        Some(list) => Some((list, json!([operation["value"]]))),
-        None => Some((pointer, operation["value"].clone())),
+        Some(list) => Some((list, json!([value]))),
+        None => Some((pointer, value.clone())),
     }
+}
+
+/// Returns whether a text is a JSON pointer that has neither an index of a list nor an escape.
+fn is_plain_pointer(pointer: &str) -> bool {
+    let has_escape = pointer.contains('~');
+    let has_index = pointer.split('/').any(|key| key.parse::<usize>().is_ok());
+    pointer.starts_with('/') && !has_escape && !has_index
 }
 
 /// A map as the value of a flag: `A=true,B=false`. `None` if it is empty.

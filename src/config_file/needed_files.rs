@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::changes::ConfigReport;
-use super::document::{Document, KUBELET_CONFIGURATION};
+use super::document::{Document, KUBELET_CONFIGURATION, flag_name, setting_name};
 use crate::kubeadm::api_versions::{FLAG_LISTS, remove_value};
 use crate::workflow::NodeSettings;
 
@@ -43,6 +43,11 @@ const KUBEADM_CERTIFICATES: [&str; 11] = [
     "etcd/healthcheck-client",
 ];
 const FILES_OF_IMAGE: [&str; 2] = ["/etc/ssl/certs/ca-certificates.crt", "/etc/localtime"];
+const KUBELET_FILE_SETTINGS: [&str; 3] = [
+    "/tlsCertFile",
+    "/tlsPrivateKeyFile",
+    "/authentication/x509/clientCAFile",
+];
 
 /// The files that the nodes will have.
 pub(super) struct ProvidedFiles<'a> {
@@ -64,24 +69,19 @@ impl ProvidedFiles<'_> {
         let is_kubeconfig = KUBEADM_KUBECONFIGS
             .iter()
             .any(|name| path == Path::new("/etc/kubernetes").join(name));
-        let stem = path.with_extension("");
-        is_kubeconfig
-            || KUBEADM_CERTIFICATES
-                .iter()
-                .any(|name| stem == Path::new(self.certificates_dir).join(name))
+
+        let without_extension = path.with_extension("");
+        let is_certificate_or_key = KUBEADM_CERTIFICATES
+            .iter()
+            .any(|name| without_extension == Path::new(self.certificates_dir).join(name));
+
+        is_kubeconfig || is_certificate_or_key
     }
 
     fn is_provided_by_user(&self, path: &Path) -> bool {
-        self.node_settings.iter().any(|settings| {
-            let mut files = settings.files.0.iter().map(|(file, _)| Path::new(file));
-            let mut mounts = settings
-                .mounts
-                .iter()
-                .filter_map(|mount| mount.split(':').nth(1))
-                .map(Path::new);
-            files.any(|file| file.starts_with(path))
-                || mounts.any(|mount| mount.starts_with(path) || path.starts_with(mount))
-        })
+        self.node_settings
+            .iter()
+            .any(|settings| writes_file_at(settings, path) || mounts_over(settings, path))
     }
 
     pub(super) fn remove_settings_without_files(
@@ -90,144 +90,169 @@ impl ProvidedFiles<'_> {
         report: &mut ConfigReport,
     ) {
         for flag_list in FLAG_LISTS {
-            let volume_list = flag_list.replace("/extraArgs", "/extraVolumes");
-            let volumes = document
-                .value
-                .pointer(&volume_list)
-                .cloned()
-                .unwrap_or_default();
+            let volumes = volumes_next_to(flag_list, document);
             if let Some(flags) = document.flags_mut(flag_list) {
-                self.remove_flags(flags, &volumes, report);
+                self.remove_flags_without_files(flags, &volumes, report);
             }
         }
+
         for component in ["apiServer", "controllerManager", "scheduler"] {
-            if let Some(Value::Array(volumes)) = document
-                .value
-                .pointer_mut(&format!("/{component}/extraVolumes"))
-            {
+            let pointer = format!("/{component}/extraVolumes");
+            if let Some(Value::Array(volumes)) = document.value.pointer_mut(&pointer) {
                 volumes.retain_mut(|volume| self.make_volume_mountable(volume, report));
             }
         }
 
-        self.remove_setting(document, "/patches/directory", report);
+        self.remove_setting_without_file(document, "/patches/directory", report);
         if document.kind == KUBELET_CONFIGURATION {
-            for pointer in [
-                "/tlsCertFile",
-                "/tlsPrivateKeyFile",
-                "/authentication/x509/clientCAFile",
-            ] {
-                self.remove_setting(document, pointer, report);
+            for pointer in KUBELET_FILE_SETTINGS {
+                self.remove_setting_without_file(document, pointer, report);
             }
         }
     }
 
-    /// Removes the flags of a component that name a missing file, with a warning, and the flags that depend on them.
-    /// `volumes` are the component's `extraVolumes`, which say where the node has a path of the pod.
-    fn remove_flags(&self, flags: &mut Vec<Value>, volumes: &Value, report: &mut ConfigReport) {
-        let mut removed = Vec::new();
-        for flag in flags.iter() {
-            let name = flag["name"].as_str().unwrap_or_default();
-            let Some(path) = input_file(name, &flag["value"]) else {
-                continue;
-            };
-
-            let path_on_node = path_on_node(path, volumes);
-            if !self.contains(&path_on_node) {
-                warn_of_missing_file(&path_on_node, &format!("--{name}"), report);
-                removed.push(name.to_owned());
+    /// Removes each flag of a component that names a missing file, with a warning.
+    fn remove_flags_without_files(
+        &self,
+        flags: &mut Vec<Value>,
+        volumes: &[Value],
+        report: &mut ConfigReport,
+    ) {
+        for flag in flags.clone() {
+            if let Some(path) = self.missing_file_of(&flag, volumes) {
+                let name = flag_name(&flag);
+                warn_of_missing_file(&path, &format!("--{name}"), report);
+                remove_flag_and_dependents(flags, name);
             }
         }
+    }
 
-        if removed
-            .iter()
-            .any(|name| name == "authorization-webhook-config-file")
-        {
-            remove_webhook_authorization(flags);
-        }
-        // Flags such as `--encryption-provider-config-automatic-reload` are refused without the one that they refine.
-        flags.retain(|flag| {
-            let name = flag["name"].as_str().unwrap_or_default();
-            !removed
-                .iter()
-                .any(|removed| name.starts_with(removed.as_str()))
-        });
+    /// Returns the path on the node of the file that a flag needs, if the node will not have that file.
+    fn missing_file_of(&self, flag: &Value, volumes: &[Value]) -> Option<String> {
+        let path_in_pod = input_file(flag)?;
+        let path = path_on_node(path_in_pod, volumes);
+        (!self.contains(&path)).then_some(path)
     }
 
     /// Makes sure that a missing `hostPath` does not keep the pod from starting, and returns whether the volume can
     /// stay. A missing folder is created by the kubelet. A volume that requires an existing file, socket or device is
     /// left out.
     fn make_volume_mountable(&self, volume: &mut Value, report: &mut ConfigReport) -> bool {
-        let path = volume["hostPath"].as_str().unwrap_or_default().to_owned();
+        let path = volume["hostPath"].as_str().unwrap_or_default();
+        if self.contains(path) {
+            return true;
+        }
+
         match volume["pathType"].as_str().unwrap_or_default() {
-            _ if self.contains(&path) => true,
+            "" | "DirectoryOrCreate" | "FileOrCreate" => true,
             "Directory" => {
                 volume["pathType"] = "DirectoryOrCreate".into();
                 true
             }
-            "" | "DirectoryOrCreate" | "FileOrCreate" => true,
             _ => {
-                warn_of_missing_file(&path, "its volume", report);
+                warn_of_missing_file(path, "its volume", report);
                 false
             }
         }
     }
 
-    fn remove_setting(&self, document: &mut Document, pointer: &str, report: &mut ConfigReport) {
+    fn remove_setting_without_file(
+        &self,
+        document: &mut Document,
+        pointer: &str,
+        report: &mut ConfigReport,
+    ) {
         if let Some(path) = document.text(pointer)
             && !self.contains(path)
         {
-            warn_of_missing_file(
-                path,
-                &pointer.trim_start_matches('/').replace('/', "."),
-                report,
-            );
+            warn_of_missing_file(path, &setting_name(pointer), report);
             remove_value(&mut document.value, pointer);
         }
     }
 }
 
-/// Takes `Webhook` out of `--authorization-mode`. The API server refuses that mode without the webhook's file.
-fn remove_webhook_authorization(flags: &mut [Value]) {
-    for flag in flags
-        .iter_mut()
-        .filter(|flag| flag["name"] == "authorization-mode")
-    {
-        let modes = flag["value"].as_str().unwrap_or_default().split(',');
-        flag["value"] = modes
-            .filter(|mode| *mode != "Webhook")
-            .collect::<Vec<_>>()
-            .join(",")
-            .into();
+/// Returns whether the settings write a file at `path`, or below it.
+fn writes_file_at(settings: &NodeSettings, path: &Path) -> bool {
+    let files = &settings.files.0;
+    files
+        .iter()
+        .any(|(file, _contents)| Path::new(file).starts_with(path))
+}
+
+/// Returns whether the settings mount something at `path`, above it or below it.
+fn mounts_over(settings: &NodeSettings, path: &Path) -> bool {
+    settings
+        .mounts
+        .iter()
+        .filter_map(|mount| mount_target(mount))
+        .any(|target| target.starts_with(path) || path.starts_with(target))
+}
+
+/// Returns `TO` of `FROM:TO[:ro]`.
+fn mount_target(mount: &str) -> Option<&Path> {
+    mount.split(':').nth(1).map(Path::new)
+}
+
+/// Returns the `extraVolumes` of the component whose `extraArgs` are at the pointer `flag_list`.
+fn volumes_next_to(flag_list: &str, document: &Document) -> Vec<Value> {
+    let pointer = flag_list.replace("/extraArgs", "/extraVolumes");
+    match document.value.pointer(&pointer) {
+        Some(Value::Array(volumes)) => volumes.clone(),
+        _ => Vec::new(),
     }
 }
 
-/// The file that a flag makes its component read, if any.
-fn input_file<'a>(flag: &str, value: &'a Value) -> Option<&'a str> {
-    let is_input = INPUT_FLAG_ENDINGS
-        .iter()
-        .any(|ending| flag.ends_with(ending))
-        && !OUTPUT_FLAGS.contains(&flag);
-    value
-        .as_str()
-        .filter(|path| is_input && path.starts_with('/'))
+/// Removes the flag `name`, and the settings that a component refuses without that flag.
+fn remove_flag_and_dependents(flags: &mut Vec<Value>, name: &str) {
+    // For example, `--encryption-provider-config-automatic-reload` needs `--encryption-provider-config`.
+    flags.retain(|flag| !flag_name(flag).starts_with(name));
+
+    if name == "authorization-webhook-config-file" {
+        remove_webhook_authorization(flags);
+    }
 }
 
-/// Where the node has the file that a component sees at `path` in its pod.
-fn path_on_node(path: &str, volumes: &Value) -> String {
-    let in_volume = volumes.as_array().into_iter().flatten().find_map(|volume| {
-        let rest = Path::new(path)
-            .strip_prefix(volume["mountPath"].as_str()?)
-            .ok()?;
-        let on_node = Path::new(volume["hostPath"].as_str()?).join(rest);
-        Some(
-            on_node
-                .display()
-                .to_string()
-                .trim_end_matches('/')
-                .to_owned(),
-        )
-    });
-    in_volume.unwrap_or_else(|| path.to_owned())
+/// Turns `--authorization-mode=Node,Webhook,RBAC` into `--authorization-mode=Node,RBAC`.
+fn remove_webhook_authorization(flags: &mut [Value]) {
+    for flag in flags {
+        if flag_name(flag) == "authorization-mode" {
+            let modes = flag["value"].as_str().unwrap_or_default();
+            let other_modes: Vec<&str> =
+                modes.split(',').filter(|mode| *mode != "Webhook").collect();
+            flag["value"] = other_modes.join(",").into();
+        }
+    }
+}
+
+/// Returns the file that a flag makes its component read, if any.
+fn input_file(flag: &Value) -> Option<&str> {
+    let name = flag_name(flag);
+    let has_input_ending = INPUT_FLAG_ENDINGS
+        .iter()
+        .any(|ending| name.ends_with(ending));
+    if !has_input_ending || OUTPUT_FLAGS.contains(&name) {
+        return None;
+    }
+
+    flag["value"].as_str().filter(|path| path.starts_with('/'))
+}
+
+/// Returns where the node has the file that a component sees at `path_in_pod`.
+fn path_on_node(path_in_pod: &str, volumes: &[Value]) -> String {
+    volumes
+        .iter()
+        .find_map(|volume| resolve_in_volume(path_in_pod, volume))
+        .unwrap_or_else(|| path_in_pod.to_owned())
+}
+
+/// Replaces the volume's `mountPath` at the start of a path by its `hostPath`. Returns `None` for a path elsewhere.
+fn resolve_in_volume(path_in_pod: &str, volume: &Value) -> Option<String> {
+    let mount_path = volume["mountPath"].as_str()?;
+    let host_path = volume["hostPath"].as_str()?;
+
+    let path_in_volume = Path::new(path_in_pod).strip_prefix(mount_path).ok()?;
+    let path = Path::new(host_path).join(path_in_volume);
+    Some(path.to_string_lossy().trim_end_matches('/').to_owned())
 }
 
 fn warn_of_missing_file(path: &str, setting: &str, report: &mut ConfigReport) {

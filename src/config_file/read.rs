@@ -1,6 +1,6 @@
 //! Reads a file of kubeadm or of kind, and reports its mistakes.
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::document::Document;
@@ -47,11 +47,12 @@ impl Format {
         }
 
         let kind = text_of(document, "kind")?;
-        let is_kubeadms = Document::find_kubeadms_kind(kind).is_some()
-            || text_of(document, "apiVersion")
-                .is_some_and(|version| version.starts_with("kubeadm.k8s.io/"))
+        let api_version = text_of(document, "apiVersion").unwrap_or_default();
+
+        let is_for_kubeadm = Document::find_kubeadms_kind(kind).is_some()
+            || api_version.starts_with("kubeadm.k8s.io/")
             || !stored_documents(document).is_empty();
-        is_kubeadms.then_some(Self::Kubeadm)
+        is_for_kubeadm.then_some(Self::Kubeadm)
     }
 
     fn of_top_level_line(line: &str) -> Option<Self> {
@@ -85,68 +86,64 @@ pub(crate) struct ConfigFile {
 
 impl ConfigFile {
     pub(crate) fn read(path: &Path) -> Result<Self, Problems> {
-        let text = input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).map_err(|error| {
-            let problem = Problem::without_position(format!(
-                "cannot read the configuration {}: {error}",
-                path.display()
-            ));
-            match error.kind() {
-                ErrorKind::NotFound => problem.with_help("name a file of kubeadm or of kind"),
-                _ => problem,
-            }
-        })?;
+        let text = input::read_to_string(path, FILE_SIZE_LIMIT.max as u64)
+            .map_err(|error| unreadable_file(path, &error))?;
         Self::parse(path, &text)
     }
 
     pub(crate) fn parse(path: &Path, text: &str) -> Result<Self, Problems> {
         let mut reader = Reader::default();
-        let roots = reader
-            .sources
-            .parse_documents(path, text)
-            .unwrap_or_else(|problem| {
+        let roots = match reader.sources.parse_documents(path, text) {
+            Ok(roots) => roots,
+            Err(problem) => {
                 reader.errors.push(problem);
-                Vec::new()
-            });
+                return Err(reader.into_problems());
+            }
+        };
+        let Some(format) = roots.iter().find_map(Format::of_document) else {
+            return Err(unknown_format(path, &roots).into());
+        };
 
-        let format = roots.iter().find_map(Format::of_document);
-        let (cluster, documents) = match (roots.iter().find(|root| is_kind_cluster(root)), format) {
-            (Some(root), _) => read_kind_cluster(root, &mut reader),
-            (None, Some(_)) => (
+        let (cluster, documents) = match roots.iter().find(|root| is_kind_cluster(root)) {
+            Some(kind_cluster) => read_kind_cluster(kind_cluster, &mut reader),
+            None => (
                 ClusterSpec::default(),
                 read_kubeadm_documents(&roots, &mut reader),
             ),
-            (None, None) => Default::default(),
         };
-
         for document in &documents {
             warn_of_hidden_mistakes(document, &mut reader);
         }
-
-        match format {
-            _ if !reader.errors.is_empty() => {
-                Err(Problems::new(reader.sources, reader.errors, false))
-            }
-            None => Err(unknown_format(path, &roots).into()),
-            Some(format) => Ok(Self {
-                path: path.to_owned(),
-                format,
-                documents,
-                cluster,
-                warnings: reader.warnings,
-                sources: reader.sources,
-            }),
+        if !reader.errors.is_empty() {
+            return Err(reader.into_problems());
         }
+
+        Ok(Self {
+            path: path.to_owned(),
+            format,
+            documents,
+            cluster,
+            warnings: reader.warnings,
+            sources: reader.sources,
+        })
     }
 
-    /// The last document of this kind that has a text at this JSON pointer, and that text.
-    pub(super) fn find_text(&self, kind: &str, pointer: &str) -> Option<(&Document, &str)> {
-        let of_kind = self
-            .documents
+    pub(super) fn documents_of_kind(&self, kind: &str) -> impl Iterator<Item = &Document> {
+        self.documents
             .iter()
-            .filter(|document| document.kind == kind);
-        of_kind
-            .rev()
-            .find_map(|document| Some((document, document.text(pointer)?)))
+            .filter(move |document| document.kind == kind)
+    }
+
+    /// Returns the last document of this kind that has a text at this JSON pointer.
+    pub(super) fn document_with_text(&self, kind: &str, pointer: &str) -> Option<&Document> {
+        self.documents
+            .iter()
+            .rfind(|document| document.kind == kind && document.text(pointer).is_some())
+    }
+
+    /// Returns the text at a JSON pointer. If several documents of this kind have a text there, the last one counts.
+    pub(super) fn text(&self, kind: &str, pointer: &str) -> Option<&str> {
+        self.document_with_text(kind, pointer)?.text(pointer)
     }
 
     pub(super) fn error(&self, problem: Problem) -> Problems {
@@ -154,15 +151,17 @@ impl ConfigFile {
     }
 }
 
+/// Reads the documents of a file. A `ConfigMap` stands for the documents that kubeadm has stored in it.
 fn read_kubeadm_documents(roots: &[YamlNode], reader: &mut Reader) -> Vec<Document> {
     let mut sources = Vec::new();
     for root in roots {
-        let stored = stored_documents(root);
-        if stored.is_empty() {
+        let stored_texts = stored_documents(root);
+        if stored_texts.is_empty() {
             sources.push(root.clone());
-        }
-        for text in stored {
-            sources.extend(reader.parse_embedded(text));
+        } else {
+            for text in stored_texts {
+                sources.extend(reader.parse_embedded(text));
+            }
         }
     }
 
@@ -174,12 +173,26 @@ fn read_kubeadm_documents(roots: &[YamlNode], reader: &mut Reader) -> Vec<Docume
 
 /// The texts of kubeadm's documents in what `kubectl get configmap -o yaml` prints: a `ConfigMap`, or a `List` of them.
 fn stored_documents(root: &YamlNode) -> Vec<&YamlNode> {
-    let objects = std::iter::once(root).chain(items_of(root, "items"));
-    let data = objects
-        .filter(|object| text_of(object, "kind") == Some("ConfigMap"))
-        .filter_map(|config_map| config_map.get("data"));
-    data.flat_map(|data| STORED_DOCUMENTS.iter().filter_map(|key| data.get(key)))
-        .collect()
+    let mut texts = Vec::new();
+    for object in std::iter::once(root).chain(items_of(root, "items")) {
+        if text_of(object, "kind") == Some("ConfigMap")
+            && let Some(data) = object.get("data")
+        {
+            texts.extend(STORED_DOCUMENTS.iter().filter_map(|key| data.get(key)));
+        }
+    }
+    texts
+}
+
+fn unreadable_file(path: &Path, error: &io::Error) -> Problem {
+    let problem = Problem::without_position(format!(
+        "cannot read the configuration {}: {error}",
+        path.display()
+    ));
+    match error.kind() {
+        ErrorKind::NotFound => problem.with_help("name a file of kubeadm or of kind"),
+        _ => problem,
+    }
 }
 
 fn unknown_format(path: &Path, roots: &[YamlNode]) -> Problem {

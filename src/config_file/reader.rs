@@ -5,11 +5,11 @@ use serde_json::{Map, Value};
 use super::kubeadm_shapes::NAME_AND_VALUE;
 use super::shape::Shape;
 use crate::kubeadm::api_versions::{V1BETA3, V1BETA4};
-use crate::workflow::closest_name;
 use crate::workflow::file::{
     MapEntry, PlainScalar, Position, Problem, ScalarStyle, Sources, YamlNode, YamlScalar,
     YamlValue, classify_plain_scalar,
 };
+use crate::workflow::{Problems, closest_name};
 
 const MERGE_KEY: &str = "<<";
 
@@ -27,22 +27,47 @@ impl Reader {
         self.warnings.push(Problem::at(position, message));
     }
 
+    pub(super) fn error(&mut self, position: Position, message: impl Into<String>) {
+        self.errors.push(Problem::at(position, message));
+    }
+
+    pub(super) fn error_with_help(
+        &mut self,
+        position: Position,
+        message: impl Into<String>,
+        help: impl Into<String>,
+    ) {
+        self.errors
+            .push(Problem::at(position, message).with_help(help));
+    }
+
+    pub(super) fn into_problems(self) -> Problems {
+        Problems::new(self.sources, self.errors, false)
+    }
+
     /// Parses the YAML in a text. After an error there are no documents.
     pub(super) fn parse_embedded(&mut self, node: &YamlNode) -> Vec<YamlNode> {
         let Some(scalar) = node.as_scalar() else {
-            self.errors.push(
-                Problem::at(node.position, "this must be a text with YAML in it")
-                    .with_help("begin it with `|`"),
+            self.error_with_help(
+                node.position,
+                "this must be a text with YAML in it",
+                "begin it with `|`",
             );
             return Vec::new();
         };
 
-        self.sources
-            .parse_embedded(&scalar.text, node.position)
-            .unwrap_or_else(|problem| {
+        match self.sources.parse_embedded(&scalar.text, node.position) {
+            Ok(documents) => documents,
+            Err(problem) => {
                 self.errors.push(problem);
                 Vec::new()
-            })
+            }
+        }
+    }
+
+    /// Does the same as `read`, for a value that is not part of a document of kubeadm.
+    pub(super) fn read_unversioned(&mut self, node: &YamlNode, shape: Shape) -> Value {
+        self.read(node, shape, None)
     }
 
     /// Converts a YAML value to JSON, and reports where it does not fit `shape`. A value with a mistake becomes `null`.
@@ -58,14 +83,9 @@ impl Reader {
             (_, YamlValue::Scalar(scalar)) if scalar.is_null() => Value::Null,
             (Shape::OnlyIn(_, shape), _) => self.read(node, *shape, api_version),
             (Shape::Flags, _) => self.read_flags(node, api_version),
-            (Shape::Any, YamlValue::List(_)) => {
-                self.read(node, Shape::List(&Shape::Any), api_version)
-            }
-            (Shape::List(shape), YamlValue::List(items)) => {
-                let values = items
-                    .iter()
-                    .map(|item| self.read(item, *shape, api_version));
-                values.filter(|value| !value.is_null()).collect()
+            (Shape::Any, YamlValue::List(items)) => self.read_list(items, Shape::Any, api_version),
+            (Shape::List(item_shape), YamlValue::List(items)) => {
+                self.read_list(items, *item_shape, api_version)
             }
             (Shape::Any | Shape::Map(_) | Shape::Fields(_), YamlValue::Map(entries)) => {
                 self.read_map(entries, shape, api_version).into()
@@ -75,17 +95,29 @@ impl Reader {
         }
     }
 
+    fn read_list(
+        &mut self,
+        items: &[YamlNode],
+        item_shape: Shape,
+        api_version: Option<&str>,
+    ) -> Value {
+        items
+            .iter()
+            .map(|item| self.read(item, item_shape, api_version))
+            .filter(|value| !value.is_null())
+            .collect()
+    }
+
     fn read_scalar(&mut self, scalar: &YamlScalar, position: Position, shape: Shape) -> Value {
         let value = scalar_to_json(scalar);
-        match (shape, &value) {
-            (Shape::Any, _)
-            | (Shape::Text, Value::String(_))
-            | (Shape::Boolean, Value::Bool(_)) => value,
-            (Shape::Number, _) if value.is_i64() => value,
-            (Shape::Text, _) => {
-                let problem = Problem::at(position, "this must be a text");
-                self.errors
-                    .push(problem.with_help(format!("put it into quotes: \"{}\"", scalar.text)));
+        match shape {
+            Shape::Any => value,
+            Shape::Text if value.is_string() => value,
+            Shape::Boolean if value.is_boolean() => value,
+            Shape::Number if value.is_i64() => value,
+            Shape::Text => {
+                let help = format!("put it into quotes: \"{}\"", scalar.text);
+                self.error_with_help(position, "this must be a text", help);
                 Value::Null
             }
             _ => self.report_wrong_type(position, shape),
@@ -93,28 +125,33 @@ impl Reader {
     }
 
     fn report_wrong_type(&mut self, position: Position, shape: Shape) -> Value {
-        self.errors.push(Problem::at(
-            position,
-            format!("this must be {}", shape.describe()),
-        ));
+        self.error(position, format!("this must be {}", shape.describe()));
         Value::Null
     }
 
+    /// Converts `extraArgs` to JSON. They are a map in v1beta3 and a list in v1beta4. Without a version, both will do.
     fn read_flags(&mut self, node: &YamlNode, api_version: Option<&str>) -> Value {
-        let help = match (&node.value, api_version) {
+        match (&node.value, api_version) {
             (YamlValue::Map(_), Some(V1BETA3) | None) => {
-                return self.read(node, Shape::Map(&Shape::Text), api_version);
+                self.read(node, Shape::Map(&Shape::Text), api_version)
             }
             (YamlValue::List(_), Some(V1BETA4) | None) => {
-                return self.read(node, Shape::List(&NAME_AND_VALUE), api_version);
+                self.read(node, Shape::List(&NAME_AND_VALUE), api_version)
             }
-            (_, Some(V1BETA3)) => "v1beta3 has a map: `NAME: \"VALUE\"`",
+            _ => self.report_wrong_form_of_flags(node.position, api_version),
+        }
+    }
+
+    fn report_wrong_form_of_flags(
+        &mut self,
+        position: Position,
+        api_version: Option<&str>,
+    ) -> Value {
+        let help = match api_version {
+            Some(V1BETA3) => "v1beta3 has a map: `NAME: \"VALUE\"`",
             _ => "v1beta4 has a list: `- {name: NAME, value: \"VALUE\"}`",
         };
-
-        self.errors.push(
-            Problem::at(node.position, "kubeadm cannot read flags in this form").with_help(help),
-        );
+        self.error_with_help(position, "kubeadm cannot read flags in this form", help);
         Value::Null
     }
 
@@ -139,11 +176,10 @@ impl Reader {
                 continue;
             };
             let value = self.read(&entry.node, value_shape, api_version);
-            if own.insert(entry.key.clone(), value).is_some() {
-                self.warn(
-                    entry.key_position,
-                    format!("`{}` is repeated, and only this one counts", entry.key),
-                );
+            let earlier_value = own.insert(entry.key.clone(), value);
+            if earlier_value.is_some() {
+                let message = format!("`{}` is repeated, and only this one counts", entry.key);
+                self.warn(entry.key_position, message);
             }
         }
 
@@ -167,48 +203,48 @@ impl Reader {
         let mut merged = Map::new();
         for map in maps.iter().rev() {
             if !matches!(map.value, YamlValue::Map(_)) {
-                let message = "`<<` takes a map, or a list of maps";
-                self.errors.push(Problem::at(map.position, message));
+                self.error(map.position, "`<<` takes a map, or a list of maps");
             }
             merged.extend(self.read_map(map.entries(), shape, api_version));
         }
         merged
     }
 
-    /// Returns the shape that the schema expects for the value of `entry`, which is part of a map with the shape `map`.
-    /// If the schema has no such key in this `api_version`, adds a warning and returns `None`.
+    /// Returns the shape that the value of `entry` must have. If a map of `map_shape` has no such key in this
+    /// `api_version`, adds a warning and returns `None`.
     fn shape_of_entry(
         &mut self,
         entry: &MapEntry,
-        map: Shape,
+        map_shape: Shape,
         api_version: Option<&str>,
     ) -> Option<Shape> {
-        let fields = match map {
+        let fields = match map_shape {
             Shape::Fields(fields) => fields,
-            Shape::Map(values) => return Some(*values),
+            Shape::Map(value_shape) => return Some(*value_shape),
             _ => return Some(Shape::Any),
         };
 
-        let key = &entry.key;
-        let help = match fields.iter().find(|(name, _)| name == key) {
-            Some((_, Shape::OnlyIn(version, _)))
-                if api_version.is_some_and(|given| given != *version) =>
-            {
-                Some(format!("only {version} has it"))
-            }
-            Some((_, shape)) => return Some(*shape),
-            None => closest_name(key, fields.iter().map(|(name, _)| *name))
-                .map(|meant| format!("did you mean `{meant}`?")),
+        let Some(&(_, shape)) = fields.iter().find(|(name, _)| *name == entry.key) else {
+            let meant = closest_name(&entry.key, fields.iter().map(|(name, _)| *name));
+            self.warn_of_unknown_key(entry, meant.map(|name| format!("did you mean `{name}`?")));
+            return None;
         };
 
+        if let Shape::OnlyIn(required_version, _) = shape
+            && api_version.is_some_and(|version| version != required_version)
+        {
+            self.warn_of_unknown_key(entry, Some(format!("only {required_version} has it")));
+            return None;
+        }
+        Some(shape)
+    }
+
+    fn warn_of_unknown_key(&mut self, entry: &MapEntry, help: Option<String>) {
+        let message = format!("`{}` is no key here, and is ignored", entry.key);
         self.warnings.push(Problem {
             help,
-            ..Problem::at(
-                entry.key_position,
-                format!("`{key}` is no key here, and is ignored"),
-            )
+            ..Problem::at(entry.key_position, message)
         });
-        None
     }
 }
 
@@ -221,9 +257,10 @@ fn scalar_to_json(scalar: &YamlScalar) -> Value {
     match classify_plain_scalar(&scalar.text) {
         PlainScalar::Null => Value::Null,
         PlainScalar::Bool(boolean) => boolean.into(),
-        PlainScalar::Int(number) => {
-            i64::try_from(number).map_or_else(|_| scalar.text.as_str().into(), Value::from)
-        }
+        PlainScalar::Int(number) => match i64::try_from(number) {
+            Ok(number) => number.into(),
+            Err(_) => scalar.text.as_str().into(),
+        },
         PlainScalar::Float(number) => number.into(),
         PlainScalar::Text => scalar.text.as_str().into(),
     }

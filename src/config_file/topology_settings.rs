@@ -18,6 +18,7 @@ use crate::workflow::{ClusterSpec, Discovery, Endpoint, IpFamily, IpVersion, Pro
 
 /// An endpoint is there for several control planes, and etcd needs three to tolerate the loss of one.
 const CONTROL_PLANES_WITH_ENDPOINT: u8 = 3;
+const KUBERNETES_VERSION: &str = "/kubernetesVersion";
 pub(super) const ENDPOINT: &str = "/controlPlaneEndpoint";
 pub(super) const DISCOVERY_SERVER: &str = "/discovery/bootstrapToken/apiServerEndpoint";
 
@@ -35,15 +36,7 @@ impl ConfigFile {
         spec: &mut ClusterSpec,
         version_source: VersionSource,
     ) -> Result<ConfigReport, Problems> {
-        let mut report = ConfigReport {
-            file: self.path.clone(),
-            warnings: self
-                .warnings
-                .iter()
-                .map(|warning| render_warning(warning, &self.sources))
-                .collect(),
-            ..ConfigReport::default()
-        };
+        let mut report = self.new_report();
 
         self.choose_version(spec, version_source, &mut report)?;
         self.choose_ports(spec);
@@ -55,91 +48,109 @@ impl ConfigFile {
         if spec.name.is_none() {
             spec.name.clone_from(&self.cluster.name);
         }
-        if self
-            .documents
-            .iter()
-            .any(|document| document.value["discovery"]["bootstrapToken"].is_object())
-        {
+        if self.uses_token_discovery() {
             spec.discovery = Discovery::Token;
         }
         Ok(report)
     }
 
-    /// Gives `spec` the file's node image or, without an image, its version of Kubernetes. The workflow's image always
-    /// takes precedence, and the workflow's version does if `source` says so.
+    /// Returns a report that has only the warnings from reading the file.
+    fn new_report(&self) -> ConfigReport {
+        let warnings = self.warnings.iter();
+        ConfigReport {
+            file: self.path.clone(),
+            warnings: warnings
+                .map(|warning| render_warning(warning, &self.sources))
+                .collect(),
+            ..ConfigReport::default()
+        }
+    }
+
+    fn uses_token_discovery(&self) -> bool {
+        self.documents
+            .iter()
+            .any(|document| document.value["discovery"]["bootstrapToken"].is_object())
+    }
+
+    /// Gives `spec` the file's node image or version of Kubernetes, unless the workflow's own choice takes precedence.
     fn choose_version(
         &self,
         spec: &mut ClusterSpec,
         source: VersionSource,
         report: &mut ConfigReport,
     ) -> Result<(), Problems> {
-        let version = self.kubernetes_version(report)?;
-        let Some(in_file) = self.cluster.image.as_ref().or(version.as_ref()) else {
+        let file_version = self.kubernetes_version(report)?;
+        let Some(file_choice) = self.cluster.image.as_ref().or(file_version.as_ref()) else {
             return Ok(());
         };
 
-        let own_version = spec
-            .kubernetes
-            .as_ref()
-            .filter(|_| source == VersionSource::PreferWorkflow);
-        if let Some(own) = spec.image.as_ref().or(own_version) {
-            report.add("Kubernetes", in_file, own);
-            return Ok(());
-        }
+        let workflow_choice = match source {
+            VersionSource::PreferWorkflow => spec.image.as_ref().or(spec.kubernetes.as_ref()),
+            VersionSource::PreferFile => spec.image.as_ref(),
+        };
 
-        spec.image.clone_from(&self.cluster.image);
-        spec.kubernetes = version.filter(|_| spec.image.is_none());
-        report.has_chosen_version = spec.kubernetes.is_some();
+        if let Some(workflow_choice) = workflow_choice {
+            report.add("Kubernetes", file_choice, workflow_choice);
+        } else if let Some(image) = &self.cluster.image {
+            spec.image = Some(image.clone());
+            spec.kubernetes = None;
+        } else {
+            spec.kubernetes = file_version;
+            report.has_chosen_version = true;
+        }
         Ok(())
     }
 
-    /// Returns the file's `kubernetesVersion` with a leading `v`. A label such as `stable-1.36` gives its minor
-    /// version.
-    ///
-    /// Returns `None` if the file names no version, a label without a minor version, or a version that joinder does not
-    /// support.
+    /// Returns the file's `kubernetesVersion` in the form `v1.36.3` or `v1.36`. Returns `None` if the file names no
+    /// version that the test cluster can have.
     fn kubernetes_version(&self, report: &mut ConfigReport) -> Result<Option<String>, Problems> {
-        const POINTER: &str = "/kubernetesVersion";
-
-        let Some((document, text)) = self.find_text(CLUSTER_CONFIGURATION, POINTER) else {
+        let Some(text) = self.text(CLUSTER_CONFIGURATION, KUBERNETES_VERSION) else {
             return Ok(None);
         };
-        let label = text.rsplit('/').next().unwrap_or(text);
-        if label.starts_with("stable") || label.starts_with("latest") {
-            let minor = label
-                .split_once('-')
-                .map(|(_, minor)| minor)
-                .filter(|minor| minor.contains('.'));
-            if minor.is_none() {
+        // kubeadm also accepts a prefix, as in `ci/latest-1.36`.
+        let version = text.rsplit('/').next().unwrap_or(text);
+
+        let is_label = version.starts_with("stable") || version.starts_with("latest");
+        if is_label {
+            let minor_version = minor_version_of_label(version);
+            if minor_version.is_none() {
                 report.add("Kubernetes", text, "joinder's default");
             }
-            return Ok(minor.map(|minor| format!("v{minor}")));
+            return Ok(minor_version);
         }
 
-        let Ok(request) = VersionRequest::parse(label) else {
-            let problem = Problem::at(
-                document.position(POINTER),
-                "this is not a version of Kubernetes",
-            );
-            return Err(self.error(problem.with_help("write it as in v1.36.3")));
-        };
+        let request = VersionRequest::parse(version).map_err(|_| self.invalid_version_error())?;
         if let Err(error) = KubeadmOverrides::default().version_rules(&request.oldest_release()) {
             report.warn(&format!("{error}; the test cluster has another version"));
             return Ok(None);
         }
-        Ok(Some(format!("v{}", label.trim_start_matches('v'))))
+        Ok(Some(format!("v{}", version.trim_start_matches('v'))))
     }
 
+    fn invalid_version_error(&self) -> Problems {
+        let problem = self.problem_at(KUBERNETES_VERSION, "this is not a version of Kubernetes");
+        self.error(problem.with_help("write it as in v1.36.3"))
+    }
+
+    /// Returns a problem that points at a setting of the `ClusterConfiguration`, if the file has that setting.
+    fn problem_at(&self, pointer: &str, message: &str) -> Problem {
+        match self.document_with_text(CLUSTER_CONFIGURATION, pointer) {
+            Some(document) => Problem::at(document.position(pointer), message),
+            None => Problem::without_position(message),
+        }
+    }
+
+    /// Takes each port that `spec` leaves open from the file. `spec` stays as it is if both ports are the default.
     fn choose_ports(&self, spec: &mut ClusterSpec) {
         let mut ports = spec.ports.unwrap_or_default();
         ports.api_server = ports.api_server.or(self.as_patches().bind_port());
         ports.endpoint = ports.endpoint.or(self.endpoint_port());
 
-        let is_usual = [ports.api_server, ports.endpoint]
+        let has_only_default_ports = [ports.api_server, ports.endpoint]
             .iter()
             .flatten()
             .all(|port| port.get() == API_PORT);
-        if !is_usual {
+        if !has_only_default_ports {
             spec.ports = Some(ports);
         }
     }
@@ -151,12 +162,11 @@ impl ConfigFile {
 
     /// The `controlPlaneEndpoint`; in a file for a node that joins, the server that it asks.
     pub(super) fn endpoint_text(&self) -> Option<&str> {
-        let (_, text) = if self.has_cluster_configuration() {
-            self.find_text(CLUSTER_CONFIGURATION, ENDPOINT)?
+        if self.has_cluster_configuration() {
+            self.text(CLUSTER_CONFIGURATION, ENDPOINT)
         } else {
-            self.find_text(JOIN_CONFIGURATION, DISCOVERY_SERVER)?
-        };
-        Some(text)
+            self.text(JOIN_CONFIGURATION, DISCOVERY_SERVER)
+        }
     }
 
     pub(crate) fn has_cluster_configuration(&self) -> bool {
@@ -172,145 +182,147 @@ impl ConfigFile {
             && self.endpoint_text().is_none()
     }
 
-    /// Chooses the kind of endpoint that is closest to the file's, unless the workflow has an endpoint or a load
-    /// balancer. `choose_ports` must have run: the first node can only be the endpoint if both have the same port.
+    /// Chooses the kind of endpoint that is closest to the file's, unless the workflow has chosen one.
+    ///
+    /// `choose_ports` must have run.
     fn choose_endpoint(&self, spec: &mut ClusterSpec, report: &mut ConfigReport) {
         if spec.endpoint.is_some() || spec.load_balancer.is_some() {
             return;
         }
-
-        let Some(text) = self.endpoint_text() else {
-            spec.endpoint = self.lacks_endpoint().then_some(Endpoint::None);
+        if self.lacks_endpoint() {
+            spec.endpoint = Some(Endpoint::None);
+            return;
+        }
+        let Some(host) = self.endpoint_text().map(Mention::of_endpoint) else {
             return;
         };
-
-        let host = Mention::of_host(split_endpoint(text).0);
-        let api_port = spec
-            .ports
-            .and_then(|ports| ports.api_server)
-            .map_or(API_PORT, NonZeroU16::get);
-        let is_at_api_port = self
-            .endpoint_port()
-            .is_none_or(|port| port.get() == api_port);
-        let first_node = self
-            .documents
-            .iter()
-            .filter(|document| document.kind == INIT_CONFIGURATION);
-        let is_first_node = first_node
-            .flat_map(Document::own_hosts)
-            .any(|own| own == host);
 
         if host.is_universal() {
             report.warn("the endpoint is a proxy on each node; the test cluster has a load balancer instead");
         }
-        spec.endpoint = Some(match host {
-            _ if is_first_node && is_at_api_port => Endpoint::FirstNode,
-            Mention::Name(_) if !is_first_node && !host.is_universal() => Endpoint::DnsName,
-            _ => Endpoint::LoadBalancer,
-        });
+        spec.endpoint = Some(self.closest_endpoint(&host, api_server_port(spec)));
     }
 
+    /// Returns the kind of endpoint that behaves most like the file's endpoint, which is at `host`.
+    fn closest_endpoint(&self, host: &Mention, api_server_port: u16) -> Endpoint {
+        if self.is_first_node(host) {
+            return match self.endpoint_port() {
+                // The API server does not listen on this port, so a proxy must.
+                Some(port) if port.get() != api_server_port => Endpoint::LoadBalancer,
+                _ => Endpoint::FirstNode,
+            };
+        }
+
+        match host {
+            Mention::Name(_) if !host.is_universal() => Endpoint::DnsName,
+            _ => Endpoint::LoadBalancer,
+        }
+    }
+
+    fn is_first_node(&self, host: &Mention) -> bool {
+        self.documents_of_kind(INIT_CONFIGURATION)
+            .any(|init| init.own_hosts().contains(host))
+    }
+
+    /// Gives `spec` the file's numbers of nodes, unless the workflow says how many control planes there are.
     fn choose_size(&self, spec: &mut ClusterSpec, report: &mut ConfigReport) {
         let (control_planes, workers) = self.size(spec.endpoint);
 
         if spec.control_planes.is_none() {
             spec.control_planes = Some(control_planes);
-            spec.workers = if spec.workers == 0 {
-                workers
-            } else {
-                spec.workers
-            };
+            if spec.workers == 0 {
+                spec.workers = workers;
+            }
         }
+        let chosen_control_planes = spec.control_planes.unwrap_or(control_planes);
+
+        // Only a file of kind lists its nodes, so only there are other numbers a change.
         if self.format == Format::Kind {
             report.add(
                 "control planes",
                 control_planes.to_string(),
-                spec.control_planes.unwrap_or(1).to_string(),
+                chosen_control_planes.to_string(),
             );
             report.add("workers", workers.to_string(), spec.workers.to_string());
         }
 
-        if spec.endpoint == Some(Endpoint::None) && spec.control_planes > Some(1) {
+        if spec.endpoint == Some(Endpoint::None) && chosen_control_planes > 1 {
             report.warn("there is no controlPlaneEndpoint, so kubeadm will refuse a second control plane; `--endpoint load-balancer` adds one");
         }
     }
 
-    /// The numbers of control planes and of workers, if the cluster gets this `endpoint` instead of the file's.
-    ///
-    /// A file of kubeadm has a node for each `JoinConfiguration`, and three control planes if there can be several.
+    /// Returns the numbers of control planes and of workers. `endpoint` overrides the file's own endpoint.
     pub(crate) fn size(&self, endpoint: Option<Endpoint>) -> (u8, u8) {
+        // A file of kind lists its nodes.
         if let Some(control_planes) = self.cluster.control_planes {
             return (control_planes, self.cluster.workers);
         }
 
-        let joins = self
-            .documents
-            .iter()
-            .filter(|document| document.kind == JOIN_CONFIGURATION);
-        let (control_planes, workers): (Vec<_>, Vec<_>) =
-            joins.partition(|join| join.is_for_control_plane());
-        let described = u8::try_from(control_planes.len() + 1).unwrap_or(u8::MAX);
+        // A file of kubeadm has the first control plane, and a node for each `JoinConfiguration`.
+        let mut control_planes: u8 = 1;
+        let mut workers: u8 = 0;
+        for join in self.documents_of_kind(JOIN_CONFIGURATION) {
+            if join.is_for_control_plane() {
+                control_planes = control_planes.saturating_add(1);
+            } else {
+                workers = workers.saturating_add(1);
+            }
+        }
 
-        let minimum = match endpoint {
-            Some(Endpoint::None) => 1,
-            None if self.lacks_endpoint() => 1,
-            _ => CONTROL_PLANES_WITH_ENDPOINT,
+        let has_endpoint = match endpoint {
+            Some(endpoint) => endpoint != Endpoint::None,
+            None => !self.lacks_endpoint(),
         };
-        (
-            described.max(minimum),
-            u8::try_from(workers.len()).unwrap_or(u8::MAX),
-        )
+        if has_endpoint {
+            control_planes = control_planes.max(CONTROL_PLANES_WITH_ENDPOINT);
+        }
+        (control_planes, workers)
     }
 
-    /// Derives the cluster's versions of IP from the file. The cluster has both if pods or Services have two subnets,
-    /// or if a file of kind asks for both.
-    ///
-    /// The first version is that of the first subnet for Services, or else of the first node's address or the endpoint,
-    /// or else of the first subnet for pods.
+    /// Derives the cluster's versions of IP from the subnets and addresses in the file.
     fn ip_family(&self) -> Result<IpFamily, Problems> {
         let pods = self.subnet_versions("podSubnet")?;
         let services = self.subnet_versions("serviceSubnet")?;
-        let advertised = self
-            .find_text(INIT_CONFIGURATION, "/localAPIEndpoint/advertiseAddress")
-            .map(|(_, address)| address)
-            .or_else(|| Some(split_endpoint(self.endpoint_text()?).0))
-            .and_then(|address| address.trim_matches(['[', ']']).parse().ok())
-            .map(IpVersion::of);
-
         let is_dual =
             pods.len() > 1 || services.len() > 1 || self.cluster.ip_family == Some(IpFamily::Dual);
-        let first = services
+
+        let primary_version = services
             .first()
             .copied()
-            .or(advertised)
+            .or(self.api_server_ip_version())
             .or(pods.first().copied());
-        Ok(match (is_dual, first) {
-            (true, Some(IpVersion::V6)) => IpFamily::DualIpv6First,
-            (true, _) => IpFamily::Dual,
-            (false, Some(IpVersion::V6)) => IpFamily::Ipv6,
-            (false, _) => self.cluster.ip_family.unwrap_or_default(),
+        let is_ipv6_first = primary_version == Some(IpVersion::V6);
+
+        Ok(match (is_dual, is_ipv6_first) {
+            (true, true) => IpFamily::DualIpv6First,
+            (true, false) => IpFamily::Dual,
+            (false, true) => IpFamily::Ipv6,
+            (false, false) => self.cluster.ip_family.unwrap_or_default(),
         })
     }
 
+    /// Returns the version of the first node's `advertiseAddress`. Without that setting, the endpoint's address counts.
+    fn api_server_ip_version(&self) -> Option<IpVersion> {
+        let host = match self.text(INIT_CONFIGURATION, "/localAPIEndpoint/advertiseAddress") {
+            Some(address) => Mention::of_host(address),
+            None => Mention::of_endpoint(self.endpoint_text()?),
+        };
+        host.as_address().map(IpVersion::of)
+    }
+
     fn subnet_versions(&self, key: &'static str) -> Result<Vec<IpVersion>, Problems> {
-        match self.as_patches().subnet_list(key) {
-            Ok(list) => Ok(list
-                .subnets
-                .iter()
-                .map(|subnet| IpVersion::of(subnet.addr()))
-                .collect()),
-            Err(error) => Err(self.subnet_error(key, &error)),
-        }
+        let list = self
+            .as_patches()
+            .subnet_list(key)
+            .map_err(|error| self.subnet_error(key, &error))?;
+
+        let subnets = list.subnets.iter();
+        Ok(subnets.map(|subnet| IpVersion::of(subnet.addr())).collect())
     }
 
     /// An error that points at `networking.KEY`.
     pub(super) fn subnet_error(&self, key: &str, error: &impl ToString) -> Problems {
-        let pointer = format!("/networking/{key}");
-        let document = self.find_text(CLUSTER_CONFIGURATION, &pointer);
-        self.error(Problem {
-            position: document.map(|(document, _)| document.position(&pointer)),
-            ..Problem::without_position(error.to_string())
-        })
+        self.error(self.problem_at(&format!("/networking/{key}"), &error.to_string()))
     }
 
     /// The documents as they are, to read settings from.
@@ -321,4 +333,15 @@ impl ConfigFile {
             ..KubeadmOverrides::default()
         }
     }
+}
+
+/// Returns `v1.36` for `stable-1.36`, and `None` for `stable` or `stable-1`.
+fn minor_version_of_label(label: &str) -> Option<String> {
+    let (_channel, version) = label.split_once('-')?;
+    version.contains('.').then(|| format!("v{version}"))
+}
+
+fn api_server_port(spec: &ClusterSpec) -> u16 {
+    let chosen_port = spec.ports.and_then(|ports| ports.api_server);
+    chosen_port.map_or(API_PORT, NonZeroU16::get)
 }

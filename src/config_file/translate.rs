@@ -1,12 +1,10 @@
 //! Turns the documents of a user's file into changes to a test cluster's configuration. None of the file's addresses is left in them.
 
-use serde_json::Value;
-
 use super::address_map::{AddressMap, Machine};
 use super::changes::ConfigReport;
 use super::container_settings::{adapt_to_containers, append_missing};
-use super::document::{Document, KUBELET_FLAGS, NODE_ADDRESS_FLAG, NODE_NAME, NODE_NAME_FLAG};
-use super::host_scanner::{Mention, split_endpoint, visit_texts};
+use super::document::{Document, NODE_NAME, NODE_NAME_FLAG};
+use super::host_scanner::{Mention, visit_texts};
 use super::needed_files::ProvidedFiles;
 use super::read::{ConfigFile, Format};
 use super::topology_settings::{DISCOVERY_SERVER, ENDPOINT};
@@ -15,15 +13,12 @@ use crate::cluster::{
     ClusterNetwork, FIRST_NODE_INDEX, PlannedNode, PodRanges, PodSubnetError, PodSubnets, Topology,
 };
 use crate::kubeadm::api_versions::{remove_value, set_value};
-use crate::kubeadm::overrides::{
-    CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, flag_value,
-};
+use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
 use crate::workflow::file::Problem;
 use crate::workflow::{ClusterSpec, Endpoint, NodeSettings, Problems, Selector, SelectorTerm};
 
 impl ConfigFile {
-    /// Adapts the file's settings to the test cluster, and adds them to `spec`. They go before the settings that `spec`
-    /// already has, because a later patch overrides an earlier one.
+    /// Adapts the file's settings to the test cluster, and adds them to `spec`.
     ///
     /// `topology` must have been planned from `spec`, and `network` must be the network of `topology`.
     pub(crate) fn translate(
@@ -33,35 +28,38 @@ impl ConfigFile {
         network: &ClusterNetwork,
         report: &mut ConfigReport,
     ) -> Result<(), Problems> {
-        let subnets = self.pod_subnets(topology, network)?;
-        let mut documents = self.documents_for_nodes(topology, report);
+        let pod_subnets = self.pod_subnets(topology, network)?;
         self.add_kind_settings(spec, topology);
 
-        let certificates_dir = self.find_text(CLUSTER_CONFIGURATION, "/certificatesDir");
+        let mut documents = self.documents_for_nodes(topology, report);
+        self.remove_unusable_settings(&mut documents, spec, report);
+
+        let translator =
+            AddressTranslator::new(topology, network, &pod_subnets, self.endpoint_text());
+        translator.replace_addresses(&mut documents, report);
+
+        add_to_spec(&documents, spec)
+            .map_err(|error| self.error(Problem::without_position(error.to_string())))
+    }
+
+    /// Removes the settings that cannot work in the test cluster, and those that the workflow overrides.
+    fn remove_unusable_settings(
+        &self,
+        documents: &mut [Document],
+        spec: &ClusterSpec,
+        report: &mut ConfigReport,
+    ) {
+        let certificates_dir = self.text(CLUSTER_CONFIGURATION, "/certificatesDir");
         let provided_files = ProvidedFiles {
-            certificates_dir: certificates_dir.map_or(path::PKI_DIR, |(_, dir)| dir),
+            certificates_dir: certificates_dir.unwrap_or(path::PKI_DIR),
             node_settings: &spec.nodes,
         };
-        for document in &mut documents {
+
+        for document in documents {
             adapt_to_containers(document, report);
             provided_files.remove_settings_without_files(document, report);
             remove_settings_of_workflow(document, spec);
         }
-
-        let translator = Translator {
-            addresses: AddressMap::new(
-                network,
-                &topology.nodes,
-                subnets.0.iter().map(|subnet| subnet.pods).collect(),
-                subnets.0.iter().map(|subnet| subnet.services).collect(),
-            ),
-            topology,
-            network,
-        };
-        translator.replace_addresses(&mut documents, self.endpoint_text(), report);
-
-        add_to_spec(&documents, spec)
-            .map_err(|error| self.error(Problem::without_position(error.to_string())))
     }
 
     /// Returns the subnets of pods and Services that the test cluster gets with this file, and checks that each node
@@ -71,100 +69,115 @@ impl ConfigFile {
         topology: &Topology,
         network: &ClusterNetwork,
     ) -> Result<PodSubnets, Problems> {
-        let result = self
+        let subnets = self
             .as_patches()
             .pod_settings(network.options.ip_family)
-            .and_then(|settings| {
-                let indexes: Vec<u8> = topology.nodes.iter().map(|node| node.index).collect();
-                settings
-                    .subnets
-                    .assign(&indexes, Some(network.subnet), &PodRanges::new())?;
-                Ok(settings.subnets)
-            });
+            .map_err(|error| self.pod_subnet_error(&error))?
+            .subnets;
 
-        result.map_err(|error| match error {
-            PodSubnetError::NotASubnet { key, .. } | PodSubnetError::MissingVersion { key, .. } => {
-                self.subnet_error(key, &error)
-            }
-            _ => self.subnet_error("podSubnet", &error),
-        })
+        let node_indexes: Vec<u8> = topology.nodes.iter().map(|node| node.index).collect();
+        subnets
+            .assign(&node_indexes, Some(network.subnet), &PodRanges::new())
+            .map_err(|error| self.pod_subnet_error(&error))?;
+        Ok(subnets)
     }
 
-    /// The documents, each with the nodes that get it. Those for nodes that the cluster does not have are left out.
+    fn pod_subnet_error(&self, error: &PodSubnetError) -> Problems {
+        let key = match error {
+            PodSubnetError::NotASubnet { key, .. } | PodSubnetError::MissingVersion { key, .. } => {
+                key
+            }
+            _ => "podSubnet",
+        };
+        self.subnet_error(key, error)
+    }
+
+    /// Returns the documents, each with the nodes that get it. A document for a node that the cluster does not have is
+    /// left out with a warning.
     fn documents_for_nodes(&self, topology: &Topology, report: &mut ConfigReport) -> Vec<Document> {
         let mut documents = self.documents.clone();
         if self.format == Format::Kubeadm {
-            distribute_joins(&mut documents);
+            distribute_control_plane_joins(&mut documents);
+            distribute_worker_joins(&mut documents);
         }
 
-        documents.retain(|document| match &document.nodes {
-            Some(node @ (SelectorTerm::ControlPlane(_) | SelectorTerm::Worker(_)))
-                if find_node(topology, node).is_none() =>
-            {
-                report.warn(&format!(
+        let mut usable = Vec::new();
+        for document in documents {
+            match &document.nodes {
+                Some(node) if is_missing_node(topology, node) => report.warn(&format!(
                     "the settings for {node} are not used: the cluster has no such node"
-                ));
-                false
+                )),
+                _ => usable.push(document),
             }
-            _ => true,
-        });
-        documents
+        }
+        usable
     }
 
     /// Adds the mounts and the versions that a file of kind has for single nodes.
     fn add_kind_settings(&self, spec: &mut ClusterSpec, topology: &Topology) {
-        let mut settings = self.cluster.nodes.clone();
-        settings.retain(|entry| !topology.select(&entry.nodes).nodes.is_empty());
-        spec.nodes.splice(0..0, settings);
+        let mut mounts = self.cluster.nodes.clone();
+        mounts.retain(|settings| selects_any_node(topology, &settings.nodes));
+        prepend_node_settings(spec, mounts);
 
-        if spec.versions.is_empty() && spec.image == self.cluster.image {
+        let has_own_versions = !spec.versions.is_empty() || spec.image != self.cluster.image;
+        if !has_own_versions {
             spec.versions.clone_from(&self.cluster.versions);
             spec.versions
-                .retain(|entry| !topology.select(&entry.nodes).nodes.is_empty());
+                .retain(|version| selects_any_node(topology, &version.nodes));
         }
     }
 }
 
-/// Gives each `JoinConfiguration` to the next node of its role. If a role has only one, the other nodes get it too, with their own names
-/// and addresses.
-fn distribute_joins(documents: &mut Vec<Document>) {
-    for is_control_plane in [true, false] {
-        let mut joins: Vec<&mut Document> = documents
-            .iter_mut()
-            .filter(|document| {
-                document.kind == JOIN_CONFIGURATION
-                    && document.is_for_control_plane() == is_control_plane
-            })
-            .collect();
+/// Gives the `JoinConfiguration`s of control planes to the control planes 2, 3 and so on.
+fn distribute_control_plane_joins(documents: &mut Vec<Document>) {
+    let mut joins: Vec<&mut Document> = documents
+        .iter_mut()
+        .filter(|document| document.kind == JOIN_CONFIGURATION && document.is_for_control_plane())
+        .collect();
+    for (join, number) in joins.iter_mut().zip(2..=u8::MAX) {
+        join.nodes = Some(SelectorTerm::ControlPlane(number));
+    }
 
-        for (join, number) in joins.iter_mut().zip(1..u8::MAX) {
-            join.nodes = Some(if is_control_plane {
-                SelectorTerm::ControlPlane(number + 1)
-            } else {
-                SelectorTerm::Worker(number)
-            });
-        }
-
-        if let [only_join] = joins.as_slice() {
-            let mut for_all = without_own_hosts(only_join);
-            for_all.nodes = Some(if is_control_plane {
-                SelectorTerm::Secondaries
-            } else {
-                SelectorTerm::Workers
-            });
-            documents.insert(0, for_all);
-        }
+    if let [only_join] = joins.as_slice() {
+        let for_all = share_join(only_join, SelectorTerm::Secondaries);
+        documents.insert(0, for_all);
     }
 }
 
-fn without_own_hosts(document: &Document) -> Document {
-    let mut copy = document.clone();
-    remove_value(&mut copy.value, document.advertise_address_pointer());
-    remove_value(&mut copy.value, NODE_NAME);
-    if let Some(flags) = copy.flags_mut(KUBELET_FLAGS) {
-        flags.retain(|flag| flag["name"] != NODE_ADDRESS_FLAG && flag["name"] != NODE_NAME_FLAG);
+/// Gives the `JoinConfiguration`s of workers to the workers 1, 2 and so on.
+fn distribute_worker_joins(documents: &mut Vec<Document>) {
+    let mut joins: Vec<&mut Document> = documents
+        .iter_mut()
+        .filter(|document| document.kind == JOIN_CONFIGURATION && !document.is_for_control_plane())
+        .collect();
+    for (join, number) in joins.iter_mut().zip(1..u8::MAX) {
+        join.nodes = Some(SelectorTerm::Worker(number));
     }
-    copy
+
+    if let [only_join] = joins.as_slice() {
+        let for_all = share_join(only_join, SelectorTerm::Workers);
+        documents.insert(0, for_all);
+    }
+}
+
+/// Returns a copy of one node's `JoinConfiguration` for all `nodes`, which keep their own names and addresses.
+fn share_join(join: &Document, nodes: SelectorTerm) -> Document {
+    let mut shared = join.without_own_hosts();
+    shared.nodes = Some(nodes);
+    shared
+}
+
+fn selects_any_node(topology: &Topology, selector: &Selector) -> bool {
+    !topology.select(selector).nodes.is_empty()
+}
+
+/// Returns whether `term` names a single node, and the cluster does not have that node.
+fn is_missing_node(topology: &Topology, term: &SelectorTerm) -> bool {
+    let is_single_node = matches!(
+        term,
+        SelectorTerm::ControlPlane(_) | SelectorTerm::Worker(_)
+    );
+    is_single_node && find_node(topology, term).is_none()
 }
 
 fn find_node<'a>(topology: &'a Topology, term: &SelectorTerm) -> Option<&'a PlannedNode> {
@@ -179,55 +192,57 @@ fn find_node<'a>(topology: &'a Topology, term: &SelectorTerm) -> Option<&'a Plan
         .find(|node| node.role == role && node.number() == number)
 }
 
-/// Removes from a document the timeouts that the workflow sets, and the first node's API server port. The document
-/// becomes a patch, which is applied after these settings and would otherwise override them.
+/// Removes from a document the settings that `spec` has too, because the document would override them.
 fn remove_settings_of_workflow(document: &mut Document, spec: &ClusterSpec) {
-    let timeouts = &spec.timeouts;
-    let settings = [
-        ("/timeouts/etcdAPICall", timeouts.etcd_api_call.is_some()),
-        ("/timeouts/tlsBootstrap", timeouts.tls_bootstrap.is_some()),
-        ("/timeouts/discovery", timeouts.discovery.is_some()),
-        ("/discovery/timeout", timeouts.discovery.is_some()),
-        // `ports` has the file's own value, unless the workflow has another.
-        ("/localAPIEndpoint/bindPort", true),
-    ];
+    let value = &mut document.value;
 
-    for (pointer, is_set) in settings {
-        if is_set {
-            remove_value(&mut document.value, pointer);
-        }
+    if spec.timeouts.etcd_api_call.is_some() {
+        remove_value(value, "/timeouts/etcdAPICall");
     }
+    if spec.timeouts.tls_bootstrap.is_some() {
+        remove_value(value, "/timeouts/tlsBootstrap");
+    }
+    if spec.timeouts.discovery.is_some() {
+        remove_value(value, "/timeouts/discovery");
+        remove_value(value, "/discovery/timeout");
+    }
+    // `spec.ports` already has the file's port, unless the workflow has chosen another.
+    remove_value(value, "/localAPIEndpoint/bindPort");
 }
 
-struct Translator<'a> {
+struct AddressTranslator<'a> {
     addresses: AddressMap<'a>,
     topology: &'a Topology,
     network: &'a ClusterNetwork,
+    /// The endpoint as the file has it.
+    file_endpoint: Option<&'a str>,
 }
 
-impl<'a> Translator<'a> {
-    /// Replaces the addresses and host names in the documents by those of the test cluster, and reports each
-    /// replacement. `endpoint` is the endpoint as the file has it.
-    fn replace_addresses(
-        mut self,
-        documents: &mut [Document],
-        endpoint: Option<&str>,
-        report: &mut ConfigReport,
-    ) {
-        self.assign_machines(documents, endpoint);
+impl<'a> AddressTranslator<'a> {
+    fn new(
+        topology: &'a Topology,
+        network: &'a ClusterNetwork,
+        pod_subnets: &PodSubnets,
+        file_endpoint: Option<&'a str>,
+    ) -> Self {
+        Self {
+            addresses: AddressMap::new(network, &topology.nodes, pod_subnets),
+            topology,
+            network,
+            file_endpoint,
+        }
+    }
+
+    /// Replaces the addresses and host names in the documents by those of the test cluster, and reports each of them.
+    fn replace_addresses(mut self, documents: &mut [Document], report: &mut ConfigReport) {
+        // The first assignment of a host counts, so the surest sources come first.
+        self.assign_own_hosts(documents);
+        self.assign_endpoint();
+        self.assign_discovery_servers(documents);
+        self.assign_certificate_addresses(documents);
 
         for document in documents {
-            let original = document.clone();
-            *document = without_own_hosts(&original);
-            remove_value(&mut document.value, ENDPOINT);
-            visit_texts(&mut document.value, "", &mut |field, text| {
-                *text = self.addresses.replace_in(field, text);
-            });
-
-            self.write_own_hosts(document, &original);
-            self.write_endpoint(document, &original, endpoint);
-            // The kubeconfig on the user's machine leads to these.
-            append_missing(document, "/apiServer/certSANs", &["localhost", "127.0.0.1"]);
+            *document = self.translate_document(document);
         }
 
         // The report lists the addresses before the settings, although those were changed first.
@@ -236,39 +251,66 @@ impl<'a> Translator<'a> {
         report.changes.extend(settings);
     }
 
-    /// Decides which machine of the test cluster stands for each host in the file. The first assignment of a host
-    /// counts, so the surest sources come first: a node's own document, the endpoint, the server for discovery, and
-    /// last the addresses in certificates.
-    fn assign_machines(&mut self, documents: &mut [Document], endpoint: Option<&str>) {
-        let mut node_documents: Vec<(&Document, &PlannedNode)> = documents
-            .iter()
-            .filter_map(|document| Some((document, self.node_of(document)?)))
-            .collect();
-        node_documents.sort_by_key(|(_, node)| node.index);
-        for (document, node) in node_documents {
+    /// Returns a copy of a document with the test cluster's addresses and host names.
+    fn translate_document(&mut self, original: &Document) -> Document {
+        // The node's own hosts and the endpoint have their own rules, so they are left out here and written below.
+        let mut document = original.without_own_hosts();
+        remove_value(&mut document.value, ENDPOINT);
+        visit_texts(&mut document.value, &mut |field, text| {
+            *text = self.addresses.replace_in(field, text);
+        });
+
+        self.write_own_hosts(&mut document, original);
+        self.write_endpoint(&mut document, original);
+        // The kubeconfig on the user's machine reaches the API server under these names.
+        append_missing(
+            &mut document,
+            "/apiServer/certSANs",
+            &["localhost", "127.0.0.1"],
+        );
+        document
+    }
+
+    /// Lets each node stand for the addresses and names that its own document gives to it.
+    fn assign_own_hosts(&mut self, documents: &[Document]) {
+        let mut node_documents = Vec::new();
+        for document in documents {
+            if let Some(node) = self.node_of(document) {
+                node_documents.push((node, document));
+            }
+        }
+        node_documents.sort_by_key(|(node, _)| node.index);
+
+        for (node, document) in node_documents {
             for host in document.own_hosts() {
                 self.addresses.assign(host, Machine::Node(node.clone()));
             }
         }
+    }
 
-        let endpoint_host = endpoint.map(|endpoint| Mention::of_host(split_endpoint(endpoint).0));
-        if let Some(host) = endpoint_host.filter(|host| !host.is_universal()) {
+    fn assign_endpoint(&mut self) {
+        if let Some(host) = self.file_endpoint.map(Mention::of_endpoint)
+            && !host.is_universal()
+        {
             self.addresses.assign(host, Machine::Endpoint);
         }
+    }
 
-        for document in documents.iter() {
-            // A node can only have joined through a control plane; if the file does not say which, it is the first.
-            if let Some(server) = document
-                .text(DISCOVERY_SERVER)
-                .map(|server| Mention::of_host(split_endpoint(server).0))
+    /// A node joins through a control plane. If the file does not say which one its server is, the first one is taken.
+    fn assign_discovery_servers(&mut self, documents: &[Document]) {
+        for document in documents {
+            if let Some(server) = document.text(DISCOVERY_SERVER).map(Mention::of_endpoint)
                 && !server.is_universal()
             {
-                self.addresses
-                    .assign(server, Machine::Node(self.topology.nodes[0].clone()));
+                let first_node = self.topology.nodes[0].clone();
+                self.addresses.assign(server, Machine::Node(first_node));
             }
         }
+    }
+
+    fn assign_certificate_addresses(&mut self, documents: &mut [Document]) {
         for document in documents {
-            visit_texts(&mut document.value, "", &mut |field, text| {
+            visit_texts(&mut document.value, &mut |field, text| {
                 self.addresses.assign_certificate_address(field, text);
             });
         }
@@ -287,51 +329,47 @@ impl<'a> Translator<'a> {
     /// file by mistake gives a node the address or name of another node, the test cluster gets the same mistake.
     fn write_own_hosts(&self, document: &mut Document, original: &Document) {
         let address_pointer = original.advertise_address_pointer();
-        if let Some(node) = self.node_meant_by(original.text(address_pointer)) {
-            set_value(
-                &mut document.value,
-                address_pointer,
-                self.network.address(node.host()).to_string().into(),
-            );
+        if let Some(original_address) = original.text(address_pointer)
+            && let Some(node) = self.node_meant_by(original_address)
+        {
+            let address = self.network.address(node.host()).to_string();
+            set_value(&mut document.value, address_pointer, address.into());
         }
 
-        let flags = original
-            .value
-            .pointer(KUBELET_FLAGS)
-            .unwrap_or(&Value::Null);
-        let name = flag_value(flags, NODE_NAME_FLAG)
-            .as_str()
-            .or(original.text(NODE_NAME));
-        if let Some(node) = self.node_meant_by(name) {
+        if let Some(original_name) = original
+            .kubelet_flag(NODE_NAME_FLAG)
+            .or(original.text(NODE_NAME))
+            && let Some(node) = self.node_meant_by(original_name)
+        {
             set_value(&mut document.value, NODE_NAME, node.name.as_str().into());
         }
     }
 
-    fn node_meant_by(&self, host: Option<&str>) -> Option<&PlannedNode> {
-        match self.addresses.find(&Mention::of_host(host?))? {
+    fn node_meant_by(&self, host: &str) -> Option<&PlannedNode> {
+        match self.addresses.find(&Mention::of_host(host))? {
             Machine::Node(node) => Some(node),
             Machine::Endpoint | Machine::Other(_) => None,
         }
     }
 
     /// Writes the test cluster's endpoint where the `original` has the file's own.
-    fn write_endpoint(
-        &self,
-        document: &mut Document,
-        original: &Document,
-        own_endpoint: Option<&str>,
-    ) {
+    fn write_endpoint(&self, document: &mut Document, original: &Document) {
         let endpoint = self.network.endpoint(FIRST_NODE_INDEX);
-        if original.text(ENDPOINT).is_some() && self.network.options.endpoint != Endpoint::None {
+
+        let cluster_has_endpoint = self.network.options.endpoint != Endpoint::None;
+        if cluster_has_endpoint && original.text(ENDPOINT).is_some() {
             set_value(&mut document.value, ENDPOINT, endpoint.as_str().into());
         }
-        if own_endpoint.is_some() && original.text(DISCOVERY_SERVER) == own_endpoint {
+
+        if let Some(server) = original.text(DISCOVERY_SERVER)
+            && self.file_endpoint == Some(server)
+        {
             set_value(&mut document.value, DISCOVERY_SERVER, endpoint.into());
         }
     }
 }
 
-/// Puts the documents into `spec.kubeadm` and `spec.nodes`, before what is there.
+/// Adds the documents to `spec` as patches. They go before the workflow's own patches, so that those override them.
 fn add_to_spec(
     documents: &[Document],
     spec: &mut ClusterSpec,
@@ -350,7 +388,13 @@ fn add_to_spec(
     }
 
     for_cluster.extend(spec.kubeadm.take());
-    spec.kubeadm = (!for_cluster.is_empty()).then(|| for_cluster.join("---\n"));
-    spec.nodes.splice(0..0, for_nodes);
+    if !for_cluster.is_empty() {
+        spec.kubeadm = Some(for_cluster.join("---\n"));
+    }
+    prepend_node_settings(spec, for_nodes);
     Ok(())
+}
+
+fn prepend_node_settings(spec: &mut ClusterSpec, settings: Vec<NodeSettings>) {
+    spec.nodes.splice(0..0, settings);
 }
