@@ -45,23 +45,32 @@ pub(crate) fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> 
     let mut warnings = read_warnings.messages(has_run_ended);
     warnings.extend(progress.describe_unstarted_cases());
 
-    // "Nothing failed" is only believed if the record is complete and agrees with the run's exit code.
-    if progress.not_passed.is_empty() {
-        let path = dir.join(EVENTS_FILE);
-        if let Some(exit_code) = progress.exit_code
-            && FAILURE_EXIT_CODES.contains(&exit_code)
-        {
-            return Err(RecordError::FailureNotRecorded { path, exit_code });
-        }
-        if !warnings.is_empty() {
-            return Err(RecordError::IncompleteWithoutFailure { path, warnings });
-        }
+    let cases: Vec<FailedCase> = progress.not_passed.into_values().collect();
+    if cases.is_empty() {
+        confirm_nothing_failed(dir, progress.exit_code, &warnings)?;
     }
+    Ok(FailedCases { cases, warnings })
+}
 
-    Ok(FailedCases {
-        cases: progress.not_passed.into_values().collect(),
-        warnings,
-    })
+/// A record without a failed case may have lost that case. So this fails if the run's exit code reports a failure, or
+/// if there are `warnings` about the record.
+fn confirm_nothing_failed(
+    dir: &Path,
+    exit_code: Option<u8>,
+    warnings: &[String],
+) -> Result<(), RecordError> {
+    let path = dir.join(EVENTS_FILE);
+
+    if let Some(exit_code) = exit_code
+        && FAILURE_EXIT_CODES.contains(&exit_code)
+    {
+        return Err(RecordError::FailureNotRecorded { path, exit_code });
+    }
+    if !warnings.is_empty() {
+        let warnings = warnings.to_vec();
+        return Err(RecordError::IncompleteWithoutFailure { path, warnings });
+    }
+    Ok(())
 }
 
 /// The cases of a run, by their indexes.
@@ -101,14 +110,16 @@ impl RunProgress {
                 };
                 self.not_passed.insert(index, case);
             }
-            // The case has passed: no task has failed, and nothing was inconclusive.
             Event::CaseFinished {
                 index,
-                failed_task: None,
-                inconclusive: false,
+                failed_task,
+                inconclusive,
                 ..
             } => {
-                self.not_passed.remove(&index);
+                let has_passed = failed_task.is_none() && !inconclusive;
+                if has_passed {
+                    self.not_passed.remove(&index);
+                }
             }
             Event::RunFinished { exit_code, .. } => self.exit_code = Some(exit_code),
             _ => {}

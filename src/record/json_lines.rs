@@ -44,8 +44,7 @@ pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
     Ok(Some(Line { bytes, is_complete }))
 }
 
-/// Says why a line of a JSON-lines file cannot be read. If another program has reformatted the file, it says how to undo that;
-/// otherwise it gives serde's `error`, shortened and without secrets.
+/// Says why a line of a JSON-lines file cannot be read, in a short text without secrets.
 pub(crate) fn describe_error(line: &[u8], error: &serde_json::Error) -> String {
     if line.len() as u64 >= MAX_LINE_BYTES {
         return format!("it exceeds the limit of {MAX_LINE_MIB} MiB for a line");
@@ -54,22 +53,32 @@ pub(crate) fn describe_error(line: &[u8], error: &serde_json::Error) -> String {
         return explanation.to_owned();
     }
 
-    // Remove the position from serde's message. serde has only seen this one line, so its line number would be wrong.
+    let cause = message_without_position(error);
+    shorten_middle(&secret::mask(&cause), MAX_CAUSE_CHARS)
+}
+
+/// serde has only seen one line of the file, so the line number in its message would be wrong.
+fn message_without_position(error: &serde_json::Error) -> String {
     let position = format!(" at line {} column {}", error.line(), error.column());
     let message = error.to_string();
-    let cause = message.strip_suffix(&position).unwrap_or(&message);
-    shorten_middle(&secret::mask(cause), MAX_CAUSE_CHARS)
+    message
+        .strip_suffix(&position)
+        .unwrap_or(&message)
+        .to_owned()
 }
 
 /// Checks whether a line shows that its JSON-lines file was reformatted: turned into an array, pretty-printed, or
 /// given other line endings. If so, returns a message that says how to undo that. `line` must already be trimmed.
 fn explain_reformatting(line: &[u8]) -> Option<&'static str> {
     let begins_array = line == b"[" || line.starts_with(b"[{") || line.starts_with(b"[ ");
+    let is_pretty_printed = line == b"{";
+    let has_cr_between_objects = memchr::memmem::find(line, b"}\r{").is_some();
+
     if begins_array {
         Some("it begins a JSON array; write one object per line: jq -c '.[]'")
-    } else if line == b"{" {
+    } else if is_pretty_printed {
         Some("its object continues on the next line; write one object per line: jq -c .")
-    } else if line.windows(3).any(|part| part == b"}\r{") {
+    } else if has_cr_between_objects {
         Some(r"its objects end with CR, not with a line feed: tr '\r' '\n'")
     } else {
         None

@@ -116,8 +116,7 @@ impl LineParser {
         })
     }
 
-    /// Takes the sequence number of the event that was just read, and counts the events that are repeated, out of order or
-    /// missing. In a complete record, each event's number is one higher than that of the event before it.
+    /// Counts repeated, reordered and missing events by their sequence number `seq`, which should go 1, 2, 3 and so on.
     fn track_sequence(&mut self, seq: u64) {
         if seq <= self.highest_seq {
             self.warnings.out_of_order_events += 1;
@@ -150,29 +149,36 @@ impl LineParser {
         }
     }
 
-    /// Counts a line that could not be parsed as an event. It is either the cut-off last line of a run that was
-    /// killed, an event from a newer version of joinder, or a damaged line. Blank lines are ignored.
+    /// Counts a line that could not be parsed as an event, under the reason for that. Blank lines are ignored.
     fn count_unreadable(&mut self, line: &Line, error: &serde_json::Error) {
         if line.bytes.trim_ascii().is_empty() {
             return;
         }
 
-        // A missing line feed at the end only suggests a killed run if the file is a record at all. Any other file
-        // may lack one too.
-        let is_start_of_valid_json = error.is_eof();
-        let looks_like_record = self.has_read_event || is_start_of_valid_json;
-        if !line.is_complete && looks_like_record {
+        if self.is_cut_off_event(line, error) {
             self.warnings.is_last_line_incomplete = true;
         } else if is_unknown_variant(error) {
             self.warnings.unknown_events += 1;
         } else {
-            self.warnings.damaged_lines += 1;
-            self.warnings
-                .first_damaged_line
-                .get_or_insert_with(|| DamagedLine {
-                    number: self.line_number,
-                    problem: describe_error(&line.bytes, error),
-                });
+            self.count_damaged_line(line, error);
+        }
+    }
+
+    /// Returns whether a line is an event that was only partly written, as when a run is killed.
+    fn is_cut_off_event(&self, line: &Line, error: &serde_json::Error) -> bool {
+        // A file that is no record at all may lack its last line feed too.
+        let is_start_of_valid_json = error.is_eof();
+        let looks_like_record = self.has_read_event || is_start_of_valid_json;
+        !line.is_complete && looks_like_record
+    }
+
+    fn count_damaged_line(&mut self, line: &Line, error: &serde_json::Error) {
+        self.warnings.damaged_lines += 1;
+        if self.warnings.first_damaged_line.is_none() {
+            self.warnings.first_damaged_line = Some(DamagedLine {
+                number: self.line_number,
+                problem: describe_error(&line.bytes, error),
+            });
         }
     }
 

@@ -21,76 +21,100 @@ const TIME_OF_KINDER_WORKFLOW: Duration = Duration::from_mins(10);
 /// A ledger is not trusted, and sums of its times must not overflow.
 const MAX_TIME: Duration = Duration::from_hours(24);
 
-/// The recorded times of cases, by the name of their workflow and then by their variables.
+/// The recorded times of cases.
 #[derive(Debug, Default)]
-pub(crate) struct Durations(BTreeMap<String, BTreeMap<String, Vec<Duration>>>);
+pub(crate) struct Durations {
+    rounds_by_workflow: BTreeMap<String, Vec<RecordedRound>>,
+}
 
-impl Durations {
-    /// Loads the durations that are built into joinder, and those in the user's `ledgers`. The times of a workflow in a
-    /// ledger replace its built-in times, and those from earlier ledgers.
-    pub(crate) fn load(ledgers: &[PathBuf]) -> io::Result<Self> {
-        let lines = RECORDED_ROUNDS.lines();
-        let mut durations =
-            Self::of_rounds(lines.filter_map(|line| serde_json::from_str(line).ok()));
+#[derive(Debug)]
+struct RecordedRound {
+    /// The variables of the round's case, as in `order=serial workers=2`.
+    variables: String,
+    time: Duration,
+}
 
-        for ledger in ledgers {
-            let rounds = read_ledgers(std::slice::from_ref(ledger))?.entries;
-            if rounds.is_empty() {
-                let message = format!(
-                    "--durations: {} has no rounds; name a file rounds.jsonl of an earlier run",
-                    ledger.display()
-                );
-                return Err(io::Error::new(io::ErrorKind::InvalidData, message));
-            }
-            durations.0.extend(Self::of_rounds(rounds).0);
-        }
-        Ok(durations)
-    }
-
-    fn of_rounds(rounds: impl IntoIterator<Item = LedgerEntry>) -> Self {
-        let mut durations = Self::default();
-        for round in rounds {
-            let cases = durations.0.entry(round.workflow).or_default();
-            let time = Duration::from_millis(round.millis.case).min(MAX_TIME);
-            cases.entry(round.case).or_default().push(time);
-        }
-        durations
-    }
-
-    pub(crate) fn of(&self, plan: &Plan) -> Duration {
-        self.recorded(plan).unwrap_or_else(|| guess(plan))
-    }
-
-    /// The median of the rounds with the plan's matrix values, or else of all rounds of its workflow.
-    fn recorded(&self, plan: &Plan) -> Option<Duration> {
-        let cases = self.0.get(&short_name(Path::new(&plan.file)))?;
-        let has_same_values = |variables: &str| {
-            let mut values = plan.matrix_values.iter();
-            values.all(|(axis, value)| {
-                variables
-                    .split(' ')
-                    .any(|pair| pair == format!("{axis}={value}"))
-            })
-        };
-
-        let same_cases = cases
+impl RecordedRound {
+    fn has_matrix_values_of(&self, plan: &Plan) -> bool {
+        let variables: Vec<&str> = self.variables.split(' ').collect();
+        plan.matrix_values
             .iter()
-            .filter(|(variables, _)| has_same_values(variables));
-        median(same_cases.map(|(_, times)| times)).or_else(|| median(cases.values()))
+            .all(|(axis, value)| variables.contains(&format!("{axis}={value}").as_str()))
     }
 }
 
-fn median<'a>(lists: impl Iterator<Item = &'a Vec<Duration>>) -> Option<Duration> {
-    let times: Vec<Duration> = lists.flatten().copied().collect();
+impl Durations {
+    /// Loads the times that are built into joinder, and those in the user's `ledgers`. If several of these have times
+    /// for a workflow, the last one counts.
+    pub(crate) fn load(ledgers: &[PathBuf]) -> io::Result<Self> {
+        let mut rounds_by_workflow = group_by_workflow(built_in_rounds());
+        for ledger in ledgers {
+            rounds_by_workflow.extend(group_by_workflow(read_rounds(ledger)?));
+        }
+        Ok(Self { rounds_by_workflow })
+    }
+
+    /// Returns how long the plan's case is expected to take.
+    pub(crate) fn of(&self, plan: &Plan) -> Duration {
+        self.recorded_time(plan).unwrap_or_else(|| guess_time(plan))
+    }
+
+    /// Returns the median time of the plan's case. If that case has no record, all cases of its workflow count.
+    fn recorded_time(&self, plan: &Plan) -> Option<Duration> {
+        let workflow = short_name(Path::new(&plan.file));
+        let all_rounds = self.rounds_by_workflow.get(&workflow)?;
+
+        let rounds_of_case = all_rounds
+            .iter()
+            .filter(|round| round.has_matrix_values_of(plan));
+        median_time(rounds_of_case).or_else(|| median_time(all_rounds.iter()))
+    }
+}
+
+fn built_in_rounds() -> Vec<LedgerEntry> {
+    RECORDED_ROUNDS
+        .lines()
+        .filter_map(|line| serde_json::from_str(line).ok())
+        .collect()
+}
+
+fn read_rounds(ledger: &Path) -> io::Result<Vec<LedgerEntry>> {
+    let rounds = read_ledgers(&[ledger.to_owned()])?.entries;
+    if rounds.is_empty() {
+        let message = format!(
+            "--durations: {} has no rounds; name a file rounds.jsonl of an earlier run",
+            ledger.display()
+        );
+        return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+    }
+    Ok(rounds)
+}
+
+fn group_by_workflow(entries: Vec<LedgerEntry>) -> BTreeMap<String, Vec<RecordedRound>> {
+    let mut groups: BTreeMap<String, Vec<RecordedRound>> = BTreeMap::new();
+    for entry in entries {
+        let round = RecordedRound {
+            variables: entry.case,
+            time: Duration::from_millis(entry.millis.case).min(MAX_TIME),
+        };
+        groups.entry(entry.workflow).or_default().push(round);
+    }
+    groups
+}
+
+fn median_time<'a>(rounds: impl Iterator<Item = &'a RecordedRound>) -> Option<Duration> {
+    let times: Vec<Duration> = rounds.map(|round| round.time).collect();
     quantile(&times, 0.5)
 }
 
-fn guess(plan: &Plan) -> Duration {
+fn guess_time(plan: &Plan) -> Duration {
     if plan.language != Language::V2 {
         return TIME_OF_KINDER_WORKFLOW;
     }
     if plan.topology.is_etcd_only() || !plan.creates_nodes() {
         return TIME_OF_ETCD_ALONE;
     }
-    TIME_PER_KUBERNETES_NODE * u32::try_from(plan.topology.nodes.len()).unwrap_or(u32::MAX)
+
+    let node_count = u32::try_from(plan.topology.nodes.len()).unwrap_or(u32::MAX);
+    TIME_PER_KUBERNETES_NODE * node_count
 }

@@ -42,10 +42,13 @@ impl Part {
         let durations: Vec<Duration> = units.iter().map(duration_of).collect();
         let part_of_unit = assign_parts(&durations, self.count);
 
-        let with_parts = units.into_iter().zip(part_of_unit);
-        with_parts
-            .filter_map(|(unit, part)| (part == self.index).then_some(unit))
-            .collect()
+        let mut selected = Vec::new();
+        for (unit, part) in units.into_iter().zip(part_of_unit) {
+            if part == self.index {
+                selected.push(unit);
+            }
+        }
+        selected
     }
 
     /// Returns whether the unit with this name belongs to this part. A hash assigns each name to exactly one part, so
@@ -65,15 +68,15 @@ impl FromStr for Part {
     type Err = ParsePartError;
 
     fn from_str(text: &str) -> Result<Self, ParsePartError> {
-        if let Some((number, count)) = text.split_once('/')
-            && let Ok(number) = number.parse::<usize>()
-            && let Ok(count @ 1..=MAX_PARTS) = count.parse()
-            && (1..=count).contains(&number)
-        {
-            let index = number - 1;
-            return Ok(Self { index, count });
+        let (number, count) = text.split_once('/').ok_or(ParsePartError)?;
+        let number: usize = number.parse().map_err(|_| ParsePartError)?;
+        let count: usize = count.parse().map_err(|_| ParsePartError)?;
+        if count > MAX_PARTS || !(1..=count).contains(&number) {
+            return Err(ParsePartError);
         }
-        Err(ParsePartError)
+
+        let index = number - 1;
+        Ok(Self { index, count })
     }
 }
 
@@ -83,19 +86,24 @@ impl fmt::Display for Part {
     }
 }
 
-/// The index of each unit's part: the longest unit that is left goes to the part with the least work. The result depends on nothing
-/// but the durations, so each machine works out the same one.
+/// Spreads units of work, which have these `durations`, evenly over the parts. Returns the index of each unit's part.
+///
+/// The result depends only on the arguments, so each machine works out the same one.
 fn assign_parts(durations: &[Duration], part_count: usize) -> Vec<usize> {
-    let mut longest_first: Vec<usize> = (0..durations.len()).collect();
-    longest_first.sort_by_key(|&unit| Reverse(durations[unit]));
+    // If units could add no work, all such units would go to the same part.
+    const MIN_DURATION: Duration = Duration::from_millis(1);
+
+    let mut units_longest_first: Vec<usize> = (0..durations.len()).collect();
+    units_longest_first.sort_by_key(|&unit| Reverse(durations[unit]));
 
     let mut part_of_unit = vec![0; durations.len()];
-    let mut work = vec![Duration::ZERO; part_count];
-    for unit in longest_first {
-        let least_busy = (0..part_count).min_by_key(|&part| work[part]).unwrap_or(0);
-        part_of_unit[unit] = least_busy;
-        // Units without any duration are spread too.
-        work[least_busy] += durations[unit].max(Duration::from_millis(1));
+    let mut work_of_part = vec![Duration::ZERO; part_count];
+    for unit in units_longest_first {
+        let least_busy_part = (0..part_count)
+            .min_by_key(|&part| work_of_part[part])
+            .unwrap_or(0);
+        part_of_unit[unit] = least_busy_part;
+        work_of_part[least_busy_part] += durations[unit].max(MIN_DURATION);
     }
     part_of_unit
 }

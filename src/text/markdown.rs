@@ -15,17 +15,13 @@ pub(crate) fn escape_markdown(text: &str) -> String {
     for (index, c) in text.char_indices() {
         let before = &text[..index];
         let after = &text[index + c.len_utf8()..];
-        let is_at_edge = before.is_empty() || after.is_empty();
-        // `@` and `#` would link to users and issues. White space at the start or end of the text would begin a code
-        // block, or break the emphasis around the text.
-        let needs_numeric_entity = c == '@' || c == '#' || (c.is_whitespace() && is_at_edge);
 
         match c {
             '\n' => escaped += "<br>",
             '<' => escaped += "&lt;",
             '>' => escaped += "&gt;",
             '&' => escaped += "&amp;",
-            _ if needs_numeric_entity => {
+            _ if needs_numeric_entity(before, c, after) => {
                 let _ = write!(escaped, "&#{};", u32::from(c));
             }
             _ if is_markup(before, c, after) => escaped.extend(['\\', c]),
@@ -33,6 +29,15 @@ pub(crate) fn escape_markdown(text: &str) -> String {
         }
     }
     escaped
+}
+
+/// Whether the character `c` must be written in the form `&#64;`, given the text before and after it.
+fn needs_numeric_entity(before: &str, c: char, after: &str) -> bool {
+    let links_to_user_or_issue = c == '@' || c == '#';
+    // White space at the start or end of the text would begin a code block, or break the emphasis around the text.
+    let is_space_at_edge = c.is_whitespace() && (before.is_empty() || after.is_empty());
+
+    links_to_user_or_issue || is_space_at_edge
 }
 
 /// Whether Markdown would read the character `c` as markup, given the text before and after it.
@@ -59,13 +64,9 @@ pub(crate) fn code_span(code: &str) -> String {
         return escape_markdown(&code);
     }
 
-    // Markdown drops one space on each side of inline code. The padding is dropped instead of the code's own spaces,
-    // and it separates the code's own backticks from the fence.
-    let padding = if code.starts_with(['`', ' ']) || code.ends_with(['`', ' ']) {
-        " "
-    } else {
-        ""
-    };
+    // A backtick at the edge would merge with the fence, and Markdown may drop a space at the edge.
+    let needs_padding = code.starts_with(['`', ' ']) || code.ends_with(['`', ' ']);
+    let padding = if needs_padding { " " } else { "" };
     let fence = backtick_fence(&code, MIN_SPAN_BACKTICKS);
     format!("{fence}{padding}{code}{padding}{fence}")
 }
