@@ -63,10 +63,19 @@ enum CommandEnd {
     Failed(CommandFailure),
 }
 
+impl CommandEnd {
+    /// `exit_code` is `None` if the command was killed.
+    fn from_exit(exit_code: Option<i32>, stdout: String) -> Self {
+        match exit_code {
+            Some(0) => Self::Succeeded { stdout },
+            Some(code) => Self::Failed(CommandFailure::ExitCode(code)),
+            None => Self::Failed(CommandFailure::Killed),
+        }
+    }
+}
+
 impl ActionContext {
-    /// Prepares an action, one of kinder's commands such as `kubeadm-join`: finds the containers of the cluster that the
-    /// options name, and connects to its nodes. For a dry run, the engine is wrapped in one that only reports what it would
-    /// change.
+    /// Finds the containers of the cluster that the options name, and connects to its nodes.
     pub(super) async fn connect(
         mut options: ActionOptions,
         engine: &Arc<dyn ContainerEngine>,
@@ -105,14 +114,15 @@ impl ActionContext {
         }
 
         let nodes = &self.cluster.nodes;
-        match nodes.iter().find(|node| node.name == name) {
-            Some(node) => Ok(node.clone()),
-            None => Err(ActionError::Refused(Refusal::UnknownNode {
-                name: name.to_owned(),
-                cluster: self.cluster.name.clone(),
-                nodes: nodes.iter().map(|node| node.name.clone()).collect(),
-            })),
+        if let Some(node) = nodes.iter().find(|node| node.name == name) {
+            return Ok(node.clone());
         }
+
+        Err(ActionError::Refused(Refusal::UnknownNode {
+            name: name.to_owned(),
+            cluster: self.cluster.name.clone(),
+            nodes: nodes.iter().map(|node| node.name.clone()).collect(),
+        }))
     }
 
     /// The nodes that the action works on: the one named by `--only-node`, or else all, with the control planes before
@@ -194,9 +204,13 @@ impl ActionContext {
         self.step_context.events.warn(text);
     }
 
+    fn mask_secrets(&self, text: &str) -> String {
+        self.step_context.redactor().apply(text)
+    }
+
     /// Publishes a line of the action's output.
     pub(super) fn print(&self, node: &Node, line: &str) {
-        let line = self.step_context.redactor().apply(line);
+        let line = self.mask_secrets(line);
         self.step_context.events.publish(Event::Output {
             task_index: 0,
             node: node.name.clone(),
@@ -208,16 +222,9 @@ impl ActionContext {
     /// Runs kubectl with the administrator's kubeconfig in a node, and prints its output line by line. Returns its
     /// standard output, or an error if it fails.
     pub(super) async fn run_kubectl(&self, node: &Node, args: &[&str]) -> Result<String> {
-        let mut argv = ["kubectl", "--kubeconfig", path::ADMIN_CONF]
-            .map(String::from)
-            .to_vec();
-        argv.extend(args.iter().copied().map(String::from));
-
-        // This text is for messages, so secrets in it are masked.
-        let command = self
-            .step_context
-            .redactor()
-            .apply(&shell::command_line(&argv));
+        let argv = kubectl_argv(args);
+        let command = self.mask_secrets(&shell::command_line(&argv));
+        // In a dry run, the engine prints the command.
         if !self.options.dry_run {
             self.note(format!("{} $ {command}", node.name));
         }
@@ -248,11 +255,7 @@ impl ActionContext {
                 }
                 ProcessEvent::Exited { .. } if process.is_stopped() => break,
                 ProcessEvent::Exited { code, .. } => {
-                    return Ok(match code {
-                        Some(0) => CommandEnd::Succeeded { stdout },
-                        Some(code) => CommandEnd::Failed(CommandFailure::ExitCode(code)),
-                        None => CommandEnd::Failed(CommandFailure::Killed),
-                    });
+                    return Ok(CommandEnd::from_exit(code, stdout));
                 }
             }
         }
@@ -286,6 +289,12 @@ impl ActionContext {
         }
         Ok(())
     }
+}
+
+fn kubectl_argv(args: &[&str]) -> Vec<String> {
+    let mut argv = vec!["kubectl", "--kubeconfig", path::ADMIN_CONF];
+    argv.extend(args);
+    argv.into_iter().map(String::from).collect()
 }
 
 /// Wraps an engine in one that changes nothing, and instead publishes what it would do as notes, without secrets.
@@ -322,24 +331,28 @@ async fn attach_cluster(
 /// Asks a node's kubeadm for its version. In a dry run, or if kubeadm does not answer, the version is read from the
 /// node's version file instead.
 async fn kubeadm_version(node: &Node, dry_run: bool) -> Result<String> {
-    if !dry_run
-        && let Ok(output) = node
-            .run_script("kubeadm version -o short", &[], QUICK_COMMAND_TIMEOUT)
-            .await
-        && !output.trim().is_empty()
-    {
-        return Ok(output.trim().to_owned());
+    if !dry_run && let Some(version) = ask_kubeadm_for_version(node).await {
+        return Ok(version);
     }
 
     let version_file = node.read_file(path::VERSION_FILE).await?;
     Ok(String::from_utf8_lossy(&version_file).trim().to_owned())
 }
 
-/// Makes the context in which an action, such as `kubeadm-join`, runs the steps of a workflow on a cluster that already
-/// exists.
+async fn ask_kubeadm_for_version(node: &Node) -> Option<String> {
+    let script = "kubeadm version -o short";
+    let output = node
+        .run_script(script, &[], QUICK_COMMAND_TIMEOUT)
+        .await
+        .ok()?;
+
+    let version = output.trim();
+    (!version.is_empty()).then(|| version.to_owned())
+}
+
+/// Makes the context in which an action, such as `kubeadm-join`, runs a workflow's steps on an existing cluster.
 ///
-/// Outside a workflow there is no test traffic, no observer, no fault, no collection of logs and no clean-up, so those fields
-/// are empty. `existing` describes the cluster's containers, and `cluster` holds the connections to its nodes.
+/// `existing` describes the cluster's containers, and `cluster` holds the connections to its nodes.
 fn new_step_context(
     existing: &ExistingCluster,
     cluster: &Arc<Cluster>,

@@ -86,7 +86,7 @@ fn warn_or_refuse_missing_file(context: &ActionContext, path: String) -> Result<
     let node = context.cluster.first_node().name.clone();
 
     if path.ends_with("ca.key") {
-        // with an external CA, its key is not on the node
+        // The key of an external CA is not on the node.
         context.warn(format!("{path} does not exist on {node} and is not copied"));
     } else if context.options.dry_run {
         context.note(format!("copy {path} from {node}, once it is there"));

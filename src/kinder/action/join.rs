@@ -19,17 +19,10 @@ kubeadm --kubeconfig "$1" token create "$2" --ttl 24h 2>&1"#;
 const ENSURE_CERTS_SCRIPT: &str = r#"grep -qs "certificateKey: .*$2" "$3" && kubectl --kubeconfig "$1" -n kube-system get secret kubeadm-certs >/dev/null 2>&1 ||
 kubeadm init phase upload-certs --kubeconfig "$1" --upload-certs --certificate-key "$2" 2>&1"#;
 
-/// Runs `kubeadm join` on all nodes except the first control plane, or only on the one named by `--only-node`. Before
-/// that, it provides what a join needs: patches, a valid token, and the certificates.
-///
-/// In serial order, which is kinder's, each node is ready before the next one begins.
+/// Runs `kubeadm join` on all nodes except the first control plane, or only on the one named by `--only-node`.
 pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
-    let mut nodes = context.selected_nodes()?;
-    nodes.retain(|node| !context.is_first(node));
+    let nodes = nodes_to_join(context)?;
     if nodes.is_empty() {
-        if let Some(node) = context.options.only_node.clone() {
-            return Err(ActionError::Refused(Refusal::FirstNodeCannotJoin { node }));
-        }
         context.note("there is only one node; nothing to join");
         return Ok(());
     }
@@ -42,6 +35,7 @@ pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
 
     match context.options.order {
         Order::Serial => {
+            // As in kinder, each node is ready before the next one begins to join.
             for node in &nodes {
                 join_and_wait(context, std::slice::from_ref(node)).await?;
             }
@@ -49,13 +43,25 @@ pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
         }
         Order::Parallel => join_and_wait(context, &nodes).await,
         Order::Staged => {
-            // In staged order, each join starts once etcd has promoted the learner of the previous join. The observer
-            // polls etcd to detect the promotions.
+            // Each join starts once etcd has promoted the previous join's learner. The observer detects the promotions.
             let cluster = context.cluster.clone();
             context.step_context.start_observer(&cluster);
             join_and_wait(context, &nodes).await
         }
     }
+}
+
+/// Returns the selected nodes without the first control plane. It is an error if `--only-node` names that node.
+fn nodes_to_join(context: &ActionContext) -> Result<Vec<Arc<Node>>> {
+    let mut nodes = context.selected_nodes()?;
+    nodes.retain(|node| !context.is_first(node));
+
+    if nodes.is_empty()
+        && let Some(node) = context.options.only_node.clone()
+    {
+        return Err(ActionError::Refused(Refusal::FirstNodeCannotJoin { node }));
+    }
+    Ok(nodes)
 }
 
 /// Joins these nodes with the workflow step `join`, in the order that the options give, and waits until all are ready.

@@ -91,7 +91,7 @@ impl SmokeTest<'_> {
         };
         let timeout_flag = format!("--timeout={}s", timeout.as_secs());
 
-        // the pod forwards queries to the cluster's DNS, which starts only when the first node is Ready
+        // The test's pod forwards queries to the cluster's DNS, which starts only when the first node is Ready.
         self.run_kubectl(&[
             "rollout",
             "status",

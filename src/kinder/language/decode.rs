@@ -114,27 +114,23 @@ impl Decoder<'_> {
     /// Matches the entries of a map with the `known_keys`, ignoring letter case as Go's decoder does. Unknown and repeated
     /// keys are reported and left out.
     fn decode_fields<'n>(&mut self, map: &'n YamlNode, known_keys: &[&'static str]) -> Fields<'n> {
-        if !matches!(map.value, YamlValue::Map(_)) && !is_null(map) {
+        if !is_map_or_null(map) {
             let expected = format!("a map of {}", known_keys.join(", "));
             self.problems.push(wrong_type(map, &expected));
         }
 
         let mut entries_by_key: BTreeMap<&'static str, &MapEntry> = BTreeMap::new();
         for entry in map.entries() {
-            let Some(key) = known_keys
+            let known_key = known_keys
                 .iter()
-                .find(|known| known.eq_ignore_ascii_case(&entry.key))
-            else {
+                .find(|key| key.eq_ignore_ascii_case(&entry.key));
+            let Some(key) = known_key else {
                 self.report_unknown_key(entry, known_keys);
                 continue;
             };
 
             if let Some(earlier) = entries_by_key.get(key) {
-                let message = format!(
-                    "the key `{key}` already exists, as `{}`: case is ignored",
-                    earlier.key
-                );
-                self.report(entry.key_position, message, "remove one of them");
+                self.report_repeated_key(key, earlier, entry);
             } else {
                 entries_by_key.insert(key, entry);
             }
@@ -142,6 +138,14 @@ impl Decoder<'_> {
         Fields {
             entries: entries_by_key,
         }
+    }
+
+    fn report_repeated_key(&mut self, key: &str, earlier: &MapEntry, repeated: &MapEntry) {
+        let message = format!(
+            "the key `{key}` already exists, as `{}`: case is ignored",
+            earlier.key
+        );
+        self.report(repeated.key_position, message, "remove one of them");
     }
 
     fn report_unknown_key(&mut self, entry: &MapEntry, keys: &[&'static str]) {
@@ -284,7 +288,7 @@ impl Decoder<'_> {
         let Some(node) = node else {
             return BTreeMap::new();
         };
-        if !matches!(node.value, YamlValue::Map(_)) && !is_null(node) {
+        if !is_map_or_null(node) {
             self.problems.push(wrong_type(node, "a map of texts"));
         }
 
@@ -367,31 +371,31 @@ enum TimeoutError {
     Negative { text: String },
 }
 
-/// Parses a timeout as kinder does: a text is one of Go's durations, such as `5m`, and a number is nanoseconds. Zero
-/// and null mean the default. `text` is the node's text as it is written.
+/// Parses a timeout as kinder does. Zero and null mean the default. `text` is the node's text as it is written.
 fn parse_timeout(node: &YamlNode, text: &str) -> Result<Duration, TimeoutError> {
-    let nanoseconds = match typed_value(node) {
-        PlainScalar::Null => 0,
+    let nanoseconds = parse_nanoseconds(node, text)?;
+
+    match u64::try_from(nanoseconds) {
+        Ok(0) => Ok(DEFAULT_TASK_TIMEOUT),
+        Ok(nanoseconds) => Ok(Duration::from_nanos(nanoseconds)),
+        Err(_) => Err(TimeoutError::Negative {
+            text: text.to_owned(),
+        }),
+    }
+}
+
+/// Reads a number as nanoseconds, and a text as one of Go's durations, such as `5m`.
+fn parse_nanoseconds(node: &YamlNode, text: &str) -> Result<i64, TimeoutError> {
+    match typed_value(node) {
+        PlainScalar::Null => Ok(0),
         PlainScalar::Int(number) => {
-            i64::try_from(number).map_err(|_| TimeoutError::OutOfRange(number))?
+            i64::try_from(number).map_err(|_| TimeoutError::OutOfRange(number))
         }
         #[expect(clippy::cast_possible_truncation, reason = "Go does the same")]
-        PlainScalar::Float(number) if number.is_finite() => number as i64,
-        PlainScalar::Float(_) | PlainScalar::Bool(_) => {
-            return Err(DurationError::invalid(text).into());
-        }
-        PlainScalar::Text => parse_go_duration(text)?,
-    };
-
-    if nanoseconds < 0 {
-        return Err(TimeoutError::Negative {
-            text: text.to_owned(),
-        });
+        PlainScalar::Float(number) if number.is_finite() => Ok(number as i64),
+        PlainScalar::Float(_) | PlainScalar::Bool(_) => Err(DurationError::invalid(text).into()),
+        PlainScalar::Text => Ok(parse_go_duration(text)?),
     }
-    if nanoseconds == 0 {
-        return Ok(DEFAULT_TASK_TIMEOUT);
-    }
-    Ok(Duration::from_nanos(nanoseconds.unsigned_abs()))
 }
 
 /// Returns what YAML 1.1 reads an unquoted scalar as: null, a boolean, a number or text. Quoted scalars, lists and
@@ -418,6 +422,10 @@ pub(super) fn is_number_one(node: &YamlNode) -> bool {
 
 fn is_null(node: &YamlNode) -> bool {
     typed_value(node) == PlainScalar::Null
+}
+
+fn is_map_or_null(node: &YamlNode) -> bool {
+    matches!(node.value, YamlValue::Map(_)) || is_null(node)
 }
 
 /// Whether a value is empty, `false`, 0 or null. Go decodes these to its zero value, which kinder cannot tell from a

@@ -55,20 +55,28 @@ pub(crate) fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
 fn sum_pairs(pairs: &str, text: &str) -> Result<u64, DurationError> {
     let mut total: u64 = 0;
     let mut rest = pairs;
+
     while !rest.is_empty() {
         let (number, after_number) = split_prefix(rest, is_number_char);
         let (unit, after_unit) = split_prefix(after_number, |c| !is_number_char(c));
-        if !is_decimal_number(number) {
-            return Err(DurationError::invalid(text));
-        }
 
-        // The multiplication and the addition fail if the result is too large.
-        total = to_nanoseconds(number, unit_nanoseconds(unit, text)?)
-            .and_then(|nanoseconds| total.checked_add(nanoseconds))
+        let nanoseconds = pair_nanoseconds(number, unit, text)?;
+        total = total
+            .checked_add(nanoseconds)
             .ok_or_else(|| DurationError::invalid(text))?;
         rest = after_unit;
     }
     Ok(total)
+}
+
+/// Returns the nanoseconds in a `number` such as `30.5` of a `unit` such as `m`. `text` is the whole duration.
+fn pair_nanoseconds(number: &str, unit: &str, text: &str) -> Result<u64, DurationError> {
+    if !is_decimal_number(number) {
+        return Err(DurationError::invalid(text));
+    }
+
+    let nanoseconds_per_unit = unit_nanoseconds(unit, text)?;
+    to_nanoseconds(number, nanoseconds_per_unit).ok_or_else(|| DurationError::invalid(text))
 }
 
 fn split_prefix(text: &str, is_in_prefix: fn(char) -> bool) -> (&str, &str) {

@@ -36,8 +36,7 @@ struct Importer<'a> {
 }
 
 impl Importer<'_> {
-    /// Decodes the tree of the file at `path`. Each task with the key `import` is replaced by the tasks of that file, whose
-    /// variables and warnings are added too.
+    /// Decodes the tree of the file at `path`. Each task with the key `import` is replaced by the file that it names.
     fn decode(&mut self, mut root: YamlNode, path: &Path) -> KinderFile {
         resolve_merge_keys(&mut root, self.problems);
         let mut file = decode_file(&root, self.problems);
@@ -52,11 +51,7 @@ impl Importer<'_> {
             if !task.is_import() {
                 file.tasks.push(task);
             } else if let Some(imported) = self.decode_imported_file(&task, path) {
-                file.tasks.extend(imported.tasks);
-                file.warnings.extend(imported.warnings);
-                // The importing file's own variables win, and then those of earlier imports.
-                add_missing(&mut file.vars, imported.vars);
-                add_missing(&mut file.env, imported.env);
+                append_import(&mut file, imported);
             }
         }
 
@@ -86,6 +81,14 @@ impl Importer<'_> {
         )?;
         Some(self.decode(yaml_tree, &path))
     }
+}
+
+/// Adds the contents of an `imported` file to `file`. A variable that `file` already has keeps its value.
+fn append_import(file: &mut KinderFile, imported: KinderFile) {
+    file.tasks.extend(imported.tasks);
+    file.warnings.extend(imported.warnings);
+    add_missing(&mut file.vars, imported.vars);
+    add_missing(&mut file.env, imported.env);
 }
 
 fn add_missing(values: &mut BTreeMap<String, RawText>, imported: BTreeMap<String, RawText>) {

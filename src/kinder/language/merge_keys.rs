@@ -19,12 +19,17 @@ pub(super) fn resolve_merge_keys(node: &mut YamlNode, problems: &mut Vec<Problem
             for entry in entries.iter_mut() {
                 resolve_merge_keys(&mut entry.node, problems);
             }
-            if let Some(index) = entries.iter().position(|entry| entry.key == MERGE_KEY) {
-                let merge_entry = entries.remove(index);
-                merge_into(entries, merge_entry.node, problems);
+            if let Some(source) = remove_merge_key(entries) {
+                merge_into(entries, source, problems);
             }
         }
     }
+}
+
+/// Removes the entry `<<` from a map, and returns its value.
+fn remove_merge_key(entries: &mut Vec<MapEntry>) -> Option<YamlNode> {
+    let index = entries.iter().position(|entry| entry.key == MERGE_KEY)?;
+    Some(entries.remove(index).node)
 }
 
 /// Merges `source`, the value of a merge key, into a map's `entries`. `source` is a map or a list of maps.
@@ -37,7 +42,7 @@ fn merge_into(entries: &mut Vec<MapEntry>, source: YamlNode, problems: &mut Vec<
         _ => vec![source],
     };
 
-    let mut keys: HashSet<String> = entries.iter().map(|entry| entry.key.clone()).collect();
+    let mut present_keys: HashSet<String> = entries.iter().map(|entry| entry.key.clone()).collect();
     for map in maps {
         let YamlValue::Map(new_entries) = map.value else {
             problems.push(Problem::at(
@@ -47,7 +52,8 @@ fn merge_into(entries: &mut Vec<MapEntry>, source: YamlNode, problems: &mut Vec<
             continue;
         };
         for new_entry in new_entries {
-            if keys.insert(new_entry.key.clone()) {
+            let is_new_key = present_keys.insert(new_entry.key.clone());
+            if is_new_key {
                 entries.push(new_entry);
             }
         }

@@ -9,6 +9,14 @@ const MAX_WARNINGS: usize = 10;
 /// Returns a warning for each value in `vars`, `env` and `args` that YAML 1.1 does not read as it is written. For
 /// example, an unquoted `1.30` is a number, and becomes the text `1.3`.
 pub(super) fn misread_value_warnings(root: &YamlNode, sources: &Sources) -> Vec<String> {
+    variables_and_arguments(root)
+        .into_iter()
+        .filter_map(|node| warning_if_misread(node, sources))
+        .take(MAX_WARNINGS)
+        .collect()
+}
+
+fn variables_and_arguments(root: &YamlNode) -> Vec<&YamlNode> {
     let mut values = Vec::new();
     for key in ["vars", "env"] {
         if let Some(map) = find_value(root, key) {
@@ -18,12 +26,7 @@ pub(super) fn misread_value_warnings(root: &YamlNode, sources: &Sources) -> Vec<
     for task in list_items(root, "tasks") {
         values.extend(list_items(task, "args"));
     }
-
     values
-        .into_iter()
-        .filter_map(|node| warning_if_misread(node, sources))
-        .take(MAX_WARNINGS)
-        .collect()
 }
 
 /// A warning if the node is an unquoted scalar that YAML 1.1 reads as another text than what is written, such as `yes`

@@ -67,13 +67,11 @@ fn load_version_1(
     override_vars(&mut file, options);
     let var_names = file.vars.keys().cloned().collect();
 
-    let plan = plan_decoded_file(path, file, options, sources, problems);
-    let plans = match plan {
-        // `--case` selects among the cases of a workflow's matrix. kinder's files have no matrix, so nothing matches
-        // if that flag is given.
-        Some(plan) if options.cases.is_empty() => vec![plan],
-        _ => Vec::new(),
-    };
+    let mut plans = Vec::from_iter(plan_decoded_file(path, file, options, sources, problems));
+    // `--case` selects by the values of a matrix. kinder's files have no matrix, so they never match.
+    if !options.cases.is_empty() {
+        plans.clear();
+    }
 
     PlannedFile {
         plans,
@@ -94,8 +92,8 @@ fn override_vars(file: &mut KinderFile, options: &PlanOptions) {
     }
 }
 
-/// Expands the Go templates in one of kinder's workflows, and makes a plan in which each task runs one process. Errors in templates
-/// are added to `problems`. `None` if the name for the cluster in the `options` is invalid.
+/// Makes a plan in which each task of a kinder workflow runs one process. Errors are added to `problems`. Returns
+/// `None` if the cluster name in the `options` is invalid.
 fn plan_decoded_file(
     path: &Path,
     file: KinderFile,
@@ -103,15 +101,10 @@ fn plan_decoded_file(
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<Plan> {
-    let first_new_problem = problems.len();
+    let first_template_problem = problems.len();
     let mut values = expand_vars_and_env(&file, options, sources, problems);
-
     // As in kinder, `ARTIFACTS` is set only after `vars` and `env` are expanded, so that they see its inherited value.
-    let artifacts = artifacts_folder(&options.artifacts, &values);
-    values.env.insert(
-        ARTIFACTS_VARIABLE.to_owned(),
-        artifacts.display().to_string(),
-    );
+    let artifacts = set_artifacts_variable(&mut values, &options.artifacts);
     let env = task_environment(&file, &values);
 
     let mut planner = TaskPlanner {
@@ -120,21 +113,31 @@ fn plan_decoded_file(
         problems,
     };
     let tasks = planner.plan_tasks(file.tasks);
-    for problem in &mut problems[first_new_problem..] {
+    for problem in &mut problems[first_template_problem..] {
         explain_misread_var_name(problem, &file.vars);
     }
 
-    let mut plan = Plan {
+    let mut plan = empty_plan(path, options, problems)?;
+    let timeout_warnings = tasks.iter().filter_map(short_timeout_warning);
+    plan.topology.warnings.extend(timeout_warnings);
+
+    Some(Plan {
         language: Language::V1 { artifacts },
         summary: file.summary,
         env,
         tasks,
         line_warnings: file.warnings,
-        ..empty_plan(path, options, problems)?
-    };
-    let timeout_warnings = plan.tasks.iter().filter_map(short_timeout_warning);
-    plan.topology.warnings.extend(timeout_warnings);
-    Some(plan)
+        ..plan
+    })
+}
+
+/// Sets the variable `ARTIFACTS` to the folder for the run's artifacts, and returns that folder.
+fn set_artifacts_variable(values: &mut TemplateValues, location: &ArtifactsLocation) -> PathBuf {
+    let folder = artifacts_folder(location, values);
+    values
+        .env
+        .insert(ARTIFACTS_VARIABLE.to_owned(), folder.display().to_string());
+    folder
 }
 
 /// Expands the Go templates in the file's `vars` and `env`. The results are the values that the templates of tasks can use.
@@ -165,11 +168,9 @@ fn empty_plan(path: &Path, options: &PlanOptions, problems: &mut Vec<Problem>) -
     let topology = match Topology::from_spec(&ClusterSpec::default(), cluster_name) {
         Ok(topology) => topology,
         Err(errors) => {
-            problems.extend(
-                errors
-                    .iter()
-                    .map(|error| Problem::without_position(error.to_string())),
-            );
+            for error in &errors {
+                problems.push(Problem::without_position(error.to_string()));
+            }
             return None;
         }
     };

@@ -28,17 +28,19 @@ pub(super) fn comments_above(text: &str, start: usize, position: usize) -> Vec<S
     comment_lines(text[start.min(end)..end].lines())
 }
 
-/// Splits off the blank lines and comment lines at the end of a YAML key or list item, because they belong to the
-/// next key or item. `range` is its byte range in `text`. Returns the new end of the range, and the comments that
-/// were split off.
-///
-/// A comment that is indented by more than `max_indent` is part of the value, and stays in the range. The first line
-/// of the range always stays.
+/// Where a YAML key or list item ends, and which comment lines follow it.
+pub(super) struct ValueEnd {
+    pub(super) offset: usize,
+    pub(super) comments_below: Vec<String>,
+}
+
+/// Splits the blank lines and comment lines off the end of a YAML key or list item, which is the `range` of `text`.
+/// A comment that is indented by more than `max_indent` is part of the value, and stays.
 pub(super) fn split_trailing_comments(
     text: &str,
     range: Range<usize>,
     max_indent: usize,
-) -> (usize, Vec<String>) {
+) -> ValueEnd {
     let mut end = range.end;
     // Go backwards, one line at a time.
     while end > range.start {
@@ -51,7 +53,11 @@ pub(super) fn split_trailing_comments(
         }
         end = last_line_start;
     }
-    (end, comment_lines(text[end..range.end].lines()))
+
+    ValueEnd {
+        offset: end,
+        comments_below: comment_lines(text[end..range.end].lines()),
+    }
 }
 
 /// Whether a line is blank, or is a comment that is indented by at most `max_indent`.

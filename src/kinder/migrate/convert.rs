@@ -77,8 +77,8 @@ struct KinderWorkflow<'a> {
 }
 
 impl KinderWorkflow<'_> {
-    /// Translates the workflow into joinder's language. The first attempt keeps the file's lines and comments. If that would change
-    /// its meaning, the file is written from its parsed tree instead. If both fail, the problems of the first attempt are returned.
+    /// Translates the workflow into joinder's language. It keeps the file's lines and comments, unless that would
+    /// change the meaning.
     fn migrate(&self) -> Result<Migration, Problems> {
         let first_attempt_problems = match self.convert(Layout::Preserved) {
             Ok(migration) => return Ok(migration),

@@ -2,7 +2,9 @@
 
 use std::ops::Range;
 
-use super::comments::{column, comment_lines, comments_above, line_start, split_trailing_comments};
+use super::comments::{
+    ValueEnd, column, comment_lines, comments_above, line_start, split_trailing_comments,
+};
 use super::source_file::SourceFile;
 use crate::workflow::file::{MapEntry, YamlNode, YamlValue};
 
@@ -195,20 +197,17 @@ fn split_map_with_comments<'a>(
     let mut comments_above_key = comments_above(source, range.start, first_byte(map));
     for (index, entry) in entries.iter().enumerate() {
         let start = entry.key_position.start;
-        let (end, comments_above_next_key) = match entries.get(index + 1) {
-            Some(next) => find_field_end(source, start, next.key_position.start),
-            None => (range.end, Vec::new()),
-        };
+        let end = find_field_end(source, start, entries.get(index + 1).copied(), range.end);
 
         fields.push(Field {
             source,
             entry,
             comments: comments_above_key,
-            range: start..end,
+            range: start..end.offset,
             keeps_lines: true,
             layout: Layout::Preserved,
         });
-        comments_above_key = comments_above_next_key;
+        comments_above_key = end.comments_below;
     }
     fields
 }
@@ -227,9 +226,22 @@ fn entries_in_text_order(map: &YamlNode, map_end: usize) -> Vec<&MapEntry> {
     entries
 }
 
-/// Given the byte offsets of two neighbouring keys, returns where the first one's value ends, and the comments above the second.
-fn find_field_end(source: &str, key_start: usize, next_key_start: usize) -> (usize, Vec<String>) {
-    let next_key_line = line_start(source, next_key_start).max(key_start);
+/// Finds the end of the map entry that begins at `key_start`. It reaches to the comments above `next_entry`, or to
+/// `map_end` if it is the last entry.
+fn find_field_end(
+    source: &str,
+    key_start: usize,
+    next_entry: Option<&MapEntry>,
+    map_end: usize,
+) -> ValueEnd {
+    let Some(next_entry) = next_entry else {
+        return ValueEnd {
+            offset: map_end,
+            comments_below: Vec::new(),
+        };
+    };
+
+    let next_key_line = line_start(source, next_entry.key_position.start).max(key_start);
     split_trailing_comments(source, key_start..next_key_line, column(source, key_start))
 }
 
@@ -252,14 +264,19 @@ fn split_list_with_comments<'a>(
             [comments_below_previous, comments_after_dash].concat()
         };
 
-        let (end, comments_below) = find_item_end(source, node, nodes.get(index + 1), range.end);
-        let fields = map_fields(source, node, first_byte(node)..end, Layout::Preserved);
+        let end = find_item_end(source, node, nodes.get(index + 1), range.end);
+        let fields = map_fields(
+            source,
+            node,
+            first_byte(node)..end.offset,
+            Layout::Preserved,
+        );
         items.push(Item {
             node,
             comments,
             fields,
         });
-        comments_below_previous = comments_below;
+        comments_below_previous = end.comments_below;
     }
 
     List {
@@ -282,14 +299,14 @@ fn text_after_dash<'a>(source: &'a str, item: &YamlNode) -> &'a str {
     source.get(after_dash..first_byte(item)).unwrap_or_default()
 }
 
-/// Returns the byte offset in `source` at which an `item` of a YAML list ends, and the comment lines below the item.
-/// The comments extend to the dash of the `next_item`, or to `list_end` if this is the last item.
+/// Finds the end of an `item` of a YAML list. The comments below it reach to the dash of `next_item`, or to `list_end`
+/// if it is the last item.
 fn find_item_end(
     source: &str,
     item: &YamlNode,
     next_item: Option<&YamlNode>,
     list_end: usize,
-) -> (usize, Vec<String>) {
+) -> ValueEnd {
     let end_of_comments = match next_item {
         Some(next) => line_start(source, dash_before(source, next)),
         None => list_end,

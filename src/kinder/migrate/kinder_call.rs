@@ -34,6 +34,22 @@ pub(super) enum DroppedFlag {
     Wait,
 }
 
+/// What a call of kinder does, as its first two words say.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Subcommand<'a> {
+    CreateCluster,
+    KubeadmInit,
+    KubeadmJoin,
+    KubeadmReset,
+    /// Any other action of `kinder do`.
+    OtherAction(&'a str),
+    Exec,
+    Copy,
+    ExportLogs,
+    DeleteCluster,
+    Other,
+}
+
 impl DroppedFlag {
     pub(super) fn note(self) -> &'static str {
         match self {
@@ -64,11 +80,7 @@ impl KinderCall {
             if arg == "--" {
                 call.trailing_args.extend(args.by_ref());
             } else if let Some(flag) = arg.strip_prefix("--") {
-                match flag.split_once('=') {
-                    Some((name, value)) => call.add_flag(name, value.to_owned()),
-                    None if SWITCHES.contains(&flag) => call.add_flag(flag, "true".into()),
-                    None => call.add_flag(flag, args.next().unwrap_or_default()),
-                }
+                call.parse_long_flag(flag, &mut args);
             } else if arg == "-v" {
                 call.add_flag("kubeadm-verbosity", args.next().unwrap_or_default());
             } else if let Some(level) = arg.strip_prefix("-v") {
@@ -80,11 +92,19 @@ impl KinderCall {
         Some(call)
     }
 
-    /// Records a flag of this kinder command.
-    ///
-    /// The command can only be replaced by a built-in step if that step supports every flag in `self.flags`. So flags
-    /// that have no effect on the cluster are kept out of `self.flags`. Some of them go into `self.dropped_flags`
-    /// instead, so that the user gets a note about them.
+    /// Reads `--NAME=VALUE`, `--SWITCH` or `--NAME VALUE`. `flag` is the argument without its dashes.
+    fn parse_long_flag(&mut self, flag: &str, following_args: &mut impl Iterator<Item = String>) {
+        if let Some((name, value)) = flag.split_once('=') {
+            self.add_flag(name, value.to_owned());
+        } else if SWITCHES.contains(&flag) {
+            self.add_flag(flag, "true".into());
+        } else {
+            self.add_flag(flag, following_args.next().unwrap_or_default());
+        }
+    }
+
+    /// Records a flag. A flag that has no effect on the cluster is dropped, so that a built-in step without that flag
+    /// can still replace the command.
     fn add_flag(&mut self, name: &str, value: String) {
         match name {
             "loglevel" => {}
@@ -101,8 +121,23 @@ impl KinderCall {
         }
     }
 
+    pub(super) fn subcommand(&self) -> Subcommand<'_> {
+        match self.first_two_words() {
+            ("create", "cluster") => Subcommand::CreateCluster,
+            ("do", "kubeadm-init") => Subcommand::KubeadmInit,
+            ("do", "kubeadm-join") => Subcommand::KubeadmJoin,
+            ("do", "kubeadm-reset") => Subcommand::KubeadmReset,
+            ("do", action) => Subcommand::OtherAction(action),
+            ("exec", _) => Subcommand::Exec,
+            ("cp", _) => Subcommand::Copy,
+            ("export", "logs") => Subcommand::ExportLogs,
+            ("delete", "cluster") => Subcommand::DeleteCluster,
+            _ => Subcommand::Other,
+        }
+    }
+
     /// Returns the first two positional arguments, such as `do` and `kubeadm-init`.
-    pub(super) fn subcommand(&self) -> (&str, &str) {
+    pub(super) fn first_two_words(&self) -> (&str, &str) {
         (self.positional(0), self.positional(1))
     }
 

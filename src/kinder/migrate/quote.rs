@@ -7,7 +7,7 @@ pub(super) fn quoted(text: &str) -> String {
     if needs_no_quotes(text) {
         text.to_owned()
     } else if text.chars().any(char::is_control) {
-        // a string of JSON is also one of YAML
+        // Control characters need escapes, and a JSON string is also a valid YAML string.
         serde_json::Value::from(text).to_string()
     } else {
         format!("'{}'", text.replace('\'', "''"))

@@ -6,17 +6,10 @@ use std::collections::BTreeSet;
 
 use thiserror::Error;
 
-use super::kinder_call::{DroppedFlag, KinderCall};
+use super::kinder_call::{DroppedFlag, KinderCall, Subcommand};
 use super::quote::{bracketed_list, number_or_text, quoted, quoted_in_brackets};
 use super::source_file::Command;
 
-// Subcommands of kinder, by their first two words.
-const CREATE_CLUSTER: (&str, &str) = ("create", "cluster");
-const DO_KUBEADM_INIT: (&str, &str) = ("do", "kubeadm-init");
-const DO_KUBEADM_JOIN: (&str, &str) = ("do", "kubeadm-join");
-const DO_KUBEADM_RESET: (&str, &str) = ("do", "kubeadm-reset");
-const EXPORT_LOGS: (&str, &str) = ("export", "logs");
-const DELETE_CLUSTER: (&str, &str) = ("delete", "cluster");
 /// Actions of `kinder do` that change the cluster, and that are not converted to a step.
 const ACTIONS_WITHOUT_STEP: [&str; 4] = [
     "kubeadm-upgrade",
@@ -83,7 +76,7 @@ pub(super) fn convert_commands(commands: &[Command]) -> Result<Steps, Obstacle> 
     check_init_follows_create(&kinder_calls)?;
 
     let mut cluster_keys = cluster_keys(create);
-    let has_join = find_position(&kinder_calls, DO_KUBEADM_JOIN).is_some();
+    let has_join = find_position(&kinder_calls, Subcommand::KubeadmJoin).is_some();
     if has_join {
         // Nodes join with a token by default in kinder, but with a discovery file in joinder.
         cluster_keys.push("discovery: token".into());
@@ -107,14 +100,14 @@ fn convert_command(command: &Command, cluster: &str) -> Result<Option<String>, O
 
 /// Checks that the calls include `kinder do kubeadm-init`, and that it comes after `kinder create cluster`.
 fn check_init_follows_create(calls: &[KinderCall]) -> Result<(), Obstacle> {
-    let init_position = find_position(calls, DO_KUBEADM_INIT).ok_or(Obstacle::NoInit)?;
-    match find_position(calls, CREATE_CLUSTER) {
+    let init_position = find_position(calls, Subcommand::KubeadmInit).ok_or(Obstacle::NoInit)?;
+    match find_position(calls, Subcommand::CreateCluster) {
         Some(create_position) if init_position < create_position => Err(Obstacle::InitBeforeCreate),
         _ => Ok(()),
     }
 }
 
-fn find_position(calls: &[KinderCall], subcommand: (&str, &str)) -> Option<usize> {
+fn find_position(calls: &[KinderCall], subcommand: Subcommand<'_>) -> Option<usize> {
     calls
         .iter()
         .position(|call| call.subcommand() == subcommand)
@@ -122,14 +115,15 @@ fn find_position(calls: &[KinderCall], subcommand: (&str, &str)) -> Option<usize
 
 /// The call `kinder create cluster`, of which there must be exactly one.
 fn find_only_create(calls: &[KinderCall]) -> Result<&KinderCall, Obstacle> {
-    let mut creates = calls
+    let creates: Vec<&KinderCall> = calls
         .iter()
-        .filter(|call| call.subcommand() == CREATE_CLUSTER);
-    let create = creates.next().ok_or(Obstacle::NoCluster)?;
-    if creates.next().is_some() {
-        Err(Obstacle::SeveralClusters)
-    } else {
-        Ok(create)
+        .filter(|call| call.subcommand() == Subcommand::CreateCluster)
+        .collect();
+
+    match creates[..] {
+        [] => Err(Obstacle::NoCluster),
+        [create] => Ok(create),
+        _ => Err(Obstacle::SeveralClusters),
     }
 }
 
@@ -155,10 +149,7 @@ fn cluster_keys(create: &KinderCall) -> Vec<String> {
 fn describe_differences(calls: &[KinderCall]) -> Vec<String> {
     let mut notes = Vec::new();
 
-    let mut kubeadm_calls = calls
-        .iter()
-        .filter(|call| matches!(call.subcommand(), DO_KUBEADM_INIT | DO_KUBEADM_JOIN));
-    if kubeadm_calls.any(|call| call.flag("copy-certs") != Some("auto")) {
+    if calls.iter().any(copies_certificates) {
         notes.push(
             "kubeadm uploads the certificates, as with --copy-certs=auto; kinder copied them"
                 .to_owned(),
@@ -167,28 +158,37 @@ fn describe_differences(calls: &[KinderCall]) -> Vec<String> {
 
     let dropped_flags: BTreeSet<&DroppedFlag> =
         calls.iter().flat_map(|call| &call.dropped_flags).collect();
-    notes.extend(dropped_flags.into_iter().map(|flag| flag.note().to_owned()));
+    for flag in dropped_flags {
+        notes.push(flag.note().to_owned());
+    }
     notes
 }
 
-/// Translates a command line of kinder, by its first two words, into one of joinder's built-in steps, as a line of YAML.
-/// `None` if the command does not change the cluster, and so can stay a command.
-///
-/// It is an error if the command changes the cluster in a way that no step does, or names another cluster than `cluster`.
+/// Returns whether a call is an init or a join for which kinder does not let kubeadm upload the certificates.
+fn copies_certificates(call: &KinderCall) -> bool {
+    let is_init_or_join = matches!(
+        call.subcommand(),
+        Subcommand::KubeadmInit | Subcommand::KubeadmJoin
+    );
+    is_init_or_join && call.flag("copy-certs") != Some("auto")
+}
+
+/// Translates a call of kinder into a built-in step, as a line of YAML. Returns `None` if the call does not change the
+/// cluster, and so can stay a command. `cluster` is the name of the workflow's cluster.
 fn convert_call(call: &KinderCall, cluster: &str) -> Result<Option<String>, Obstacle> {
     let step = match call.subcommand() {
-        CREATE_CLUSTER => "create: {}".to_owned(),
-        DO_KUBEADM_INIT => "init: {}".to_owned(),
-        DO_KUBEADM_JOIN => join_step(call)?,
-        DO_KUBEADM_RESET => reset_step(call)?,
-        ("exec", _) => exec_step(call)?,
-        ("cp", _) => copy_step(call)?,
-        EXPORT_LOGS => export_step(call)?,
-        DELETE_CLUSTER => "delete: {}".to_owned(),
-        ("do", action) if ACTIONS_WITHOUT_STEP.contains(&action) => {
+        Subcommand::CreateCluster => "create: {}".to_owned(),
+        Subcommand::KubeadmInit => "init: {}".to_owned(),
+        Subcommand::KubeadmJoin => join_step(call)?,
+        Subcommand::KubeadmReset => reset_step(call)?,
+        Subcommand::Exec => exec_step(call)?,
+        Subcommand::Copy => copy_step(call)?,
+        Subcommand::ExportLogs => export_step(call)?,
+        Subcommand::DeleteCluster => "delete: {}".to_owned(),
+        Subcommand::OtherAction(action) if ACTIONS_WITHOUT_STEP.contains(&action) => {
             return Err(Obstacle::Action(action.to_owned()));
         }
-        _ => return Ok(None),
+        Subcommand::OtherAction(_) | Subcommand::Other => return Ok(None),
     };
 
     check_flags(call, cluster)?;
@@ -198,22 +198,22 @@ fn convert_call(call: &KinderCall, cluster: &str) -> Result<Option<String>, Obst
 /// The flags, other than `--name`, that the call's step can express.
 fn supported_flags(call: &KinderCall) -> &'static [&'static str] {
     match call.subcommand() {
-        CREATE_CLUSTER => &[
+        Subcommand::CreateCluster => &[
             "image",
             "control-plane-nodes",
             "worker-nodes",
             "external-load-balancer",
         ],
-        DO_KUBEADM_INIT => &["copy-certs"],
-        DO_KUBEADM_JOIN => &["copy-certs", "only-node", "discovery-mode"],
-        DO_KUBEADM_RESET => &["only-node"],
+        Subcommand::KubeadmInit => &["copy-certs"],
+        Subcommand::KubeadmJoin => &["copy-certs", "only-node", "discovery-mode"],
+        Subcommand::KubeadmReset => &["only-node"],
         _ => &[],
     }
 }
 
 /// Fails if a call is about another cluster than `cluster`, or has a flag that joinder's step for it cannot express.
 fn check_flags(call: &KinderCall, cluster: &str) -> Result<(), Obstacle> {
-    let (first_word, second_word) = call.subcommand();
+    let (first_word, second_word) = call.first_two_words();
     let command = format!("{first_word} {second_word}");
     if call.cluster_name() != cluster {
         return Err(Obstacle::OtherCluster {
@@ -303,7 +303,8 @@ fn export_step(call: &KinderCall) -> Result<String, Obstacle> {
 /// would refer to other files.
 fn refuse_working_dir(call: &KinderCall) -> Result<(), Obstacle> {
     if call.has_working_dir {
-        Err(Obstacle::HasDir(call.subcommand().0.to_owned()))
+        let (command, _) = call.first_two_words();
+        Err(Obstacle::HasDir(command.to_owned()))
     } else {
         Ok(())
     }
@@ -336,11 +337,13 @@ fn node_selector(container: &str) -> Option<String> {
 
 /// Whether a text is just the Go template `{{ .env.ARTIFACTS }}`, with or without the dashes that trim space.
 fn is_artifacts_folder(text: &str) -> bool {
-    let expression = text
-        .trim()
-        .strip_prefix("{{")
-        .and_then(|rest| rest.strip_suffix("}}"));
-    expression.is_some_and(|expression| expression.trim_matches('-').trim() == ".env.ARTIFACTS")
+    let Some(after_braces) = text.trim().strip_prefix("{{") else {
+        return false;
+    };
+    let Some(expression) = after_braces.strip_suffix("}}") else {
+        return false;
+    };
+    expression.trim_matches('-').trim() == ".env.ARTIFACTS"
 }
 
 #[cfg(test)]

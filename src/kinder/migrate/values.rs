@@ -25,10 +25,8 @@ pub(super) enum ValueKind {
     Version,
 }
 
-/// Writes a key and its value from a kinder workflow as YAML for joinder's language, under the name `key` and without indentation.
-/// `kind` says how the value is used, which decides how it must be written.
-///
-/// If possible, the field's original lines are kept, with their comments. Otherwise it is written on one line from the parsed tree.
+/// Writes a field of a kinder workflow as YAML for joinder's language, under the name `key` and without indentation.
+/// If possible, the field keeps its original lines and comments.
 pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
     let value = &field.entry.node;
     // Keeping the lines would lose the blank lines at the end of a block scalar.
@@ -42,8 +40,8 @@ pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> Stri
     }
 }
 
-/// Returns the lines of a key and its value as they stand in a kinder workflow, without their indentation, and with two changes: the
-/// key is spelled as `key`, and whatever joinder's language would read differently in a value of this `kind` is replaced.
+/// Returns a field's original lines without their indentation. Its key becomes `key`, and its value is edited where
+/// joinder's language would read it differently.
 fn edit_original_lines(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
     let mut editor = Editor {
         source: field.source,
@@ -58,7 +56,7 @@ fn edit_original_lines(field: &Field<'_>, key: &str, kind: ValueKind) -> String 
     }
     editor.edit_value(&field.entry.node, key_range.end);
 
-    let edited_lines = editor.apply(field.range.clone());
+    let edited_lines = editor.into_edited_text(field.range.clone());
     let indentation = column(field.source, field.range.start);
     dedent(&edited_lines, indentation)
 }
@@ -73,6 +71,12 @@ struct Editor<'a> {
 struct Edit {
     range: Range<usize>,
     replacement: String,
+}
+
+impl Edit {
+    fn is_within(&self, range: &Range<usize>) -> bool {
+        range.start <= self.range.start && self.range.end <= range.end
+    }
 }
 
 /// How a scalar is written in a file.
@@ -111,8 +115,8 @@ impl Editor<'_> {
         }
     }
 
-    /// Records the edit, if any, that makes joinder's workflow language (YAML 1.2) read a scalar as kinder's (YAML 1.1) does. The edit
-    /// depends on how the scalar is written. `key_end` is the byte offset at which the scalar's key ends.
+    /// Records the edit, if any, that makes joinder (YAML 1.2) read a scalar as kinder (YAML 1.1) does. `key_end` is
+    /// the byte offset at which the scalar's key ends.
     fn edit_scalar(&mut self, node: &YamlNode, scalar: &YamlScalar, key_end: usize) {
         let start = node.position.start;
         let end = node.position.end;
@@ -186,13 +190,14 @@ impl Editor<'_> {
 
     /// Returns the source text in `range`, with the recorded edits applied. An edit is skipped if it lies outside that
     /// range, or overlaps an earlier one.
-    fn apply(mut self, range: Range<usize>) -> String {
+    fn into_edited_text(mut self, range: Range<usize>) -> String {
         self.edits.sort_by_key(|edit| edit.range.start);
 
         let mut text = String::new();
         let mut copied_until = range.start;
         for edit in &self.edits {
-            if edit.range.start >= copied_until && edit.range.end <= range.end {
+            let remaining = copied_until..range.end;
+            if edit.is_within(&remaining) {
                 text += &self.source[copied_until..edit.range.start];
                 text += &edit.replacement;
                 copied_until = edit.range.end;

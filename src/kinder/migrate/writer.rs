@@ -83,7 +83,7 @@ fn write_variables(
 /// Writes the variables in a workflow's `vars` or `env` map, and adds their names to `defined_names`. A variable that
 /// is already in `defined_names` is skipped, but the comments above it are still written.
 fn write_new_variables(map: &Field<'_>, defined_names: &mut BTreeSet<String>) -> String {
-    let mut text = join_lines(&map.comments) + &join_lines(map.comment_after_key());
+    let mut text = write_comments_of_key(map);
 
     for variable in map.fields() {
         text += &join_lines(&variable.comments);
@@ -95,6 +95,11 @@ fn write_new_variables(map: &Field<'_>, defined_names: &mut BTreeSet<String>) ->
         }
     }
     text
+}
+
+/// Writes the comments above a field's key, and the comment on the line of that key.
+fn write_comments_of_key(field: &Field<'_>) -> String {
+    join_lines(&field.comments) + &join_lines(field.comment_after_key())
 }
 
 struct TaskWriter<'a> {
@@ -134,14 +139,11 @@ impl TaskWriter<'_> {
     /// Writes the tasks of a file as items of a YAML list, with their comments. A task that imports another file is
     /// replaced by the tasks of that file.
     fn write_tasks(&mut self, file: &SourceFile) -> String {
-        let Some(tasks_field) = top_level_fields(file, self.layout)
-            .into_iter()
-            .find(|field| field.has_key("tasks"))
-        else {
+        let fields = top_level_fields(file, self.layout);
+        let Some(tasks_field) = fields.iter().find(|field| field.has_key("tasks")) else {
             return String::new();
         };
-        let mut text =
-            join_lines(&tasks_field.comments) + &join_lines(tasks_field.comment_after_key());
+        let mut text = write_comments_of_key(tasks_field);
 
         // `file.imports` has an entry for each task: the file that it imports, if any.
         let list = tasks_field.list_items();
@@ -173,11 +175,8 @@ impl TaskWriter<'_> {
     }
 
     /// Writes the next task of a kinder workflow as an item of a YAML list, in joinder's language.
-    ///
-    /// Its command is replaced if `self.steps` has a built-in step for it. The task gets a unique name, which joinder requires, and an
-    /// explicit timeout, because joinder's default is longer than kinder's.
     fn write_task(&mut self, task: &Item<'_>) -> String {
-        let step = self.steps.step_for_task(self.written_count);
+        let built_in_step = self.steps.step_for_task(self.written_count);
         self.written_count += 1;
 
         let old_name = text_value(task.node, "name");
@@ -188,13 +187,15 @@ impl TaskWriter<'_> {
             keys.push(TaskKey::added(format!("name: {new_name}\n")));
         }
         for field in &task.fields {
-            let converted_key = if field.has_key("name") {
-                convert_name_key(field, &old_name, &new_name)
+            if field.has_key("name") {
+                keys.extend(convert_name_key(field, &old_name, &new_name));
+            } else if let Some(step) = built_in_step {
+                keys.extend(translate_key_for_step(field, step));
             } else {
-                convert_key(field, step)
-            };
-            keys.extend(converted_key);
+                keys.extend(translate_key(field));
+            }
         }
+        // joinder's default timeout is longer than kinder's.
         if find_value(task.node, "timeout").is_none() {
             keys.push(TaskKey::added(DEFAULT_TIMEOUT.to_owned()));
         }
@@ -245,25 +246,20 @@ fn convert_name_key(field: &Field<'_>, old_name: &str, new_name: &str) -> Option
     })
 }
 
-/// Converts one key of a kinder task to joinder's language. Returns `None` if the key is dropped.
-///
-/// If the task's command is replaced by a built-in step, `step` is that step's line of YAML, such as `init: {}`. The
-/// line then replaces `cmd`, `args` is reduced to its comments, and `dir` is dropped.
-fn convert_key(field: &Field<'_>, step: Option<&str>) -> Option<TaskKey> {
-    let Some(step) = step else {
-        return translate_key(field);
-    };
-
+/// Translates one key of a task whose command is replaced by a built-in `step`, such as `init: {}`. Returns `None` if
+/// the key is dropped.
+fn translate_key_for_step(field: &Field<'_>, step: &str) -> Option<TaskKey> {
     match field.entry.key.to_ascii_lowercase().as_str() {
         "cmd" => Some(TaskKey::replacing(field, format!("{step}\n"))),
+        // The step includes the arguments, so only their comments stay.
         "args" => Some(TaskKey::replacing(field, String::new())),
         "dir" => None,
         _ => translate_key(field),
     }
 }
 
-/// Writes one key of a kinder task, with its value and comments, so that it means the same in joinder's language. kinder ignores the
-/// case of keys, whereas joinder needs their exact spelling. `None` for a key that joinder's tasks do not have.
+/// Translates one key of a kinder task, with its value and comments. kinder ignores the case of keys, whereas joinder
+/// needs their exact spelling. Returns `None` for a key that joinder's tasks do not have.
 fn translate_key(field: &Field<'_>) -> Option<TaskKey> {
     let (new_key, kind) = match field.entry.key.to_ascii_lowercase().as_str() {
         // kinder expands Go templates in these two, and takes other texts literally.
