@@ -6,7 +6,10 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-use super::case_files::{ReportFile, render_case_files, render_junit_file, render_run_files};
+use super::case_files::{
+    ReportFile, render_case_files, render_junit_file, render_junit_file_without_case,
+    render_run_files,
+};
 use super::ci::junit;
 use super::task_logs::TaskLogs;
 use crate::event::{Event, EventRecord};
@@ -34,7 +37,7 @@ pub(crate) struct ArtifactsWriter {
     ledger: Option<LedgerWriter>,
     junit_changes: usize,
     /// Whether the pages are left to the run that merges this one.
-    is_for_one_case: bool,
+    will_be_merged: bool,
     first_error: Option<io::Error>,
 }
 
@@ -47,7 +50,7 @@ impl ArtifactsWriter {
     /// For a case that is merged into the run in `dir` later. Until then, it has its own `events.jsonl` in `record_dir`.
     pub(crate) fn for_one_case(dir: &Path, record_dir: &Path) -> io::Result<Self> {
         Ok(Self {
-            is_for_one_case: true,
+            will_be_merged: true,
             ..Self::with_record_in(dir, record_dir)?
         })
     }
@@ -62,7 +65,7 @@ impl ArtifactsWriter {
             logs: TaskLogs::new(dir),
             ledger: None,
             junit_changes: 0,
-            is_for_one_case: false,
+            will_be_merged: false,
             first_error: None,
         })
     }
@@ -108,17 +111,14 @@ impl ArtifactsWriter {
         } = &entry.event
             && run.finished_cases.is_empty()
         {
-            self.write_file(ReportFile {
-                path: junit::FILE_NAME.into(),
-                content: junit::render_run_without_case(*exit_code, *duration),
-            });
+            self.write_file(render_junit_file_without_case(*exit_code, *duration));
         }
     }
 
     /// Writes the files about the whole run, and returns the folder. Fails with the first error
     /// that has occurred since the writer was created.
     pub(super) fn finish(&mut self, run: &RunState) -> Result<PathBuf, ArtifactsError> {
-        if !self.is_for_one_case {
+        if !self.will_be_merged {
             for file in render_run_files(run) {
                 self.write_file(file);
             }
@@ -135,15 +135,19 @@ impl ArtifactsWriter {
         Ok(self.dir.clone())
     }
 
+    /// Appends a case to the ledger, if there is one, and writes its page, trace and JUnit file.
     fn write_ended_case(&mut self, entry: &EventRecord, run: &RunState, case: &Case) {
         if let Some(ledger) = &mut self.ledger {
             let result = ledger.append(run, case);
             self.remember_error(result);
         }
-        if !self.is_for_one_case {
-            for file in render_case_files(run, case, entry.time) {
-                self.write_file(file);
-            }
+
+        // The run that merges this case writes its files.
+        if self.will_be_merged {
+            return;
+        }
+        for file in render_case_files(run, case, entry.time) {
+            self.write_file(file);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::case_queries::is_one_of_several_cases;
 use super::ci::junit;
@@ -9,6 +10,8 @@ use super::{html, trace};
 use crate::state::{Case, RunState};
 use crate::sys::clock::Stamp;
 use crate::sys::file::write_atomic;
+
+pub(super) const READABLE_BY_ALL: u32 = 0o644;
 
 pub(super) struct ReportFile {
     /// Relative to the run's folder.
@@ -26,7 +29,7 @@ impl ReportFile {
 
     /// Writes the file completely, or leaves the old one unchanged.
     pub(super) fn write_into(self, run_dir: &Path) -> io::Result<()> {
-        write_atomic(&run_dir.join(self.path), &self.content?, 0o644)
+        write_atomic(&run_dir.join(self.path), &self.content?, READABLE_BY_ALL)
     }
 }
 
@@ -55,6 +58,14 @@ pub(super) fn render_run_files(run: &RunState) -> Vec<ReportFile> {
 
 pub(super) fn render_junit_file(case: &Case, now: Stamp) -> ReportFile {
     ReportFile::in_case_folder(case, junit::FILE_NAME, junit::render_case(case, now))
+}
+
+/// The JUnit file of a run that ended before its first case.
+pub(super) fn render_junit_file_without_case(exit_code: u8, duration: Duration) -> ReportFile {
+    ReportFile {
+        path: junit::FILE_NAME.into(),
+        content: junit::render_run_without_case(exit_code, duration),
+    }
 }
 
 fn render_page_and_trace(run: &RunState, case: &Case) -> [ReportFile; 2] {

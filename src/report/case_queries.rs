@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::event::{Outcome, Verdict};
 use crate::state::{Case, CaseStatus, ExplainedVerdict, RunState, TaskRecord, TaskState};
+use crate::sys::clock::Stamp;
 use crate::text::style::join_counts;
 
 /// Whether the case's run has planned other cases too.
@@ -40,6 +41,22 @@ pub(super) fn was_interrupted(task: &TaskRecord) -> bool {
     )
 }
 
+/// Whether the task's step has succeeded. The task may still have failed an expectation.
+pub(super) fn has_step_passed(task: &TaskRecord) -> bool {
+    match &task.state {
+        TaskState::Ended { outcome, .. } => outcome.passed(),
+        TaskState::Waiting | TaskState::Running { .. } => false,
+    }
+}
+
+/// Whether the task was running at `time`.
+pub(super) fn was_running_at(task: &TaskRecord, time: Stamp) -> bool {
+    match task.run_time {
+        Some(run_time) => run_time.ending_by(time).contains(time),
+        None => false,
+    }
+}
+
 /// The task's timeout; `None` if it is unknown, because the record has no plan for the task.
 pub(super) fn task_timeout(task: &TaskRecord) -> Option<Duration> {
     if task.plan.timeout == Duration::MAX {
@@ -52,6 +69,18 @@ pub(super) fn task_timeout(task: &TaskRecord) -> Option<Duration> {
 /// Whether a verdict needs the user's attention. A known failure does not.
 pub(super) fn is_problem(verdict: Verdict) -> bool {
     matches!(verdict, Verdict::Inconclusive | Verdict::Fail)
+}
+
+/// Whether one of a task's expectations has failed without failing the case.
+pub(super) fn is_ignored_failure(task: &TaskRecord, check: &ExplainedVerdict) -> bool {
+    check.judgement.verdict == Verdict::Fail && task.ignores_failures()
+}
+
+/// The names of the invariants that have this verdict.
+pub(super) fn invariant_names(case: &Case, verdict: Verdict) -> Vec<String> {
+    case.invariants_with(verdict)
+        .map(|check| check.judgement.name.to_string())
+        .collect()
 }
 
 /// The verdicts on all expectations, each with its task.

@@ -1,45 +1,51 @@
 //! Why kubeadm has failed in a case, as the rows that all formats begin with.
 
+use super::case_queries::was_running_at;
 use crate::cause::Row;
 use crate::state::{Case, KubeadmFailure, TaskRecord};
 
-/// The rows about each failure in the case. Failures with the same rows, such as repeated attempts, stand once.
+/// The rows that explain each of kubeadm's failures in the case. Failures with the same rows, such as repeated
+/// attempts, are listed once.
 pub(super) fn rows_by_failure(case: &Case) -> Vec<Vec<Row>> {
-    distinct_rows(case, case.kubeadm_failures.iter())
+    distinct_explanations(case, case.kubeadm_failures.iter())
 }
 
-/// The same as text, for the failures during one task. Empty, or followed by a blank line.
+/// Explains why kubeadm has failed during a task, with a blank line after each failure. Empty if it has not failed.
 pub(super) fn describe_failures_in(case: &Case, task: &TaskRecord) -> String {
-    let in_task = case
+    let failures_in_task = case
         .kubeadm_failures
         .iter()
-        .filter(|KubeadmFailure { time, .. }| {
-            task.run_time
-                .is_some_and(|run_time| run_time.ending_by(*time).contains(*time))
-        });
+        .filter(|failure| was_running_at(task, failure.time));
 
-    distinct_rows(case, in_task)
-        .iter()
-        .map(|rows| Row::to_text(rows) + "\n")
-        .collect()
+    let mut text = String::new();
+    for rows in distinct_explanations(case, failures_in_task) {
+        text += &Row::to_text(&rows);
+        text.push('\n');
+    }
+    text
 }
 
-fn distinct_rows<'a>(
+fn distinct_explanations<'a>(
     case: &Case,
     failures: impl Iterator<Item = &'a KubeadmFailure>,
 ) -> Vec<Vec<Row>> {
-    let mut distinct = Vec::new();
-
+    let mut explanations = Vec::new();
     for failure in failures {
-        let mut rows = failure.diagnosis.rows();
-        for line in rows.iter_mut().flat_map(|row| &mut row.lines) {
-            *line = case.strip_cluster_name(line);
-        }
-
-        if !distinct.contains(&rows) {
-            distinct.push(rows);
+        let explanation = explain_failure(case, failure);
+        if !explanations.contains(&explanation) {
+            explanations.push(explanation);
         }
     }
+    explanations
+}
 
-    distinct
+/// The rows of a failure's diagnosis, with the cluster's name removed from the names of nodes.
+fn explain_failure(case: &Case, failure: &KubeadmFailure) -> Vec<Row> {
+    let mut rows = failure.diagnosis.rows();
+    for row in &mut rows {
+        for line in &mut row.lines {
+            *line = case.strip_cluster_name(line);
+        }
+    }
+    rows
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use super::case_files::READABLE_BY_ALL;
 use super::html::{COMPARISON_FILE, CaseWithRun, render_comparison};
 use crate::record::{RecordError, read_events};
 use crate::state::RunState;
@@ -64,14 +65,18 @@ fn pair_cases<'a>(
     cases: &'a [CaseWithRun],
     other_cases: &'a [CaseWithRun],
 ) -> Vec<(&'a CaseWithRun, &'a CaseWithRun)> {
-    if let ([only], [other_only]) = (cases, other_cases) {
+    if let [only] = cases
+        && let [other_only] = other_cases
+    {
         return vec![(only, other_only)];
     }
 
     let mut pairs = Vec::new();
     for recorded in cases {
-        let name = &recorded.case.name;
-        if let Some(other) = other_cases.iter().find(|other| other.case.name == *name) {
+        let with_same_name = other_cases
+            .iter()
+            .find(|other| other.case.name == recorded.case.name);
+        if let Some(other) = with_same_name {
             pairs.push((recorded, other));
         }
     }
@@ -84,8 +89,6 @@ fn write_comparison(
     recorded: &CaseWithRun,
     other: &CaseWithRun,
 ) -> Result<PathBuf, CompareError> {
-    const READABLE_BY_ALL: u32 = 0o644;
-
     let path = run_dir.join(&recorded.case.folder).join(COMPARISON_FILE);
     render_comparison(recorded, other)
         .and_then(|page| write_atomic(&path, &page, READABLE_BY_ALL))
@@ -111,7 +114,7 @@ impl RecordedRun {
             }
         })?;
 
-        // the case of a run that was killed has no end
+        // A run that was killed leaves a case without an end.
         if let Some(case) = &state.current_case {
             cases.push(CaseWithRun::new(&state, case));
         }
@@ -120,9 +123,10 @@ impl RecordedRun {
             case.run.finished = state.finished;
         }
 
+        let has_run_ended = state.finished.is_some();
         Ok(Self {
             cases,
-            warnings: warnings.messages(state.finished.is_some()),
+            warnings: warnings.messages(has_run_ended),
         })
     }
 }

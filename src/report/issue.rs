@@ -87,7 +87,12 @@ struct FailureSearch {
     run: RunState,
     highest_seq: u64,
     current_history: CaseHistory,
-    first_failed: Option<(Case, CaseHistory)>,
+    first_failed: Option<FailedCase>,
+}
+
+struct FailedCase {
+    case: Case,
+    history: CaseHistory,
 }
 
 impl FailureSearch {
@@ -110,15 +115,18 @@ impl FailureSearch {
             && let Some(case) = self.run.just_ended()
             && case.status() == CaseStatus::Failed
         {
-            self.first_failed = Some((case.clone(), std::mem::take(&mut self.current_history)));
+            self.first_failed = Some(FailedCase {
+                case: case.clone(),
+                history: std::mem::take(&mut self.current_history),
+            });
         }
     }
 
-    /// The first case that ended as failed. If no case did, the one that had already failed when
-    /// the run was killed.
+    /// The first case that ended as failed. If there is no such case, returns the case that had
+    /// already failed when the run was killed.
     fn first_failure(&self) -> Option<Failure<'_>> {
         let (case, history) = match &self.first_failed {
-            Some((case, history)) => (case, history),
+            Some(FailedCase { case, history }) => (case, history),
             None => (unfinished_failed_case(&self.run)?, &self.current_history),
         };
         Some(Failure {
@@ -143,7 +151,7 @@ struct CaseHistory {
     rows: Vec<HistoryRow>,
     kubeadm_lines_by_node: BTreeMap<String, VecDeque<String>>,
     /// The first node on which kubeadm failed.
-    failed_node: Option<String>,
+    first_failed_node: Option<String>,
 }
 
 struct HistoryRow {
@@ -156,10 +164,12 @@ impl CaseHistory {
     /// Adds a row if the event is the start or end of kubeadm, a change of etcd's membership, or a
     /// triggered fault. Lines of kubeadm's output are kept separately.
     fn apply(&mut self, entry: &EventRecord) {
+        let time = entry.time;
         match &entry.event {
             Event::KubeadmLine { node, line, .. } => self.add_kubeadm_line(node, line),
             Event::KubeadmStarted { node, argv } => {
-                self.add_row(entry.time, node, code_cell(&shell::command_line(argv)));
+                let command = code_cell(&shell::command_line(argv));
+                self.add_row(time, node, command);
             }
             Event::KubeadmFinished {
                 node,
@@ -168,14 +178,12 @@ impl CaseHistory {
                 duration,
                 ..
             } => {
-                if *exit_code != Some(0) {
-                    self.failed_node.get_or_insert_with(|| node.clone());
+                let has_failed = *exit_code != Some(0);
+                if has_failed && self.first_failed_node.is_none() {
+                    self.first_failed_node = Some(node.clone());
                 }
-                self.add_row(
-                    entry.time,
-                    node,
-                    describe_kubeadm_end(*exit_code, error.as_deref(), *duration),
-                );
+                let end = describe_kubeadm_end(*exit_code, error.as_deref(), *duration);
+                self.add_row(time, node, end);
             }
             Event::MemberMilestone {
                 id,
@@ -184,7 +192,7 @@ impl CaseHistory {
                 ..
             } => {
                 if let Some(change) = describe_membership_change(*milestone) {
-                    self.add_row(entry.time, name, format!("etcd: member {id} {change}"));
+                    self.add_row(time, name, format!("etcd: member {id} {change}"));
                 }
             }
             Event::FaultChanged {
@@ -192,11 +200,10 @@ impl CaseHistory {
                 description,
                 status: FaultStatus::Triggered { .. },
                 ..
-            } => self.add_row(
-                entry.time,
-                node,
-                format!("fault: {}", escape_markdown(description)),
-            ),
+            } => {
+                let fault = format!("fault: {}", escape_markdown(description));
+                self.add_row(time, node, fault);
+            }
             _ => {}
         }
     }
@@ -238,17 +245,18 @@ impl CaseHistory {
 /// any. Without an exit code, the command did not end by itself.
 fn describe_kubeadm_end(exit_code: Option<i32>, error: Option<&str>, duration: Duration) -> String {
     let duration = human_duration(duration);
-    match (error, exit_code) {
-        (None, Some(0)) => format!("kubeadm has finished after {duration}"),
-        (None, Some(code)) => format!("**kubeadm fails** after {duration} with exit code {code}"),
-        (None, None) => {
-            format!(
-                "**kubeadm has not finished** after {duration}: it is stopped, or its node is lost"
-            )
-        }
-        (Some(error), _) => format!(
+    if let Some(error) = error {
+        return format!(
             "**kubeadm fails** after {duration}: {}",
             escape_markdown(error)
+        );
+    }
+
+    match exit_code {
+        Some(0) => format!("kubeadm has finished after {duration}"),
+        Some(code) => format!("**kubeadm fails** after {duration} with exit code {code}"),
+        None => format!(
+            "**kubeadm has not finished** after {duration}: it is stopped, or its node is lost"
         ),
     }
 }
@@ -266,6 +274,11 @@ fn describe_membership_change(milestone: MemberMilestone) -> Option<&'static str
         | MemberMilestone::CaughtUp
         | MemberMilestone::ConnectionsOldEnough => None,
     }
+}
+
+struct FailedCheck<'a> {
+    task_name: &'a str,
+    judgement: &'a Judgement,
 }
 
 /// What an issue reports.
@@ -292,14 +305,18 @@ impl Failure<'_> {
         text
     }
 
-    /// Writes the section that lists the failed steps and the failed checks.
+    /// Writes the section that says why kubeadm has failed, and lists the failed steps and checks.
     fn write_what_happened(&self, text: &mut String) {
         text.push_str("#### What happened?\n\n");
 
         for rows in rows_by_failure(self.case) {
             let _ = writeln!(text, "{}", code_block(Row::to_text(&rows).trim_end()));
         }
+        self.write_failed_steps(text);
+        self.write_failed_checks(text);
+    }
 
+    fn write_failed_steps(&self, text: &mut String) {
         for task in &self.case.tasks {
             if task.failed()
                 && let Some(reason) = task.step_error()
@@ -312,11 +329,18 @@ impl Failure<'_> {
                 );
             }
         }
-        for (task, judgement) in self.failed_checks() {
+    }
+
+    fn write_failed_checks(&self, text: &mut String) {
+        for FailedCheck {
+            task_name,
+            judgement,
+        } in self.failed_checks()
+        {
             let _ = writeln!(
                 text,
                 "- {} / {}: wanted {}; saw {}",
-                self.quote(task),
+                self.quote(task_name),
                 self.quote(&judgement.name.to_string()),
                 self.quote(&judgement.expected),
                 self.quote(&judgement.actual)
@@ -324,17 +348,18 @@ impl Failure<'_> {
         }
     }
 
-    /// Writes the section that lists what each failed check expected, and that commands succeed if
-    /// one did not.
+    /// Writes the section that lists what was expected instead of each failure.
     fn write_what_was_expected(&self, text: &mut String) {
         text.push_str("\n#### What did you expect to happen?\n\n");
 
         let failed_checks = self.failed_checks();
-        if failed_checks.is_empty() || self.history.failed_node.is_some() {
+        let has_kubeadm_failed = self.history.first_failed_node.is_some();
+        // A case without a failed check has failed because of a step.
+        if has_kubeadm_failed || failed_checks.is_empty() {
             text.push_str("- every command succeeds\n");
         }
-        for (_, judgement) in failed_checks {
-            let _ = writeln!(text, "- {}", self.quote(&judgement.expected));
+        for check in failed_checks {
+            let _ = writeln!(text, "- {}", self.quote(&check.judgement.expected));
         }
     }
 
@@ -356,8 +381,7 @@ impl Failure<'_> {
             );
         }
 
-        let confirmed_command = self.confirmation.map(|known| known.command.as_str());
-        if let Some(command) = confirmed_command.or(self.case.repeat_command()) {
+        if let Some(command) = self.repeat_command() {
             let _ = write!(
                 text,
                 "\n[joinder]({}) repeats it:\n\n{}",
@@ -369,65 +393,75 @@ impl Failure<'_> {
 
     /// Writes the section that says in how many of its rounds the case has failed.
     fn write_failure_rate(&self, text: &mut String) {
-        let all_cases = self
-            .run
-            .finished_cases
-            .iter()
-            .chain(unfinished_failed_case(self.run));
-        let rounds =
-            all_cases.filter(|case| case.name_without_round() == self.case.name_without_round());
+        let failed = match self.confirmation {
+            Some(confirmation) => confirmation.run_count,
+            None => self.count_rounds(CaseStatus::Failed),
+        };
+        let total = failed + self.count_rounds(CaseStatus::Passed);
 
-        let mut failed = 0;
-        let mut passed = 0;
-        for round in rounds {
-            match round.status() {
-                CaseStatus::Failed => failed += 1,
-                CaseStatus::Passed => passed += 1,
-                _ => {}
-            }
-        }
-
-        if let Some(confirmation) = self.confirmation {
-            failed = confirmation.run_count;
-        }
-
-        let total: usize = failed + passed;
         let _ = writeln!(
             text,
             "\n#### Anything else we need to know?\n\nIt failed in {failed} of {total} runs."
         );
     }
 
-    /// Writes the end of kubeadm's output from the first node on which it failed, if there is one.
-    fn write_kubeadm_lines(&self, text: &mut String) {
-        if let Some(node) = &self.history.failed_node
-            && let Some(lines) = self.history.kubeadm_lines_by_node.get(node)
-        {
-            let mut folded = FoldedLog::default();
-            for line in lines {
-                folded.push(line, MAX_KUBEADM_LINES);
-            }
+    /// How many rounds of the failed case have this status in the run.
+    fn count_rounds(&self, status: CaseStatus) -> usize {
+        self.run
+            .finished_cases
+            .iter()
+            .chain(unfinished_failed_case(self.run))
+            .filter(|case| case.name_without_round() == self.case.name_without_round())
+            .filter(|round| round.status() == status)
+            .count()
+    }
 
-            let output = folded.to_texts().join("\n");
-            let _ = writeln!(
-                text,
-                "\nThe last lines of kubeadm on {}:\n\n{}",
-                self.quote(node),
-                code_block(&output)
-            );
+    fn repeat_command(&self) -> Option<&str> {
+        match self.confirmation {
+            Some(confirmation) => Some(&confirmation.command),
+            None => self.case.repeat_command(),
         }
     }
 
-    /// The expectations and invariants that make the case fail, each with the name of its task.
-    fn failed_checks(&self) -> Vec<(&str, &Judgement)> {
+    /// Writes the end of kubeadm's output from the first node on which it failed, if there is one.
+    fn write_kubeadm_lines(&self, text: &mut String) {
+        let Some(node) = &self.history.first_failed_node else {
+            return;
+        };
+        let Some(lines) = self.history.kubeadm_lines_by_node.get(node) else {
+            return;
+        };
+
+        let mut last_lines = FoldedLog::default();
+        for line in lines {
+            last_lines.push(line, MAX_KUBEADM_LINES);
+        }
+
+        let output = last_lines.to_texts().join("\n");
+        let _ = writeln!(
+            text,
+            "\nThe last lines of kubeadm on {}:\n\n{}",
+            self.quote(node),
+            code_block(&output)
+        );
+    }
+
+    /// The expectations and invariants that make the case fail.
+    fn failed_checks(&self) -> Vec<FailedCheck<'_>> {
         let mut checks = Vec::new();
         for (task, verdict) in task_verdicts(self.case) {
             if verdict.judgement.verdict == Verdict::Fail && !task.ignores_failures() {
-                checks.push((task.plan.name.as_str(), &verdict.judgement));
+                checks.push(FailedCheck {
+                    task_name: &task.plan.name,
+                    judgement: &verdict.judgement,
+                });
             }
         }
         for verdict in self.case.invariants_with(Verdict::Fail) {
-            checks.push((INVARIANTS_TASK, &verdict.judgement));
+            checks.push(FailedCheck {
+                task_name: INVARIANTS_TASK,
+                judgement: &verdict.judgement,
+            });
         }
         checks
     }
@@ -445,13 +479,7 @@ impl Failure<'_> {
             return "Not recorded: the workflow only runs commands.".to_owned();
         }
 
-        let versions = if kubernetes.is_empty() {
-            format!("etcd {etcd}")
-        } else if etcd.is_empty() {
-            kubernetes.clone()
-        } else {
-            format!("{kubernetes}, etcd {etcd}")
-        };
+        let versions = join_versions(kubernetes, etcd);
         let custom = prefix_unless_empty(", with a custom ", &customizations.join(" and "));
         let engine = match &self.run.info {
             Some(info) => info.engine.as_str(),
@@ -468,6 +496,17 @@ impl Failure<'_> {
     /// Escapes text for Markdown, and removes the cluster's name from the names of nodes in it.
     fn quote(&self, text: &str) -> String {
         escape_markdown(&self.case.strip_cluster_name(text))
+    }
+}
+
+/// Such as `v1.36.3, etcd 3.6.16`. A version that is empty is left out.
+fn join_versions(kubernetes: &str, etcd: &str) -> String {
+    if kubernetes.is_empty() {
+        format!("etcd {etcd}")
+    } else if etcd.is_empty() {
+        kubernetes.to_owned()
+    } else {
+        format!("{kubernetes}, etcd {etcd}")
     }
 }
 

@@ -25,10 +25,12 @@ pub(super) fn format_go_duration(duration: Duration) -> String {
     let minutes = total_seconds / 60 % 60;
     let exact_seconds = format!("{}.{:09}", total_seconds % 60, duration.subsec_nanos());
     let seconds = exact_seconds.trim_end_matches('0').trim_end_matches('.');
-    match (hours, minutes) {
-        (0, 0) => format!("{seconds}s"),
-        (0, _) => format!("{minutes}m{seconds}s"),
-        _ => format!("{hours}h{minutes}m{seconds}s"),
+    if hours > 0 {
+        format!("{hours}h{minutes}m{seconds}s")
+    } else if minutes > 0 {
+        format!("{minutes}m{seconds}s")
+    } else {
+        format!("{seconds}s")
     }
 }
 

@@ -7,56 +7,61 @@ use crate::state::{Case, ClusterState, NodeState};
 use crate::sys::clock::human_duration;
 use crate::text::style::make_printable;
 
-const COLUMNS: [(&str, Timing); 7] = [
-    (
-        "create",
-        Timing::Operation {
+struct Column {
+    title: &'static str,
+    timing: Timing,
+}
+
+const COLUMNS: [Column; 7] = [
+    Column {
+        title: "create",
+        timing: Timing::Operation {
             on_node: Operation::CreateNode,
             on_cluster: Operation::CreateNodes,
         },
-    ),
-    (
-        "boot",
-        Timing::Operation {
+    },
+    Column {
+        title: "boot",
+        timing: Timing::Operation {
             on_node: Operation::Boot,
             on_cluster: Operation::Boot,
         },
-    ),
-    (
-        "init",
-        Timing::Operation {
+    },
+    Column {
+        title: "init",
+        timing: Timing::Operation {
             on_node: Operation::Init,
             on_cluster: Operation::Init,
         },
-    ),
-    (
-        "join",
-        Timing::Operation {
+    },
+    Column {
+        title: "join",
+        timing: Timing::Operation {
             on_node: Operation::Join,
             on_cluster: Operation::AllJoins,
         },
-    ),
-    (
-        "ready",
-        Timing::Operation {
+    },
+    Column {
+        title: "ready",
+        timing: Timing::Operation {
             on_node: Operation::WaitForReady,
             on_cluster: Operation::WaitForReady,
         },
-    ),
-    (
-        "→started",
-        Timing::Member {
+    },
+    Column {
+        title: "→started",
+        timing: Timing::Member {
             from: MemberMilestone::Announced,
             to: MemberMilestone::Started,
         },
-    ),
-    (
-        "→promoted",
-        Timing::Member {
+    },
+    Column {
+        title: "→promoted",
+        timing: Timing::Member {
             from: MemberMilestone::Started,
             to: MemberMilestone::Promoted,
         },
-    ),
+    },
 ];
 
 /// What a column measures.
@@ -107,7 +112,14 @@ pub(super) struct NodeTimes {
 
 struct TimesRow {
     name: String,
-    times: [Option<Duration>; COLUMNS.len()],
+    /// Only those that were measured, in the order of their columns.
+    times: Vec<TimeCell>,
+}
+
+struct TimeCell {
+    /// The title of its column.
+    column: &'static str,
+    time: Duration,
 }
 
 pub(super) struct Measurement<'a> {
@@ -122,17 +134,16 @@ impl NodeTimes {
     pub(super) fn new(cluster: &ClusterState, case: &Case) -> Self {
         let mut rows = Vec::new();
         for (name, node) in cluster.sorted_nodes() {
-            rows.push(TimesRow {
-                name: make_printable(case.short_node_name(name)),
-                times: COLUMNS.map(|(_, timing)| timing.for_node(cluster, name, node)),
-            });
+            let label = make_printable(case.short_node_name(name));
+            rows.push(TimesRow::new(label, |timing| {
+                timing.for_node(cluster, name, node)
+            }));
         }
-        rows.push(TimesRow {
-            name: "all".to_owned(),
-            times: COLUMNS.map(|(_, timing)| timing.for_cluster(case)),
-        });
+        rows.push(TimesRow::new("all".to_owned(), |timing| {
+            timing.for_cluster(case)
+        }));
 
-        rows.retain(|row| row.times.iter().any(Option::is_some));
+        rows.retain(|row| !row.times.is_empty());
         Self { rows }
     }
 
@@ -143,23 +154,12 @@ impl NodeTimes {
             return Vec::new();
         }
 
-        let columns: Vec<usize> = (0..COLUMNS.len())
-            .filter(|&column| self.has_value_in(column))
-            .collect();
+        let titles = self.titles_of_used_columns();
         let mut headers = vec!["node".to_owned()];
-        for &column in &columns {
-            let (title, _) = COLUMNS[column];
-            headers.push(title.to_owned());
-        }
+        headers.extend(titles.iter().map(ToString::to_string));
 
         let mut table = vec![headers];
-        for row in &self.rows {
-            let mut cells = vec![row.name.clone()];
-            for &column in &columns {
-                cells.push(row.times[column].map_or("-".into(), human_duration));
-            }
-            table.push(cells);
-        }
+        table.extend(self.rows.iter().map(|row| row.to_cells(&titles)));
         table
     }
 
@@ -167,20 +167,59 @@ impl NodeTimes {
     pub(super) fn measurements(&self) -> Vec<Measurement<'_>> {
         let mut measurements = Vec::new();
         for row in &self.rows {
-            for ((column, _), time) in COLUMNS.into_iter().zip(row.times) {
-                if let Some(time) = time {
-                    measurements.push(Measurement {
-                        node: &row.name,
-                        column,
-                        time,
-                    });
-                }
+            for cell in &row.times {
+                measurements.push(Measurement {
+                    node: &row.name,
+                    column: cell.column,
+                    time: cell.time,
+                });
             }
         }
         measurements
     }
 
-    fn has_value_in(&self, column: usize) -> bool {
-        self.rows.iter().any(|row| row.times[column].is_some())
+    fn titles_of_used_columns(&self) -> Vec<&'static str> {
+        COLUMNS
+            .iter()
+            .map(|column| column.title)
+            .filter(|title| self.has_value_in(title))
+            .collect()
+    }
+
+    fn has_value_in(&self, column: &str) -> bool {
+        self.rows.iter().any(|row| row.time_in(column).is_some())
+    }
+}
+
+impl TimesRow {
+    /// A row with the time that `measure` finds for each column.
+    fn new(name: String, measure: impl Fn(Timing) -> Option<Duration>) -> Self {
+        let mut times = Vec::new();
+        for column in COLUMNS {
+            if let Some(time) = measure(column.timing) {
+                times.push(TimeCell {
+                    column: column.title,
+                    time,
+                });
+            }
+        }
+        Self { name, times }
+    }
+
+    fn time_in(&self, column: &str) -> Option<Duration> {
+        let cell = self.times.iter().find(|cell| cell.column == column)?;
+        Some(cell.time)
+    }
+
+    /// The row's name, followed by its time in each of these columns, or `-` if it has no time there.
+    fn to_cells(&self, columns: &[&str]) -> Vec<String> {
+        let mut cells = vec![self.name.clone()];
+        for column in columns {
+            match self.time_in(column) {
+                Some(time) => cells.push(human_duration(time)),
+                None => cells.push("-".to_owned()),
+            }
+        }
+        cells
     }
 }

@@ -29,16 +29,28 @@ pub(super) fn leader_node<'a>(cluster: &'a ClusterState, term: &LeaderTerm) -> O
     member.node.as_deref()
 }
 
-/// The name of each phase of a kubeadm command with its time. A phase lasts until the next one
-/// begins, so the last one has no end.
-pub(super) fn kubeadm_phases(run: &KubeadmRun) -> impl Iterator<Item = (&str, OpenTimeRange)> {
-    run.phases
-        .iter()
-        .enumerate()
-        .map(|(index, (phase, start))| {
-            let end = run.phases.get(index + 1).map(|(_, next_start)| *next_start);
-            (phase.as_str(), OpenTimeRange { start: *start, end })
-        })
+pub(super) struct Phase<'a> {
+    pub(super) name: &'a str,
+    pub(super) period: OpenTimeRange,
+}
+
+/// The phases of a kubeadm command. A phase lasts until the next one begins, so the last one has no
+/// end.
+pub(super) fn kubeadm_phases(run: &KubeadmRun) -> Vec<Phase<'_>> {
+    let mut phases: Vec<Phase<'_>> = Vec::new();
+    for (name, start) in &run.phases {
+        if let Some(previous) = phases.last_mut() {
+            previous.period.end = Some(*start);
+        }
+        phases.push(Phase {
+            name,
+            period: OpenTimeRange {
+                start: *start,
+                end: None,
+            },
+        });
+    }
+    phases
 }
 
 /// The timed parts of the node's joins, and the whole joins.
@@ -54,14 +66,31 @@ pub(super) fn milestone_time(member: &MemberHistory, milestone: MemberMilestone)
     Some(member.observation_of(milestone)?.time)
 }
 
-pub(super) fn milestones_by_time(member: &MemberHistory) -> Vec<(Stamp, MemberMilestone)> {
-    let mut milestones: Vec<(Stamp, MemberMilestone)> = member
-        .milestones
-        .iter()
-        .map(|(milestone, observation)| (observation.time, *milestone))
-        .collect();
-    milestones.sort();
-    milestones
+/// A milestone of a member, with the time from reaching it until reaching the next one.
+pub(super) struct MilestonePeriod {
+    pub(super) milestone: MemberMilestone,
+    pub(super) period: OpenTimeRange,
+}
+
+/// The milestones that a member has reached, the earliest first. The period of the last one has no end.
+pub(super) fn milestone_periods(member: &MemberHistory) -> Vec<MilestonePeriod> {
+    let mut reached = Vec::new();
+    for (&milestone, observation) in &member.milestones {
+        reached.push((observation.time, milestone));
+    }
+    reached.sort();
+
+    let mut periods: Vec<MilestonePeriod> = Vec::new();
+    for (start, milestone) in reached {
+        if let Some(previous) = periods.last_mut() {
+            previous.period.end = Some(start);
+        }
+        periods.push(MilestonePeriod {
+            milestone,
+            period: OpenTimeRange { start, end: None },
+        });
+    }
+    periods
 }
 
 /// The time during which the member was a learner: from being added until its promotion or removal.

@@ -53,11 +53,12 @@ fn replay_and_write_cases(dir: &Path, run: &mut RunState) -> Result<Vec<String>,
     let warnings = read_events(dir, |entry| {
         run.apply(entry);
         last_event_time = entry.time;
-        // Write each case's files as soon as it ends, because those of a thousand cases do not fit
-        // into memory. After an error, nothing more is written.
-        if let Some(case) = run.just_ended()
-            && write_result.is_ok()
-        {
+        if write_result.is_err() {
+            return;
+        }
+        // Each case is written as soon as it ends, because the files of a thousand cases do not fit
+        // into memory.
+        if let Some(case) = run.just_ended() {
             write_result = write_files(dir, render_case_files(run, case, entry.time));
         }
     })?;

@@ -127,19 +127,29 @@ impl Reporter {
     /// Updates what changes without an event: warns of tasks that have become slow, and redraws the
     /// live view with the current times.
     fn refresh(&mut self, now: Stamp) {
+        // A merged case has already ended when its events arrive.
         if self.merged.is_none() {
-            for notice in self.slow_tasks.take_new_notices(&self.run, now) {
-                self.print(&render_notice(&notice, now, &self.run, self.mode));
-            }
+            self.warn_of_slow_tasks(now);
         }
+        self.redraw_live_view(now);
+    }
 
-        if let Output::Live(view) = &self.output {
-            let frame = match &self.merged {
-                Some(merged) => merged.render_frame(&self.run, now, view.size()),
-                None => render_frame(&self.run, now, view.size()),
-            };
-            view.draw(paint_lines(&frame, self.mode.use_colour));
+    fn warn_of_slow_tasks(&mut self, now: Stamp) {
+        for notice in self.slow_tasks.take_new_notices(&self.run, now) {
+            self.print(&render_notice(&notice, now, &self.run, self.mode));
         }
+    }
+
+    fn redraw_live_view(&self, now: Stamp) {
+        let Output::Live(view) = &self.output else {
+            return;
+        };
+
+        let frame = match &self.merged {
+            Some(merged) => merged.render_frame(&self.run, now, view.size()),
+            None => render_frame(&self.run, now, view.size()),
+        };
+        view.draw(paint_lines(&frame, self.mode.use_colour));
     }
 
     /// Ends the output of a run: removes the live view, completes the artifacts, and prints the
@@ -157,15 +167,24 @@ impl Reporter {
         let summary = render_summary(&self.run, artifacts.as_ref(), self.mode.use_colour);
         self.print_escaped(&summary);
 
-        if self.mode.reader == LogReader::GitHub
-            && let Some(path) = env::var("GITHUB_STEP_SUMMARY")
-            && let Err(error) = append_to_file(&path, &github::render_step_summary(&self.run))
-        {
+        if self.mode.reader == LogReader::GitHub {
+            self.write_github_summary();
+        }
+        artifacts
+    }
+
+    /// Appends the run's result to the summary page of the job in GitHub Actions.
+    fn write_github_summary(&mut self) {
+        let Some(path) = env::var("GITHUB_STEP_SUMMARY") else {
+            return;
+        };
+
+        let summary = github::render_step_summary(&self.run);
+        if let Err(error) = append_to_file(&path, &summary) {
             self.print_escaped(&format!(
                 "warning: cannot append to GITHUB_STEP_SUMMARY ({path}): {error}\n"
             ));
         }
-        artifacts
     }
 
     /// Prints text so that a CI system cannot take any of it for a command.

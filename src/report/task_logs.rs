@@ -11,7 +11,7 @@ use super::optional_text::suffix_unless_empty;
 use super::task_names::{kinder_log_file_name, log_file_name, numbered_name};
 use crate::event::{Event, EventRecord, Outcome, TaskPlan};
 use crate::state::{Case, ExplainedVerdict, TaskRecord, TaskState};
-use crate::sys::clock::human_duration;
+use crate::sys::clock::{Stamp, human_duration};
 use crate::text::style::{make_printable, one_line, verdict_label};
 
 const RULE_WIDTH: usize = 80;
@@ -64,24 +64,34 @@ impl TaskLogs {
                 line,
                 ..
             } => self.write_line(*task_index, node, line)?,
-            Event::KubeadmStarted { node, argv } => {
-                // kubeadm's events name their node but not their task, so remember the task for the
-                // lines that follow.
-                let subcommand = argv.get(1).map_or("", String::as_str);
-                if let Some(index) = task_running_kubeadm(case, subcommand) {
-                    self.kubeadm_tasks.insert(node.clone(), index);
-                    self.write_line(index, node, &format!("$ {}", argv.join(" ")))?;
-                }
-            }
-            Event::KubeadmLine { node, line, .. } => {
-                if let Some(&index) = self.kubeadm_tasks.get(node) {
-                    self.write_line(index, node, line)?;
-                }
-            }
+            Event::KubeadmStarted { node, argv } => self.write_kubeadm_start(case, node, argv)?,
+            Event::KubeadmLine { node, line, .. } => self.write_kubeadm_line(node, line)?,
             Event::TaskFinished { index, .. } => self.close_log(*index, case)?,
             _ => {}
         }
         Ok(())
+    }
+
+    /// Writes kubeadm's command line into the log of the task that runs it. kubeadm's events name their
+    /// node but not their task, so the task is remembered for the lines that follow.
+    fn write_kubeadm_start(&mut self, case: &Case, node: &str, argv: &[String]) -> io::Result<()> {
+        let subcommand = match argv {
+            [_program, subcommand, ..] => subcommand.as_str(),
+            _ => "",
+        };
+        let Some(task_index) = task_running_kubeadm(case, subcommand) else {
+            return Ok(());
+        };
+
+        self.kubeadm_tasks.insert(node.to_owned(), task_index);
+        self.write_line(task_index, node, &format!("$ {}", argv.join(" ")))
+    }
+
+    fn write_kubeadm_line(&mut self, node: &str, line: &str) -> io::Result<()> {
+        match self.kubeadm_tasks.get(node) {
+            Some(&task_index) => self.write_line(task_index, node, line),
+            None => Ok(()),
+        }
     }
 
     /// Creates the log file of a task that has just started, and writes its header. A workflow in
@@ -97,39 +107,32 @@ impl TaskLogs {
             LogFormat::Kinder => kinder_log_file_name(task.index, &task.name),
         };
 
-        let dir = self.run_dir.join(&case.folder);
-        fs::create_dir_all(&dir)?;
-        let path = dir.join(file_name);
-        let mut file = File::create(&path).map_err(|error| {
-            io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-        })?;
-
+        let mut file = create_file_in(&self.run_dir.join(&case.folder), &file_name)?;
         file.write_all(render_header(task, format).as_bytes())?;
         self.logs_by_task
             .insert(task.index, OpenLog { file, format });
         Ok(())
     }
 
-    /// Appends a line of output to a task's log, if that is open. In joinder's format, the node's
-    /// name comes first unless it is empty, and control characters are made visible.
+    /// Appends a line of output to a task's log, if that is open.
     fn write_line(&mut self, task_index: usize, node: &str, line: &str) -> io::Result<()> {
         let Some(log) = self.logs_by_task.get_mut(&task_index) else {
             return Ok(());
         };
-        if log.format == LogFormat::Kinder {
-            return writeln!(log.file, "{line}");
+        match log.format {
+            LogFormat::Kinder => writeln!(log.file, "{line}"),
+            LogFormat::Joinder => log
+                .file
+                .write_all(render_output_line(node, line).as_bytes()),
         }
-
-        let prefix = suffix_unless_empty(&one_line(node), ": ");
-        // Tabs stay: they indent stack traces and are harmless.
-        let parts: Vec<String> = line.split('\t').map(one_line).collect();
-        let text = format!("{prefix}{}\n", parts.join("\t"));
-        log.file.write_all(text.as_bytes())
     }
 
+    /// Closes a task's log. In joinder's format, it ends with the task's result.
     fn close_log(&mut self, task_index: usize, case: &Case) -> io::Result<()> {
-        if let Some(mut log) = self.logs_by_task.remove(&task_index)
-            && log.format == LogFormat::Joinder
+        let Some(mut log) = self.logs_by_task.remove(&task_index) else {
+            return Ok(());
+        };
+        if log.format == LogFormat::Joinder
             && let Some(task) = find_task(case, task_index)
         {
             log.file.write_all(render_footer(task).as_bytes())?;
@@ -138,23 +141,52 @@ impl TaskLogs {
     }
 }
 
+/// Creates a file, and its folder if needed.
+fn create_file_in(dir: &Path, file_name: &str) -> io::Result<File> {
+    fs::create_dir_all(dir)?;
+    let path = dir.join(file_name);
+    File::create(&path)
+        .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
+}
+
+/// A line of output as `NODE: LINE`, with control characters made visible. `node` may be empty.
+fn render_output_line(node: &str, line: &str) -> String {
+    let prefix = suffix_unless_empty(&one_line(node), ": ");
+    // Tabs stay: they indent stack traces and are harmless.
+    let parts: Vec<String> = line.split('\t').map(one_line).collect();
+    format!("{prefix}{}\n", parts.join("\t"))
+}
+
+/// A task that may have started kubeadm. Candidates are compared field by field, and the greatest
+/// is the most likely.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    mentions_subcommand: bool,
+    began: Stamp,
+    task_index: usize,
+}
+
 /// The index of the running task that has most likely started kubeadm with this subcommand, such as
-/// `join`. A task whose summary mentions the subcommand is preferred, and then the one that started
-/// last. Groups are skipped, because they only wait for their tasks.
+/// `join`.
 fn task_running_kubeadm(case: &Case, subcommand: &str) -> Option<usize> {
     let mut candidates = Vec::new();
     for task in &case.tasks {
-        if let TaskState::Running { began } = task.state
-            && !is_group(case, task)
-        {
-            candidates.push((&task.plan, began));
+        let TaskState::Running { began } = task.state else {
+            continue;
+        };
+        // A group only waits for its tasks.
+        if is_group(case, task) {
+            continue;
         }
+        candidates.push(Candidate {
+            mentions_subcommand: task.plan.summary.contains(subcommand),
+            began,
+            task_index: task.plan.index,
+        });
     }
 
-    let (best, _) = candidates
-        .into_iter()
-        .max_by_key(|(plan, began)| (plan.summary.contains(subcommand), *began, plan.index))?;
-    Some(best.index)
+    let most_likely = candidates.into_iter().max()?;
+    Some(most_likely.task_index)
 }
 
 /// The start of a task's log: its name, description and settings between two lines of dashes.

@@ -31,25 +31,31 @@ pub(super) fn log_file_name(index: usize, name: &str) -> String {
     format!("task-{index:02}-{}-log.txt", sanitize(name))
 }
 
-/// Makes a task's name safe for a shell, a path and an archive: each run of unusual characters
-/// becomes one `-`, and a long name is cut off.
+/// Makes a task's name safe for a shell, a path and an archive, and cuts off a long one. For
+/// example, `join (cp2, cp3)` becomes `join-cp2-cp3`.
 fn sanitize(name: &str) -> String {
-    let mut sanitized = String::new();
-    for c in name.chars() {
-        if sanitized.len() >= MAX_NAME_BYTES {
-            break;
-        }
-        if c.is_ascii_alphanumeric() || "._".contains(c) {
-            sanitized.push(c);
-        } else if !sanitized.ends_with('-') {
-            sanitized.push('-');
-        }
-    }
+    let mut sanitized = replace_unusual_characters(name);
+    sanitized.truncate(MAX_NAME_BYTES);
 
-    match sanitized.trim_matches(['.', '-']) {
-        "" => "unnamed".into(),
-        trimmed => trimmed.into(),
+    let trimmed = sanitized.trim_matches(['.', '-']);
+    if trimmed.is_empty() {
+        "unnamed".into()
+    } else {
+        trimmed.into()
     }
+}
+
+/// Keeps ASCII letters, digits, `.` and `_`, and replaces each run of other characters with one `-`.
+fn replace_unusual_characters(name: &str) -> String {
+    let mut replaced = String::new();
+    for c in name.chars() {
+        if c.is_ascii_alphanumeric() || c == '.' || c == '_' {
+            replaced.push(c);
+        } else if !replaced.ends_with('-') {
+            replaced.push('-');
+        }
+    }
+    replaced
 }
 
 #[cfg(test)]

@@ -5,12 +5,13 @@ use std::io;
 use serde_json::{Value, json};
 
 use super::periods::{
-    join_spans, kubeadm_phases, leader_node, leader_terms, milestones_by_time, span_range,
+    MilestonePeriod, join_spans, kubeadm_phases, leader_node, leader_terms, milestone_periods,
+    span_range,
 };
-use crate::event::{CallKind, MemberId, MemberMilestone, Operation};
+use crate::event::{CallKind, Judgement, MemberId, MemberMilestone, Operation};
 use crate::state::{
-    CallSummary, Case, ClusterState, KubeadmRun, Measure, MemberHistory, NodeState, RunState,
-    TaskRecord,
+    CallSummary, Case, ClusterState, KubeadmRun, LeaderTerm, Measure, MemberHistory, NodeState,
+    RunState, TaskRecord,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
@@ -25,6 +26,9 @@ const FIRST_NODE_PID: usize = 10;
 /// Threads of the cluster.
 const LEADER_TID: usize = 1;
 const FIRST_TASK_TID: usize = 10;
+
+/// Threads of the clients.
+const FIRST_CLIENT_TID: usize = 1;
 
 /// Threads of a node.
 const KUBEADM_TID: usize = 1;
@@ -114,16 +118,19 @@ impl TraceBuilder<'_> {
         self.add_slice(thread, &task.plan.name, range, &args);
 
         for verdict in &task.verdicts {
-            let judgement = &verdict.judgement;
-            let name = format!("{}: {}", verdict_label(judgement.verdict), judgement.name);
-            let args = json!({
-                "verdict": judgement.verdict,
-                "wanted": judgement.expected,
-                "saw": judgement.actual,
-                "events": judgement.evidence,
-            });
-            self.add_instant(thread, &name, range.end, &args);
+            self.add_verdict(thread, &verdict.judgement, range.end);
         }
+    }
+
+    fn add_verdict(&mut self, thread: Thread, judgement: &Judgement, time: Stamp) {
+        let name = format!("{}: {}", verdict_label(judgement.verdict), judgement.name);
+        let args = json!({
+            "verdict": judgement.verdict,
+            "wanted": judgement.expected,
+            "saw": judgement.actual,
+            "events": judgement.evidence,
+        });
+        self.add_instant(thread, &name, time, &args);
     }
 
     /// Adds a thread with one slice for each Raft term, named after the term's leader.
@@ -134,16 +141,21 @@ impl TraceBuilder<'_> {
 
         let thread = self.add_thread(CLUSTER_PID, LEADER_TID, "leader");
         for (term, period) in leader_terms(self.cluster) {
-            let leader = if let Some(node) = leader_node(self.cluster, term) {
-                self.case.short_node_name(node).to_owned()
-            } else if let Some(member_id) = term.leader {
-                member_id.to_string()
-            } else {
-                "no leader".to_owned()
-            };
+            let leader = self.leader_name(term);
             // As in etcd, the ID 0 stands for no leader.
             let args = json!({"term": term.term, "member": term.leader.unwrap_or_default()});
             self.add_slice(thread, &leader, period.ending_by(self.cluster.now), &args);
+        }
+    }
+
+    /// The name of the node that leads in this term, or the ID of its member if the node is unknown.
+    fn leader_name(&self, term: &LeaderTerm) -> String {
+        let Some(member_id) = term.leader else {
+            return "no leader".to_owned();
+        };
+        match leader_node(self.cluster, term) {
+            Some(node) => self.case.short_node_name(node).to_owned(),
+            None => member_id.to_string(),
         }
     }
 
@@ -156,7 +168,7 @@ impl TraceBuilder<'_> {
 
         self.add_process(CLIENTS_PID, "clients");
         for (index, (name, client)) in self.cluster.clients.iter().enumerate() {
-            let thread = self.add_thread(CLIENTS_PID, index + 1, name);
+            let thread = self.add_thread(CLIENTS_PID, FIRST_CLIENT_TID + index, name);
             for call in &client.first_calls {
                 self.add_client_call(thread, call);
             }
@@ -170,10 +182,12 @@ impl TraceBuilder<'_> {
             CallKind::Write => "write",
             CallKind::Read => "read",
         };
-        let result = match call.failure_reason {
-            None => "ok",
-            Some(_) if call.is_result_unknown => "unknown",
-            Some(_) => "failed",
+        let result = if call.failure_reason.is_none() {
+            "ok"
+        } else if call.is_result_unknown {
+            "unknown"
+        } else {
+            "failed"
         };
 
         let args = json!({"end": result, "why": call.failure_reason});
@@ -203,12 +217,7 @@ impl TraceBuilder<'_> {
             }
         }
         for span in join_spans(node) {
-            self.add_slice(
-                spans_thread,
-                span.kind.as_str(),
-                span_range(span),
-                &json!({}),
-            );
+            self.add_plain_slice(spans_thread, span.kind.as_str(), span_range(span));
         }
         self.add_counters(pid, name);
     }
@@ -223,7 +232,7 @@ impl TraceBuilder<'_> {
                 _ => continue,
             };
             let range = TimeRange::new(record.began, record.began.after(record.duration));
-            self.add_slice(thread, name, range, &json!({}));
+            self.add_plain_slice(thread, name, range);
         }
     }
 
@@ -239,22 +248,21 @@ impl TraceBuilder<'_> {
             &args,
         );
 
-        for (phase, period) in kubeadm_phases(run) {
+        for phase in kubeadm_phases(run) {
             // Viewers only nest a phase below its command if it lies entirely within it.
-            let range = period.ending_by(end);
+            let range = phase.period.ending_by(end);
             let nested = TimeRange::new(
                 range.start.clamp(run.began, end),
                 range.end.clamp(run.began, end),
             );
-            self.add_slice(thread, phase, nested, &json!({}));
+            self.add_plain_slice(thread, phase.name, nested);
         }
     }
 
     /// Adds one slice for each state that an etcd member went through. A state lasts from the
     /// milestone that begins it until the next milestone.
     fn add_member(&mut self, thread: Thread, id: MemberId, member: &MemberHistory) {
-        let milestones = milestones_by_time(member);
-        for (index, &(start, milestone)) in milestones.iter().enumerate() {
+        for MilestonePeriod { milestone, period } in milestone_periods(member) {
             let state = match milestone {
                 MemberMilestone::Announced => "announced",
                 MemberMilestone::Founded => "founded",
@@ -265,15 +273,8 @@ impl TraceBuilder<'_> {
                 MemberMilestone::ConnectionsOldEnough => "connected for long enough",
                 MemberMilestone::Removed => continue,
             };
-            let end = milestones
-                .get(index + 1)
-                .map_or(self.cluster.now, |(next_start, _)| *next_start);
-            self.add_slice(
-                thread,
-                state,
-                TimeRange::new(start, end),
-                &json!({"member": id}),
-            );
+            let range = period.ending_by(self.cluster.now);
+            self.add_slice(thread, state, range, &json!({"member": id}));
         }
     }
 
@@ -298,26 +299,31 @@ impl TraceBuilder<'_> {
 impl TraceBuilder<'_> {
     /// Names a process of the trace, and makes viewers sort it by its `pid`.
     fn add_process(&mut self, pid: usize, name: &str) {
-        for (key, args) in [
-            ("process_name", json!({"name": name})),
-            ("process_sort_index", json!({"sort_index": pid})),
-        ] {
-            self.events
-                .push(json!({"ph": METADATA_EVENT, "pid": pid, "name": key, "args": args}));
-        }
+        self.add_process_metadata(pid, "process_name", &json!({"name": name}));
+        self.add_process_metadata(pid, "process_sort_index", &json!({"sort_index": pid}));
+    }
+
+    fn add_process_metadata(&mut self, pid: usize, key: &str, args: &Value) {
+        self.events
+            .push(json!({"ph": METADATA_EVENT, "pid": pid, "name": key, "args": args}));
     }
 
     /// Names a thread of the trace, and makes viewers sort it by its `tid`.
     fn add_thread(&mut self, pid: usize, tid: usize, name: &str) -> Thread {
-        for (key, args) in [
-            ("thread_name", json!({"name": name})),
-            ("thread_sort_index", json!({"sort_index": tid})),
-        ] {
-            self.events.push(
-                json!({"ph": METADATA_EVENT, "pid": pid, "tid": tid, "name": key, "args": args}),
-            );
-        }
-        Thread { pid, tid }
+        let thread = Thread { pid, tid };
+        self.add_thread_metadata(thread, "thread_name", &json!({"name": name}));
+        self.add_thread_metadata(thread, "thread_sort_index", &json!({"sort_index": tid}));
+        thread
+    }
+
+    fn add_thread_metadata(&mut self, thread: Thread, key: &str, args: &Value) {
+        self.events.push(json!({
+            "ph": METADATA_EVENT,
+            "pid": thread.pid,
+            "tid": thread.tid,
+            "name": key,
+            "args": args,
+        }));
     }
 
     /// Adds an event with a duration, which viewers draw as a bar. They show `args` when it is
@@ -334,6 +340,10 @@ impl TraceBuilder<'_> {
             "dur": duration,
             "args": args,
         }));
+    }
+
+    fn add_plain_slice(&mut self, thread: Thread, name: &str, range: TimeRange) {
+        self.add_slice(thread, name, range, &json!({}));
     }
 
     /// Adds an event without a duration, which viewers draw as a mark. They show `args` when it is

@@ -9,7 +9,7 @@ use std::fmt::Write;
 use crate::event::{INVARIANTS_TASK, Verdict};
 use crate::report::case_queries::{describe_case_counts, explain_with_samples};
 use crate::report::task_names::numbered_name;
-use crate::state::{Case, CaseStatus, ExplainedVerdict, RunState};
+use crate::state::{Case, CaseStatus, ExplainedVerdict, RunState, TaskRecord};
 use crate::sys::clock::human_duration;
 use crate::text::markdown::{code_block, escape_markdown};
 use crate::text::style::{make_printable, one_line};
@@ -54,15 +54,19 @@ pub(in crate::report) fn escape_commands(text: &str) -> String {
 }
 
 /// Breaks up GitHub's two forms of commands: `##[` anywhere, and `::` at the start of the line.
-/// Programs differ in what they treat as leading space, so `::` is only left alone after a visible
-/// ASCII character.
+/// For example, `  ::error::text` becomes `  : :error::text`.
 fn escape_commands_in_line(line: &str) -> String {
     let line = line.replace("##[", "## [");
-    match line.split_once("::") {
-        Some((before, after)) if !before.contains(|c: char| c.is_ascii_graphic()) => {
-            format!("{before}: :{after}")
-        }
-        _ => line,
+    let Some((before, after)) = line.split_once("::") else {
+        return line;
+    };
+
+    // Programs differ in what they skip as leading space, so only visible ASCII counts as text.
+    let follows_text = before.contains(|c: char| c.is_ascii_graphic());
+    if follows_text {
+        line
+    } else {
+        format!("{before}: :{after}")
     }
 }
 
@@ -135,29 +139,7 @@ impl Problem {
 /// Lists a case's failed steps, and its failed and inconclusive checks. Failures that are ignored
 /// are left out.
 fn collect_problems(case: &Case) -> Vec<Problem> {
-    let mut problems = Vec::new();
-
-    for task in &case.tasks {
-        let task_name = numbered_name(task.plan.index, &task.plan.name);
-        if task.failed()
-            && let Some(message) = task.step_error()
-        {
-            problems.push(Problem {
-                level: Level::Error,
-                title: task_name.clone(),
-                message,
-            });
-        }
-
-        for verdict in &task.verdicts {
-            let level = match verdict.judgement.verdict {
-                Verdict::Fail if !task.ignores_failures() => Level::Error,
-                Verdict::Inconclusive => Level::Warning,
-                _ => continue,
-            };
-            problems.push(Problem::from_verdict(level, &task_name, verdict));
-        }
-    }
+    let mut problems: Vec<Problem> = case.tasks.iter().flat_map(task_problems).collect();
 
     for verdict in case.invariants_with(Verdict::Fail) {
         problems.push(Problem::from_verdict(
@@ -176,6 +158,33 @@ fn collect_problems(case: &Case) -> Vec<Problem> {
     problems
 }
 
+/// Lists a task's failed step, and its failed and inconclusive expectations. Failures that are
+/// ignored are left out.
+fn task_problems(task: &TaskRecord) -> Vec<Problem> {
+    let task_name = numbered_name(task.plan.index, &task.plan.name);
+    let mut problems = Vec::new();
+
+    if task.failed()
+        && let Some(message) = task.step_error()
+    {
+        problems.push(Problem {
+            level: Level::Error,
+            title: task_name.clone(),
+            message,
+        });
+    }
+
+    for verdict in &task.verdicts {
+        let level = match verdict.judgement.verdict {
+            Verdict::Fail if !task.ignores_failures() => Level::Error,
+            Verdict::Inconclusive => Level::Warning,
+            _ => continue,
+        };
+        problems.push(Problem::from_verdict(level, &task_name, verdict));
+    }
+    problems
+}
+
 /// The Markdown for `$GITHUB_STEP_SUMMARY`: a table of all cases, then the problems of those that
 /// did not pass, as far as GitHub's size limit allows.
 pub(in crate::report) fn render_step_summary(run: &RunState) -> String {
@@ -183,29 +192,29 @@ pub(in crate::report) fn render_step_summary(run: &RunState) -> String {
         return "### joinder: ended before its first case\n".to_owned();
     }
 
-    let mut text = format!(
-        "### joinder: {}\n\n",
-        escape_markdown(&describe_case_counts(run))
-    );
+    let counts = escape_markdown(&describe_case_counts(run));
+    let mut text = format!("### joinder: {counts}\n\n");
     write_case_table(&mut text, &run.finished_cases);
 
-    for case in run
-        .finished_cases
-        .iter()
-        .filter(|case| case.status() != CaseStatus::Passed)
-    {
-        let length_before = text.len();
-        write_case_details(&mut text, case);
-
-        if text.len() > MAX_SUMMARY_BYTES {
-            // Drop this whole case, because a cut within it could leave a code block open.
-            let cut = MAX_SUMMARY_BYTES.min(length_before);
-            text.truncate(text.floor_char_boundary(cut));
-            text += "\n\n… shortened; see the artifacts for the full list.\n";
-            break;
+    for case in &run.finished_cases {
+        if case.status() == CaseStatus::Passed {
+            continue;
         }
+
+        // A case is shown completely or not at all, because a cut could leave a code block open.
+        let details = render_case_details(case);
+        if text.len() + details.len() > MAX_SUMMARY_BYTES {
+            return end_as_shortened(text);
+        }
+        text += &details;
     }
     text
+}
+
+/// Ends a summary with a note that it is incomplete. If the table of cases alone is too long, it is cut.
+fn end_as_shortened(mut summary: String) -> String {
+    summary.truncate(summary.floor_char_boundary(MAX_SUMMARY_BYTES));
+    summary + "\n\n… shortened; see the artifacts for the full list.\n"
 }
 
 fn write_case_table(text: &mut String, cases: &[Case]) {
@@ -222,10 +231,10 @@ fn write_case_table(text: &mut String, cases: &[Case]) {
     }
 }
 
-/// Appends a Markdown section about a case that did not pass: its problems, what its clean-up could
+/// A Markdown section about a case that did not pass: its problems, what its clean-up could
 /// not remove, and the command that runs it again.
-fn write_case_details(text: &mut String, case: &Case) {
-    let _ = write!(text, "\n#### {}\n\n", escape_markdown(case_title(case)));
+fn render_case_details(case: &Case) -> String {
+    let mut text = format!("\n#### {}\n\n", escape_markdown(case_title(case)));
 
     for problem in collect_problems(case) {
         let _ = writeln!(
@@ -246,6 +255,7 @@ fn write_case_details(text: &mut String, case: &Case) {
     if let Some(command) = case.repeat_command() {
         let _ = write!(text, "\nRun again:\n\n{}", code_block(command));
     }
+    text
 }
 
 fn result_label(status: CaseStatus) -> &'static str {

@@ -145,27 +145,13 @@ fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
 
     for task in &case.tasks {
         testcases.push(task_testcase(task, now, task_result(task, case)));
-
-        let task_name = numbered_name(task.plan.index, &task.plan.name);
         for verdict in &task.verdicts {
-            testcases.push(verdict_testcase(
-                case,
-                &task_name,
-                verdict,
-                task.ignores_failures(),
-            ));
+            testcases.push(expectation_testcase(case, task, verdict));
         }
     }
 
     for verdict in &case.invariants {
-        // Only a task can ignore failures, and invariants belong to no task.
-        let is_failure_ignored = false;
-        testcases.push(verdict_testcase(
-            case,
-            INVARIANTS_TASK,
-            verdict,
-            is_failure_ignored,
-        ));
+        testcases.push(invariant_testcase(case, verdict));
     }
 
     if !case.leftovers.is_empty() {
@@ -204,8 +190,8 @@ fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase 
     }
 }
 
-/// The JUnit result of a task. A failure of its step is only reported as one if it fails the case.
-/// Otherwise a known bug is reported as skipped, and an ignored error as passed with a note.
+/// The JUnit result of a task. Its message begins with why kubeadm has failed during the task, if
+/// it has.
 fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
     let result = match step_result(task, case) {
         TestResult::Failure(message) if task.ignores_failures() => {
@@ -214,10 +200,12 @@ fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
         result => result,
     };
 
-    result.with_preface(&describe_failures_in(case, task))
+    let kubeadm_failures = describe_failures_in(case, task);
+    result.with_preface(&kubeadm_failures)
 }
 
 /// The JUnit result of a task whose step has failed with `message`, but does not fail the case.
+/// A known bug is reported as skipped, and an ignored error as passed with a note.
 fn tolerated_failure_result(task: &TaskRecord, message: String) -> TestResult {
     let known_bug = task
         .verdicts
@@ -273,15 +261,37 @@ fn failure_with_output(task: &TaskRecord, reason: &str) -> TestResult {
     TestResult::Failure(lines.join("\n"))
 }
 
-/// The testcase for the verdict on one expectation or invariant, named `TASK / CHECK`.
-fn verdict_testcase(
-    case: &Case,
-    task_name: &str,
-    verdict: &ExplainedVerdict,
-    is_failure_ignored: bool,
-) -> Testcase {
+/// The testcase for one of a task's expectations, such as `task-02-join / members`.
+fn expectation_testcase(case: &Case, task: &TaskRecord, verdict: &ExplainedVerdict) -> Testcase {
+    let task_name = numbered_name(task.plan.index, &task.plan.name);
+    let result = match verdict_result(verdict) {
+        TestResult::Failure(message) if task.ignores_failures() => ignored_failure(&message),
+        result => result,
+    };
+
+    Testcase {
+        name: format!("{task_name} / {}", check_name(case, verdict)),
+        duration: Duration::ZERO,
+        result,
+    }
+}
+
+fn invariant_testcase(case: &Case, verdict: &ExplainedVerdict) -> Testcase {
+    Testcase {
+        name: format!("{INVARIANTS_TASK} / {}", check_name(case, verdict)),
+        duration: Duration::ZERO,
+        result: verdict_result(verdict),
+    }
+}
+
+fn check_name(case: &Case, verdict: &ExplainedVerdict) -> String {
+    one_line(&case.strip_cluster_name(&verdict.judgement.name.to_string()))
+}
+
+/// The JUnit result for the verdict on an expectation or invariant.
+fn verdict_result(verdict: &ExplainedVerdict) -> TestResult {
     let judgement = &verdict.judgement;
-    let result = match judgement.verdict {
+    match judgement.verdict {
         Verdict::Pass => TestResult::Passed,
         Verdict::NotApplicable => {
             TestResult::Skipped(format!("not applicable: {}", judgement.actual))
@@ -290,15 +300,7 @@ fn verdict_testcase(
         Verdict::Inconclusive => {
             TestResult::Error(format!("inconclusive: {}", explain_with_samples(verdict)))
         }
-        Verdict::Fail if is_failure_ignored => ignored_failure(&explain_with_samples(verdict)),
         Verdict::Fail => TestResult::Failure(explain_with_samples(verdict)),
-    };
-
-    let check = one_line(&case.strip_cluster_name(&judgement.name.to_string()));
-    Testcase {
-        name: format!("{task_name} / {check}"),
-        duration: Duration::ZERO,
-        result,
     }
 }
 

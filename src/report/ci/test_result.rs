@@ -22,8 +22,11 @@ pub(in crate::report) enum TestResult {
 impl TestResult {
     /// The same result, with a text before its message.
     pub(in crate::report) fn with_preface(self, preface: &str) -> Self {
+        if preface.is_empty() {
+            return self;
+        }
+
         match self {
-            _ if preface.is_empty() => self,
             Self::Passed => Self::PassedWithNote(preface.trim_end().to_owned()),
             Self::PassedWithNote(message) => Self::PassedWithNote(format!("{preface}{message}")),
             Self::Failure(message) => Self::Failure(format!("{preface}{message}")),

@@ -34,7 +34,9 @@ pub(super) struct Testcase {
 
 impl TestSuite<'_> {
     pub(super) fn to_xml(&self) -> io::Result<Vec<u8>> {
-        let mut writer = Writer::new_with_indent(Vec::new(), b' ', 2);
+        const INDENT_WIDTH: usize = 2;
+
+        let mut writer = Writer::new_with_indent(Vec::new(), b' ', INDENT_WIDTH);
         writer.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
 
         let mut suite = writer.create_element("testsuite");
@@ -112,14 +114,17 @@ impl TestSuite<'_> {
             TestResult::Error(message) => ("error", message),
             TestResult::Skipped(message) => ("skipped", message),
         };
-        element.write_inner_content(|writer| {
-            writer
-                .create_element(tag)
-                .write_text_content(BytesText::new(&make_printable(message)))?;
-            Ok(())
-        })?;
+        element.write_inner_content(|writer| write_text_element(writer, tag, message))?;
         Ok(())
     }
+}
+
+/// Writes `<tag>text</tag>`.
+fn write_text_element(writer: &mut XmlWriter, tag: &str, text: &str) -> io::Result<()> {
+    writer
+        .create_element(tag)
+        .write_text_content(BytesText::new(&make_printable(text)))?;
+    Ok(())
 }
 
 fn format_seconds(duration: Duration) -> String {

@@ -5,7 +5,9 @@ use serde::Serialize;
 use super::badge::{Badge, StatusClass};
 use super::findings::has_failed_subtask;
 use crate::event::Verdict;
-use crate::report::case_queries::{join_task_names, task_verdicts, was_interrupted};
+use crate::report::case_queries::{
+    invariant_names, join_task_names, task_verdicts, was_interrupted,
+};
 use crate::state::{Case, CaseStatus, TaskRecord};
 use crate::text::style::surround_nonempty;
 
@@ -81,12 +83,9 @@ fn describe_failure(case: &Case) -> String {
     format!("{steps}{expectations}.{invariants}")
 }
 
-/// Names the tasks whose steps have failed, or else those that were stopped. A group is not named
-/// if one of its own tasks has failed.
+/// Names the tasks whose steps have failed. If no step has failed, names the tasks that were stopped.
 fn describe_steps(case: &Case) -> String {
-    let failed = join_task_names(case, |task| {
-        task.failed() && task.step_error().is_some() && !has_failed_subtask(case, task)
-    });
+    let failed = join_task_names(case, |task| fails_by_own_step(case, task));
     if !failed.is_empty() {
         return format!("What failed: {failed}");
     }
@@ -97,6 +96,12 @@ fn describe_steps(case: &Case) -> String {
     }
 
     "All steps succeeded".to_owned()
+}
+
+/// Whether the task fails the case because of its own step, rather than because of an expectation
+/// or, for a group, one of its tasks.
+fn fails_by_own_step(case: &Case, task: &TaskRecord) -> bool {
+    task.failed() && task.step_error().is_some() && !has_failed_subtask(case, task)
 }
 
 /// Sums up a case in which nothing has failed, but some checks are inconclusive. Invariants are
@@ -119,10 +124,12 @@ fn describe_inconclusive(case: &Case) -> String {
 
 /// Names the first few failed expectations as `TASK / CHECK`, and counts the others.
 fn name_failed_expectations(case: &Case) -> String {
-    let mut names: Vec<String> = task_verdicts(case)
-        .filter(|(_, check)| check.judgement.verdict == Verdict::Fail)
-        .map(|(task, check)| format!("{} / {}", task.plan.name, check.judgement.name))
-        .collect();
+    let mut names = Vec::new();
+    for (task, check) in task_verdicts(case) {
+        if check.judgement.verdict == Verdict::Fail {
+            names.push(format!("{} / {}", task.plan.name, check.judgement.name));
+        }
+    }
 
     if names.len() > MAX_NAMED_FAILURES {
         let unnamed = names.len() - MAX_NAMED_FAILURES;
@@ -130,12 +137,6 @@ fn name_failed_expectations(case: &Case) -> String {
         names.push(format!("{unnamed} more"));
     }
     names.join(", ")
-}
-
-fn invariant_names(case: &Case, verdict: Verdict) -> Vec<String> {
-    case.invariants_with(verdict)
-        .map(|check| check.judgement.name.to_string())
-        .collect()
 }
 
 fn count_applicable_expectations(case: &Case) -> usize {

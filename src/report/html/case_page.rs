@@ -14,7 +14,9 @@ use super::templates::render_template;
 use super::timeline::{Timeline, task_bands};
 use crate::cause::Row;
 use crate::event::{FAST_MODE_SUMMARY, Outcome, Verdict};
-use crate::report::case_queries::{is_one_of_several_cases, is_problem, task_timeout};
+use crate::report::case_queries::{
+    has_step_passed, is_one_of_several_cases, is_problem, task_timeout,
+};
 use crate::report::causes::rows_by_failure;
 use crate::report::node_times::NodeTimes;
 use crate::state::{Case, ClusterState, ProxiedCallStats, RunState, TaskRecord, TaskState};
@@ -93,17 +95,6 @@ impl<'a> PageView<'a> {
     /// Gathers all that the page of a case shows. `scale` is the time axis of its timeline and
     /// plots.
     pub(super) fn new(run: &'a RunState, case: &'a Case, scale: Scale) -> Self {
-        let mut warnings = Vec::new();
-        let mut notes = Vec::new();
-        for note in &run.notes {
-            let time_and_text = (scale.format_time(note.time), note.text.as_str());
-            if note.is_warning {
-                warnings.push(time_and_text);
-            } else {
-                notes.push(time_and_text);
-            }
-        }
-
         Self {
             // The header.
             title: &case.name,
@@ -135,8 +126,8 @@ impl<'a> PageView<'a> {
             tasks: case.tasks.iter().map(TaskRow::new).collect(),
 
             // The messages of the run.
-            warnings,
-            notes,
+            warnings: warning_rows(run, scale),
+            notes: note_rows(run, scale),
             omitted_notes: run.dropped_notes,
         }
     }
@@ -147,6 +138,24 @@ impl<'a> PageView<'a> {
             .chain(&self.passed)
             .chain(&self.invariants)
     }
+}
+
+/// The time and the text of each of the run's warnings.
+fn warning_rows(run: &RunState, scale: Scale) -> Vec<(String, &str)> {
+    run.notes
+        .iter()
+        .filter(|note| note.is_warning)
+        .map(|note| (scale.format_time(note.time), note.text.as_str()))
+        .collect()
+}
+
+/// The time and the text of each of the run's notes, without its warnings.
+fn note_rows(run: &RunState, scale: Scale) -> Vec<(String, &str)> {
+    run.notes
+        .iter()
+        .filter(|note| !note.is_warning)
+        .map(|note| (scale.format_time(note.time), note.text.as_str()))
+        .collect()
 }
 
 /// The labelled facts in the header of a case's page, such as its versions and its seed. Those
@@ -303,16 +312,9 @@ impl<'a> TaskRow<'a> {
     /// Prepares a task for the page's table of tasks. Its result chooses the CSS class that colours
     /// it.
     fn new(task: &'a TaskRecord) -> Self {
-        let has_step_passed = matches!(
-            task.state,
-            TaskState::Ended {
-                outcome: Outcome::Passed,
-                ..
-            }
-        );
         let class = if task.failed() {
             StatusClass::Fail
-        } else if has_step_passed {
+        } else if has_step_passed(task) {
             StatusClass::Pass
         } else {
             StatusClass::Inconclusive

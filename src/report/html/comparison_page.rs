@@ -97,24 +97,35 @@ pub(in crate::report) fn render_comparison(
 }
 
 /// Joins the cells of two cases into table rows, by their row names. The rows of A come first, then
-/// those that only B has. A row differs if its verdict badges do, or if one side lacks it.
+/// those that only B has.
 fn pair_by_name(column_a: &[Cell], column_b: &[Cell]) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    for Cell { row_name, .. } in column_a.iter().chain(column_b) {
-        if rows.iter().any(|row| row.name == *row_name) {
+    for cell in column_a.iter().chain(column_b) {
+        let name = &cell.row_name;
+        let has_row = rows.iter().any(|row| row.name == *name);
+        if has_row {
             continue;
         }
 
-        let a = find_cell(column_a, row_name);
-        let b = find_cell(column_b, row_name);
+        let a = find_cell(column_a, name);
+        let b = find_cell(column_b, name);
         rows.push(Row {
-            name: row_name.clone(),
+            name: name.clone(),
             a: a.cloned(),
             b: b.cloned(),
-            differs: a.map(|cell| cell.badge) != b.map(|cell| cell.badge),
+            differs: cells_differ(a, b),
         });
     }
     rows
+}
+
+/// Whether only one of the cases has the cell, or their verdicts differ. Texts are not compared.
+fn cells_differ(a: Option<&Cell>, b: Option<&Cell>) -> bool {
+    match (a, b) {
+        (Some(a), Some(b)) => a.badge != b.badge,
+        (Some(_), None) | (None, Some(_)) => true,
+        (None, None) => false,
+    }
 }
 
 fn find_cell<'a>(column: &'a [Cell], row_name: &str) -> Option<&'a Cell> {

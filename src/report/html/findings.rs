@@ -5,10 +5,10 @@ use serde::Serialize;
 use super::badge::{Badge, StatusClass};
 use super::scale::Scale;
 use crate::event::{INVARIANTS_TASK, Verdict};
-use crate::report::case_queries::{task_verdicts, tasks_in_group};
-
+use crate::report::case_queries::{
+    is_ignored_failure, task_verdicts, tasks_in_group, was_running_at,
+};
 use crate::state::{Case, EvidenceLine, ExplainedVerdict, KubeadmRun, RunState, TaskRecord};
-use crate::sys::clock::Stamp;
 
 /// The name of the finding about a task's step. `page.html` has it too.
 const STEP_FINDING: &str = "the step itself";
@@ -44,6 +44,11 @@ struct LogTail {
     lines: Vec<String>,
 }
 
+struct Problem {
+    severity: Severity,
+    finding: Finding,
+}
+
 /// In the order in which problems are listed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Severity {
@@ -54,32 +59,57 @@ enum Severity {
 }
 
 /// The entries of the page's list of problems: failed steps, and expectations that did not pass.
-/// The worst come first. `scale` places each entry on the page's timeline.
+/// The worst come first.
 pub(super) fn problems(run: &RunState, case: &Case, scale: Scale) -> Vec<Finding> {
     let mut problems = Vec::new();
     for task in &case.tasks {
-        // a group fails because of its tasks, which are listed themselves
-        if !has_failed_subtask(case, task)
-            && let Some(finding) = Finding::for_failed_step(run, case, task, scale)
-        {
-            // with `ignoreError`, a task does not fail although its step has failed
-            let severity = if task.failed() {
-                Severity::Failed
-            } else {
-                Severity::Ignored
-            };
-            problems.push((severity, finding));
-        }
-
-        for check in &task.verdicts {
-            if let Some(severity) = expectation_severity(task, check) {
-                problems.push((severity, Finding::for_expectation(task, check, scale)));
-            }
-        }
+        problems.extend(step_problem(run, case, task, scale));
+        problems.extend(expectation_problems(task, scale));
     }
 
-    problems.sort_by_key(|(severity, _)| *severity);
-    problems.into_iter().map(|(_, finding)| finding).collect()
+    problems.sort_by_key(|problem| problem.severity);
+    problems
+        .into_iter()
+        .map(|problem| problem.finding)
+        .collect()
+}
+
+/// The problem of a task whose step has failed, with the logs that may explain it; `None` if the
+/// step did not fail.
+fn step_problem(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) -> Option<Problem> {
+    // A group fails because of its tasks, which are listed themselves.
+    if has_failed_subtask(case, task) {
+        return None;
+    }
+    let error = task.step_error()?;
+
+    // With `ignoreError`, a task does not fail although its step has failed.
+    let (severity, badge) = if task.failed() {
+        (Severity::Failed, Badge::for_verdict(Verdict::Fail))
+    } else {
+        (Severity::Ignored, Badge::IGNORED)
+    };
+    let finding = Finding {
+        badge,
+        task: task.plan.name.clone(),
+        name: STEP_FINDING.to_owned(),
+        expected: task.plan.summary.clone(),
+        actual: error,
+        evidence: Vec::new(),
+        tails: log_tails(run, case, task, scale),
+    };
+    Some(Problem { severity, finding })
+}
+
+fn expectation_problems(task: &TaskRecord, scale: Scale) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for check in &task.verdicts {
+        if let Some(severity) = expectation_severity(task, check) {
+            let finding = Finding::for_expectation(task, check, scale);
+            problems.push(Problem { severity, finding });
+        }
+    }
+    problems
 }
 
 /// The expectations that have passed or do not apply.
@@ -92,14 +122,16 @@ pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<Finding> {
 
 /// The verdicts on all invariants, the worst first.
 pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for verdict in [
+    const WORST_FIRST: [Verdict; 5] = [
         Verdict::Fail,
         Verdict::Inconclusive,
         Verdict::KnownFailure,
         Verdict::Pass,
         Verdict::NotApplicable,
-    ] {
+    ];
+
+    let mut findings = Vec::new();
+    for verdict in WORST_FIRST {
         let badge = match verdict {
             Verdict::NotApplicable => Badge::new(StatusClass::Known, "NOT APPLICABLE"),
             _ => Badge::for_verdict(verdict),
@@ -129,9 +161,10 @@ fn expectation_severity(task: &TaskRecord, check: &ExplainedVerdict) -> Option<S
 
 impl Finding {
     fn for_expectation(task: &TaskRecord, check: &ExplainedVerdict, scale: Scale) -> Self {
-        let badge = match check.judgement.verdict {
-            Verdict::Fail if task.ignores_failures() => Badge::IGNORED,
-            verdict => Badge::for_verdict(verdict),
+        let badge = if is_ignored_failure(task, check) {
+            Badge::IGNORED
+        } else {
+            Badge::for_verdict(check.judgement.verdict)
         };
         Self::for_check(badge, &task.plan.name, check, scale)
     }
@@ -152,32 +185,6 @@ impl Finding {
                 .collect(),
             tails: Vec::new(),
         }
-    }
-
-    /// The page's entry for a task whose step has failed, with the logs that may explain it; `None`
-    /// if the step did not fail.
-    fn for_failed_step(
-        run: &RunState,
-        case: &Case,
-        task: &TaskRecord,
-        scale: Scale,
-    ) -> Option<Self> {
-        let reason = task.step_error()?;
-        let badge = if task.failed() {
-            Badge::for_verdict(Verdict::Fail)
-        } else {
-            Badge::IGNORED
-        };
-
-        Some(Self {
-            badge,
-            task: task.plan.name.clone(),
-            name: STEP_FINDING.to_owned(),
-            expected: task.plan.summary.clone(),
-            actual: reason,
-            evidence: Vec::new(),
-            tails: log_tails(run, case, task, scale),
-        })
     }
 }
 
@@ -218,9 +225,21 @@ fn log_tails(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) -> Ve
         });
     }
 
+    tails.extend(failed_kubeadm_tails(run, case, task, scale));
+    tails
+}
+
+/// The last lines of each kubeadm command that started during the task and did not succeed.
+fn failed_kubeadm_tails(
+    run: &RunState,
+    case: &Case,
+    task: &TaskRecord,
+    scale: Scale,
+) -> Vec<LogTail> {
+    let mut tails = Vec::new();
     for (name, node) in run.cluster.sorted_nodes() {
         for kubeadm in &node.kubeadm_runs {
-            if !kubeadm.passed() && is_during(kubeadm.began, task) {
+            if !kubeadm.passed() && was_running_at(task, kubeadm.began) {
                 tails.push(kubeadm_tail(kubeadm, case.short_node_name(name), scale));
             }
         }
@@ -231,7 +250,7 @@ fn log_tails(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) -> Ve
 fn warnings_during(run: &RunState, task: &TaskRecord, scale: Scale) -> Vec<String> {
     run.notes
         .iter()
-        .filter(|note| note.is_warning && is_during(note.time, task))
+        .filter(|note| note.is_warning && was_running_at(task, note.time))
         .map(|note| format!("{} {}", scale.format_time(note.time), note.text))
         .collect()
 }
@@ -249,9 +268,4 @@ fn kubeadm_tail(kubeadm: &KubeadmRun, node: &str, scale: Scale) -> LogTail {
         title: format!("kubeadm {command} on {node} {end}, in phase {phase}; its last lines"),
         lines: kubeadm.last_lines.to_texts(),
     }
-}
-
-fn is_during(time: Stamp, task: &TaskRecord) -> bool {
-    task.run_time
-        .is_some_and(|run_time| run_time.ending_by(time).contains(time))
 }

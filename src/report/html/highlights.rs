@@ -9,7 +9,7 @@ use crate::event::{SpanKind, Verdict};
 use crate::report::case_queries::all_verdicts;
 use crate::report::periods::{join_spans, learner_period, span_range};
 use crate::state::{Case, ClusterState, JoinSpan};
-use crate::sys::clock::human_duration;
+use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 
 /// If the learner slot was free for less than this during a wait, that is not mentioned.
@@ -59,22 +59,22 @@ fn sentences(cluster: &ClusterState, case: &Case, scale: Scale, first: FirstTopi
         .collect()
 }
 
+struct SlotWait<'a> {
+    node: &'a str,
+    span: &'a JoinSpan,
+}
+
 struct SlotHolder<'a> {
     name: &'a str,
     range: TimeRange,
 }
 
-/// A sentence about the learner slot, etcd's limit of one learner at a time: which node waited
-/// longest for it, and who held it meanwhile. If nobody waited, who held it longest. `None` if
-/// there was no learner.
+/// A sentence about the learner slot, etcd's limit of one learner at a time. It is about the longest
+/// wait for the slot or, if no wait was measured, about the member that held it longest.
 fn describe_learner_slot(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let holders = slot_holders(cluster, case, scale);
-    if let Some((node, wait)) = longest_slot_wait(cluster) {
-        return Some(describe_slot_wait(
-            case.short_node_name(node),
-            wait,
-            &holders,
-        ));
+    if let Some(wait) = longest_slot_wait(cluster, case) {
+        return Some(describe_slot_wait(&wait, &holders));
     }
 
     let longest = holders
@@ -114,42 +114,51 @@ fn slot_holders<'a>(cluster: &'a ClusterState, case: &Case, scale: Scale) -> Vec
     holders
 }
 
-fn longest_slot_wait(cluster: &ClusterState) -> Option<(&str, &JoinSpan)> {
-    cluster
-        .nodes
-        .iter()
-        .flat_map(|(name, node)| join_spans(node).map(move |span| (name.as_str(), span)))
-        .filter(|(_, span)| span.kind == SpanKind::SlotWait)
-        .max_by_key(|(_, span)| span.duration)
-}
-
-/// Explains why the node `waiter` had to wait until etcd admitted it as a learner: how long each
-/// other learner held the slot during the wait, and how long the slot was free.
-fn describe_slot_wait(waiter: &str, wait: &JoinSpan, holders: &[SlotHolder<'_>]) -> String {
-    let mut parts = Vec::new();
-    let mut free_time = wait.duration;
-    for holder in holders.iter().filter(|holder| holder.name != waiter) {
-        let held_time = overlap(holder.range, span_range(wait));
-        if !held_time.is_zero() {
-            parts.push(format!(
-                "{} held it for {}",
-                holder.name,
-                human_duration(held_time)
-            ));
-            free_time = free_time.saturating_sub(held_time);
+/// The longest time that any node waited until etcd admitted it as a learner.
+fn longest_slot_wait<'a>(cluster: &'a ClusterState, case: &Case) -> Option<SlotWait<'a>> {
+    let mut waits = Vec::new();
+    for (name, node) in &cluster.nodes {
+        for span in join_spans(node).filter(|span| span.kind == SpanKind::SlotWait) {
+            waits.push(SlotWait {
+                node: case.short_node_name(name),
+                span,
+            });
         }
     }
+    waits.into_iter().max_by_key(|wait| wait.span.duration)
+}
 
+/// Explains why a node had to wait until etcd admitted it as a learner: how long each other learner
+/// held the slot during the wait, and how long the slot was free.
+fn describe_slot_wait(wait: &SlotWait<'_>, holders: &[SlotHolder<'_>]) -> String {
+    let mut reasons = Vec::new();
+    let mut total_held_time = Duration::ZERO;
+    for holder in holders {
+        let held_time = overlap(holder.range, span_range(wait.span));
+        if holder.name == wait.node || held_time.is_zero() {
+            continue;
+        }
+        reasons.push(format!(
+            "{} held it for {}",
+            holder.name,
+            human_duration(held_time)
+        ));
+        total_held_time += held_time;
+    }
+
+    let free_time = wait.span.duration.saturating_sub(total_held_time);
     if free_time >= MIN_FREE_SLOT_TIME {
-        parts.push(format!(
+        reasons.push(format!(
             "it was free for {}, because etcd refuses new learners for 5s after a promotion and kubeadm has to retry",
             human_duration(free_time)
         ));
     }
+
     format!(
-        "{waiter} waited {} for the learner slot: {}",
-        human_duration(wait.duration),
-        parts.join(", ")
+        "{} waited {} for the learner slot: {}",
+        wait.node,
+        human_duration(wait.span.duration),
+        reasons.join(", ")
     )
 }
 
@@ -160,22 +169,36 @@ fn overlap(first: TimeRange, second: TimeRange) -> Duration {
 /// Says which node etcd refused most often to add as a learner, and since when; `None` if it
 /// refused no node.
 fn describe_most_refused_join(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
-    let mut refused_joins = Vec::new();
-    for (name, node) in &cluster.nodes {
-        for refusals in node.kubeadm_runs.iter().filter_map(|run| run.slot_refusals) {
-            refused_joins.push((name, refusals));
-        }
-    }
-
-    let (name, refusals) = refused_joins
+    let most_refused = refused_joins(cluster)
         .into_iter()
-        .max_by_key(|(_, refusals)| refusals.count)?;
+        .max_by_key(|join| join.refusal_count)?;
     Some(format!(
         "{} was refused {} times, from {} on",
-        case.short_node_name(name),
-        refusals.count,
-        scale.format_time(refusals.first)
+        case.short_node_name(most_refused.node),
+        most_refused.refusal_count,
+        scale.format_time(most_refused.first_refusal)
     ))
+}
+
+/// A kubeadm command whose request to add a learner was refused by etcd.
+struct RefusedJoin<'a> {
+    node: &'a str,
+    refusal_count: u32,
+    first_refusal: Stamp,
+}
+
+fn refused_joins(cluster: &ClusterState) -> Vec<RefusedJoin<'_>> {
+    let mut joins = Vec::new();
+    for (name, node) in &cluster.nodes {
+        for refusals in node.kubeadm_runs.iter().filter_map(|run| run.slot_refusals) {
+            joins.push(RefusedJoin {
+                node: name,
+                refusal_count: refusals.count,
+                first_refusal: refusals.first,
+            });
+        }
+    }
+    joins
 }
 
 /// Names the new members that served no clients until etcd's attempt to publish their name had

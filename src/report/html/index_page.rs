@@ -8,7 +8,7 @@ use super::PAGE_FILE;
 use super::case_outcome::CaseOutcome;
 use super::templates::render_template;
 use crate::event::Verdict;
-use crate::state::{Case, RunEnd, RunState};
+use crate::state::{Case, RunState};
 use crate::sys::clock::human_duration;
 
 #[derive(Serialize)]
@@ -36,14 +36,9 @@ pub(in crate::report) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
     cases.sort_by_key(|case| (case.status(), case.index));
 
     let run_id = run.info.as_ref().map_or("", |info| &info.id);
+    // Each case knows how many cases its run has planned.
     let planned = cases.first().map_or(0, |case| case.case_count);
-    let end = match run.finished {
-        Some(RunEnd {
-            exit_code,
-            duration,
-        }) => format!("exit code {exit_code} after {}", human_duration(duration)),
-        None => "not finished".to_owned(),
-    };
+    let end = describe_run_end(run);
 
     let view = IndexView {
         title: format!("run {run_id}"),
@@ -51,6 +46,17 @@ pub(in crate::report) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
         cases: cases.into_iter().map(CaseRow::new).collect(),
     };
     render_template("index.html", &view)
+}
+
+fn describe_run_end(run: &RunState) -> String {
+    match run.finished {
+        Some(end) => format!(
+            "exit code {} after {}",
+            end.exit_code,
+            human_duration(end.duration)
+        ),
+        None => "not finished".to_owned(),
+    }
 }
 
 impl<'a> CaseRow<'a> {

@@ -197,19 +197,33 @@ impl Lanes {
 /// Spreads time ranges over rows so that those in one row do not overlap, and returns the row of
 /// each. A range goes into the first row that is free at its start.
 pub(super) fn assign_rows(ranges: impl Iterator<Item = TimeRange>) -> Vec<u32> {
-    let mut end_of_each_row: Vec<Stamp> = Vec::new();
+    let mut rows = OccupiedRows::default();
     let mut assigned_rows = Vec::new();
-
     for range in ranges {
-        let free_row = end_of_each_row.iter().position(|end| *end <= range.start);
-        let row = if let Some(row) = free_row {
-            end_of_each_row[row] = range.end;
-            row
-        } else {
-            end_of_each_row.push(range.end);
-            end_of_each_row.len() - 1
-        };
+        let row = rows.occupy_first_free(range);
         assigned_rows.push(u32::try_from(row).unwrap_or(0));
     }
     assigned_rows
+}
+
+#[derive(Default)]
+struct OccupiedRows {
+    /// For each row, the end of the last range in it.
+    ends: Vec<Stamp>,
+}
+
+impl OccupiedRows {
+    /// Puts `range` into the first row that is free at its start, and returns that row's index.
+    fn occupy_first_free(&mut self, range: TimeRange) -> usize {
+        for (row, end) in self.ends.iter_mut().enumerate() {
+            if *end <= range.start {
+                *end = range.end;
+                return row;
+            }
+        }
+
+        let new_row = self.ends.len();
+        self.ends.push(range.end);
+        new_row
+    }
 }

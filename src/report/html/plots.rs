@@ -20,7 +20,9 @@ const POINTS_PER_PLOT: usize = 10_000;
 const MIN_POINTS_PER_LINE: usize = 40;
 const MAX_POINTS_PER_LINE: usize = 300;
 
-/// A line is interrupted after this time without a point, or after four times the usual interval if that is longer.
+/// A line is interrupted after this many of its usual intervals without a point.
+const INTERVALS_PER_INTERRUPTION: u32 = 4;
+/// A shorter pause never interrupts a line.
 const MIN_INTERRUPTION: Duration = Duration::from_secs(5);
 const LINE_COLOURS: usize = 8;
 /// These matter most to a join, so their plots come first.
@@ -73,6 +75,7 @@ impl<'a> PlotKey<'a> {
 
 /// The values of one node in one plot.
 struct NodeSeries<'a> {
+    /// Chooses the node's colour, which is thus the same in all plots.
     node_index: usize,
     node_name: &'a str,
     points: Vec<Point>,
@@ -81,11 +84,21 @@ struct NodeSeries<'a> {
 /// The plots of resource use: one for each component and metric, such as etcd's memory, with a line
 /// for each node. The components that matter most to a join come first.
 pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Plot> {
+    group_series_by_plot(cluster, case)
+        .into_iter()
+        .map(|(key, series)| Plot::new(key.component, key.measure, &series, scale))
+        .collect()
+}
+
+/// Collects what was measured on all nodes, grouped by component and metric.
+fn group_series_by_plot<'a>(
+    cluster: &'a ClusterState,
+    case: &Case,
+) -> BTreeMap<PlotKey<'a>, Vec<NodeSeries<'a>>> {
     let mut series_by_plot: BTreeMap<PlotKey<'_>, Vec<NodeSeries<'_>>> = BTreeMap::new();
-    // A node's index chooses its colour, which is thus the same in all plots.
-    for (node_index, (node, _)) in cluster.sorted_nodes().into_iter().enumerate() {
+    for (node_index, (node, _state)) in cluster.sorted_nodes().into_iter().enumerate() {
         for measured in cluster.measurements.over_time(node) {
-            if !is_plotted(cluster, node, measured.component, measured.measure) {
+            if !is_plotted(cluster, node, &measured) {
                 continue;
             }
 
@@ -97,11 +110,7 @@ pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Pl
             });
         }
     }
-
     series_by_plot
-        .into_iter()
-        .map(|(key, series)| Plot::new(key.component, key.measure, &series, scale))
-        .collect()
 }
 
 /// The measured values in the unit in which they are plotted.
@@ -114,12 +123,12 @@ fn to_points(series: &MeasuredSeries<'_>) -> Vec<Point> {
     points
 }
 
-/// Whether this metric of a component gets a line in a plot.
-fn is_plotted(cluster: &ClusterState, node: &str, component: &str, measure: Measure) -> bool {
-    match measure {
+/// Whether a series that was measured on `node` gets a line in a plot.
+fn is_plotted(cluster: &ClusterState, node: &str, series: &MeasuredSeries<'_>) -> bool {
+    match series.measure {
         Measure::PeakMemory => false,
-        // the kubelet evicts by the working set; resident memory is only shown if the kernel does not report it
-        Measure::Rss => !has_working_set(cluster, node, component),
+        // The kubelet evicts by the working set, so resident memory is only a substitute for it.
+        Measure::Rss => !has_working_set(cluster, node, series.component),
         _ => true,
     }
 }
@@ -139,15 +148,10 @@ fn component_rank(component: &str) -> usize {
 }
 
 impl Plot {
-    /// Draws one metric of a component, with a line for each node. The vertical axis reaches
-    /// slightly above the highest value. The more lines there are, the fewer points each gets, to
-    /// keep the page small.
+    /// Draws one metric of a component, with a line for each node.
     fn new(component: &str, measure: Measure, all_series: &[NodeSeries<'_>], scale: Scale) -> Self {
-        let peak = all_series.iter().map(NodeSeries::peak).fold(0.0, f64::max);
-        // The axis needs a positive length even if all values are zero.
-        let axis_top = if peak > 0.0 { peak * HEADROOM } else { 1.0 };
-        let max_points = (POINTS_PER_PLOT / all_series.len().max(1))
-            .clamp(MIN_POINTS_PER_LINE, MAX_POINTS_PER_LINE);
+        let axis_top = choose_axis_top(all_series);
+        let max_points = max_points_per_line(all_series.len());
 
         let mut lines = Vec::new();
         for series in all_series {
@@ -167,6 +171,19 @@ impl Plot {
             lines,
         }
     }
+}
+
+/// The value at the upper edge of a plot, slightly above its highest one.
+fn choose_axis_top(all_series: &[NodeSeries<'_>]) -> f64 {
+    let peak = all_series.iter().map(NodeSeries::peak).fold(0.0, f64::max);
+    // The axis needs a positive length even if all values are zero.
+    if peak > 0.0 { peak * HEADROOM } else { 1.0 }
+}
+
+/// The more lines a plot has, the fewer points each gets, to keep the page small.
+fn max_points_per_line(line_count: usize) -> usize {
+    let even_share = POINTS_PER_PLOT / line_count.max(1);
+    even_share.clamp(MIN_POINTS_PER_LINE, MAX_POINTS_PER_LINE)
 }
 
 impl NodeSeries<'_> {
@@ -190,38 +207,39 @@ impl NodeSeries<'_> {
 /// value, so that no peak is lost.
 fn downsample(points: &[Point], max_points: usize) -> Vec<Point> {
     let chunk_size = points.len().div_ceil(max_points).max(1);
-    points
-        .chunks(chunk_size)
-        .map(|chunk| Point {
-            time: chunk[0].time,
-            value: chunk
-                .iter()
-                .map(|point| point.value)
-                .fold(f64::MIN, f64::max),
-        })
-        .collect()
+
+    let mut merged = Vec::new();
+    for neighbours in points.chunks(chunk_size) {
+        let values = neighbours.iter().map(|point| point.value);
+        merged.push(Point {
+            time: neighbours[0].time,
+            value: values.fold(f64::MIN, f64::max),
+        });
+    }
+    merged
 }
 
 /// Splits a line wherever samples are missing for unusually long, and returns the SVG coordinates
 /// of each piece. `top` is the value at the plot's upper edge.
 fn line_segments(points: &[Point], top: f64, scale: Scale) -> Vec<String> {
-    let interruption = MIN_INTERRUPTION.max(median_interval(points) * 4);
+    let unusual_pause = median_interval(points) * INTERVALS_PER_INTERRUPTION;
+    let interruption = unusual_pause.max(MIN_INTERRUPTION);
     points
         .chunk_by(|point, next| next.time.since(point.time) < interruption)
         .map(|segment| format_coordinates(segment, top, scale))
         .collect()
 }
 
+/// The usual time between two neighbouring points; zero if there are fewer than two points.
 fn median_interval(points: &[Point]) -> Duration {
-    let mut intervals: Vec<Duration> = points
-        .windows(2)
-        .map(|pair| pair[1].time.since(pair[0].time))
-        .collect();
+    let mut intervals = Vec::new();
+    for (point, next) in points.iter().zip(points.iter().skip(1)) {
+        intervals.push(next.time.since(point.time));
+    }
     intervals.sort();
-    intervals
-        .get(intervals.len() / 2)
-        .copied()
-        .unwrap_or_default()
+
+    let middle = intervals.len() / 2;
+    intervals.get(middle).copied().unwrap_or_default()
 }
 
 /// The `points` attribute of an SVG polyline. `top` is the value at the plot's upper edge, where y

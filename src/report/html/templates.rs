@@ -22,16 +22,16 @@ const TEMPLATES: [(&str, &str); 8] = [
 /// Fills in the template of this name with `data`. It only fails if the two do not match, which is
 /// a bug in joinder.
 pub(super) fn render_template(name: &str, data: &impl Serialize) -> io::Result<Vec<u8>> {
-    let html = template_environment().and_then(|environment| {
-        environment
-            .get_template(name)?
-            .render(Value::from(Serde(data)))
-    });
-
-    match html {
+    match render_html(name, data) {
         Ok(html) => Ok(html.into_bytes()),
         Err(error) => Err(io::Error::other(format!("cannot render {name}: {error:#}"))),
     }
+}
+
+fn render_html(template_name: &str, data: &impl Serialize) -> Result<String, minijinja::Error> {
+    let environment = template_environment()?;
+    let template = environment.get_template(template_name)?;
+    template.render(Value::from(Serde(data)))
 }
 
 /// Sets up the template engine with all templates. An undefined variable is an error, and values
@@ -44,17 +44,21 @@ fn template_environment() -> Result<Environment<'static>, minijinja::Error> {
         _ => AutoEscape::Html,
     });
 
-    // The formatter prints each value. In text, it makes control characters and invisible characters
-    // visible before escaping it. A value that is marked as safe is HTML already, and stays as it is.
-    environment.set_formatter(|output, state, value| match value.as_str() {
-        Some(text) if !value.is_safe() => {
-            minijinja::escape_formatter(output, state, &Value::from(make_printable(text)))
-        }
-        _ => minijinja::escape_formatter(output, state, value),
+    environment.set_formatter(|output, state, value| {
+        minijinja::escape_formatter(output, state, &make_value_printable(value))
     });
 
     for (name, source) in TEMPLATES {
         environment.add_template(name, source)?;
     }
     Ok(environment)
+}
+
+/// Makes control characters and invisible characters visible if the value is text. A value that is
+/// marked as safe is HTML already, and stays as it is.
+fn make_value_printable(value: &Value) -> Value {
+    match value.as_str() {
+        Some(text) if !value.is_safe() => Value::from(make_printable(text)),
+        _ => value.clone(),
+    }
 }

@@ -14,15 +14,15 @@ use super::scale::{Scale, ZOOM_LEVELS};
 use crate::event::{
     FaultStatus, Judgement, KubeadmCall, MemberId, MemberMilestone, Operation, SpanKind,
 };
-use crate::report::case_queries::all_verdicts;
+use crate::report::case_queries::{all_verdicts, has_step_passed};
 use crate::report::periods::{
-    join_spans, kubeadm_phases, leader_node, leader_terms, learner_period, milestone_time,
-    milestones_by_time, span_range,
+    MilestonePeriod, join_spans, kubeadm_phases, leader_node, leader_terms, learner_period,
+    milestone_periods, milestone_time, span_range,
 };
 use crate::report::terminal::event_text::fault_change_line;
 use crate::state::{
-    Case, ClientStats, ClusterState, KubeadmRun, MemberHistory, NodeState, RepeatedFailure,
-    RunState, TaskRecord, TaskState,
+    Case, ClientStats, ClusterState, ExplainedVerdict, JoinSpan, KubeadmRun, MemberHistory,
+    NodeState, RepeatedFailure, RunState, TaskRecord,
 };
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
@@ -148,16 +148,30 @@ fn explanations_for(lanes: &Lanes) -> Vec<&'static str> {
 
 /// Left edge and width of tasks as background bands; tasks of a group are covered by the group's band.
 pub(super) fn task_bands(case: &Case, scale: Scale) -> Vec<(String, String)> {
-    started_tasks(case, scale)
-        .filter(|(task, _)| task.plan.group.is_none())
-        .map(|(_, range)| (scale.x_percent(range.start), scale.width_percent(range)))
-        .collect()
+    let mut bands = Vec::new();
+    for StartedTask { task, range } in started_tasks(case, scale) {
+        if task.plan.group.is_none() {
+            bands.push((scale.x_percent(range.start), scale.width_percent(range)));
+        }
+    }
+    bands
 }
 
-fn started_tasks(case: &Case, scale: Scale) -> impl Iterator<Item = (&TaskRecord, TimeRange)> {
-    case.tasks
-        .iter()
-        .filter_map(move |task| Some((task, task.run_time?.ending_by(scale.end()))))
+struct StartedTask<'a> {
+    task: &'a TaskRecord,
+    /// For a task that has not ended, it reaches to the end of the case.
+    range: TimeRange,
+}
+
+fn started_tasks(case: &Case, scale: Scale) -> Vec<StartedTask<'_>> {
+    let mut started = Vec::new();
+    for task in &case.tasks {
+        if let Some(run_time) = task.run_time {
+            let range = run_time.ending_by(scale.end());
+            started.push(StartedTask { task, range });
+        }
+    }
+    started
 }
 
 /// Names the kinds of data that the record lacks, so that the page can say why their lanes are
@@ -170,7 +184,7 @@ fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
         .any(|node| !node.kubeadm_runs.is_empty());
 
     let mut missing = Vec::new();
-    // clusters with only etcd have no joins
+    // A cluster without kubeadm has no joins, so it lacks nothing if it has no spans.
     if has_run_kubeadm && !has_spans {
         missing.push("spans of the joins");
     }
@@ -188,23 +202,24 @@ fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
 fn draw_tasks(lanes: &mut Lanes, case: &Case, scale: Scale) {
     lanes.start_lane("tasks", LabelStyle::Heading, TALL_LANE_HEIGHT);
 
-    let rows = assign_rows(started_tasks(case, scale).map(|(_, range)| range));
-    for ((task, range), row) in started_tasks(case, scale).zip(rows) {
-        let has_step_passed =
-            matches!(&task.state, TaskState::Ended { outcome, .. } if outcome.passed());
-        let class = if task.failed() {
-            css_class::TASK_FAILED
-        } else if has_step_passed {
-            css_class::TASK_PASSED
-        } else {
-            css_class::TASK_UNDECIDED
-        };
+    let tasks = started_tasks(case, scale);
+    let rows = assign_rows(tasks.iter().map(|started| started.range));
+    for (StartedTask { task, range }, row) in tasks.into_iter().zip(rows) {
         let tooltip = format!("task {}: {}", task.plan.name, task.plan.summary);
-
         lanes.select_row(row);
-        lanes.add_bar(range, class, &task.plan.name, &tooltip);
+        lanes.add_bar(range, task_class(task), &task.plan.name, &tooltip);
     }
     lanes.add_space(LANE_GAP);
+}
+
+fn task_class(task: &TaskRecord) -> &'static str {
+    if task.failed() {
+        css_class::TASK_FAILED
+    } else if has_step_passed(task) {
+        css_class::TASK_PASSED
+    } else {
+        css_class::TASK_UNDECIDED
+    }
 }
 
 /// A sample that a verdict refers to.
@@ -271,23 +286,28 @@ struct CitedSample<'a> {
 /// The samples of the cluster's state that the case's verdicts are based on, earliest first. A
 /// sample that several verdicts cite is listed once, with the first of them.
 fn cited_samples(case: &Case) -> Vec<CitedSample<'_>> {
-    let mut samples = BTreeMap::new();
-    for check in all_verdicts(case) {
-        for evidence in &check.evidence {
-            // Without a description, the sample has no time at which it could be drawn.
-            let Some((time, text)) = &evidence.description else {
-                continue;
-            };
-            let sample = CitedSample {
-                time: *time,
-                seq: evidence.seq,
-                text: text.to_string(),
-                judgement: &check.judgement,
-            };
-            samples.entry((sample.time, sample.seq)).or_insert(sample);
-        }
+    let mut samples: Vec<CitedSample<'_>> = all_verdicts(case).flat_map(samples_cited_by).collect();
+    samples.sort_by_key(|sample| (sample.time, sample.seq));
+    samples.dedup_by_key(|sample| (sample.time, sample.seq));
+    samples
+}
+
+/// The samples that one verdict is based on.
+fn samples_cited_by(check: &ExplainedVerdict) -> Vec<CitedSample<'_>> {
+    let mut samples = Vec::new();
+    for evidence in &check.evidence {
+        // Without a description, the sample has no time at which it could be drawn.
+        let Some((time, text)) = &evidence.description else {
+            continue;
+        };
+        samples.push(CitedSample {
+            time: *time,
+            seq: evidence.seq,
+            text: text.to_string(),
+            judgement: &check.judgement,
+        });
     }
-    samples.into_values().collect()
+    samples
 }
 
 /// Draws the lanes of one cluster.
@@ -350,9 +370,10 @@ impl<'a> ClusterPainter<'a> {
                 .start_lane(&label, LabelStyle::Heading, LOW_LANE_HEIGHT);
 
             let end = fault.ended.unwrap_or(self.end);
-            let armed = TimeRange::new(fault.armed, fault.began.unwrap_or(end));
+            let waiting_end = fault.began.unwrap_or(end);
+            let waiting = TimeRange::new(fault.armed, waiting_end);
             self.lanes
-                .add_unlabelled_bar(armed, css_class::FAULT_WAITING, &tooltip);
+                .add_unlabelled_bar(waiting, css_class::FAULT_WAITING, &tooltip);
             if let Some(start) = fault.began {
                 let active = TimeRange::new(start, end);
                 self.lanes
@@ -379,7 +400,7 @@ impl<'a> ClusterPainter<'a> {
         self.lanes
             .start_lane("leader, term", LabelStyle::Heading, LOW_LANE_HEIGHT);
 
-        let mut colours: BTreeMap<MemberId, usize> = BTreeMap::new();
+        let mut colours = LeaderColours::default();
         for (term, period) in leader_terms(self.cluster) {
             let range = period.ending_by(self.end);
             let Some(leader_id) = term.leader else {
@@ -389,20 +410,14 @@ impl<'a> ClusterPainter<'a> {
                 continue;
             };
 
-            // A member that leads for the first time gets the next of the numbered colours.
-            let next_colour = colours.len() % LEADER_COLOURS;
-            let colour = *colours.entry(leader_id).or_insert(next_colour);
             let leader = match leader_node(self.cluster, term) {
                 Some(node) => self.abbreviate(node),
                 None => leader_id.to_string(),
             };
+            let class = colours.class_for(leader_id);
             let text = format!("{leader}, term {}", term.term);
-            self.lanes.add_bar(
-                range,
-                &css_class::for_leader(colour),
-                &text,
-                &format!("leader {text}"),
-            );
+            let tooltip = format!("leader {text}");
+            self.lanes.add_bar(range, &class, &text, &tooltip);
         }
     }
 
@@ -410,47 +425,45 @@ impl<'a> ClusterPainter<'a> {
     /// admits one learner at a time (the learner slot), so the nodes that waited for it are drawn
     /// below.
     fn draw_learner_slot(&mut self) {
-        let mut learners = Vec::new();
-        for member in self.cluster.members.values() {
-            if let Some(period) = learner_period(member) {
-                learners.push((member, period));
-            }
-        }
-        if learners.is_empty() {
+        let members = &self.cluster.members;
+        let has_learners = members
+            .values()
+            .any(|member| learner_period(member).is_some());
+        if !has_learners {
             return;
         }
 
         self.lanes
             .start_lane("learner slot", LabelStyle::Heading, LOW_LANE_HEIGHT);
-        for (member, period) in learners {
-            let name = match &member.node {
-                Some(node) => self.abbreviate(node),
-                None => "?".to_owned(),
-            };
-            let tooltip = format!("{name} holds the learner slot");
-            self.lanes.add_bar(
-                period.ending_by(self.end),
-                css_class::MEMBER_LEARNER,
-                &name,
-                &tooltip,
-            );
+        for member in members.values() {
+            self.draw_time_as_learner(member);
         }
         self.draw_waiting_nodes();
+    }
+
+    /// Draws a bar for the time during which a member was a learner, if it ever was one.
+    fn draw_time_as_learner(&mut self, member: &MemberHistory) {
+        let Some(period) = learner_period(member) else {
+            return;
+        };
+
+        let range = period.ending_by(self.end);
+        let name = match &member.node {
+            Some(node) => self.abbreviate(node),
+            None => "?".to_owned(),
+        };
+        let tooltip = format!("{name} holds the learner slot");
+        self.lanes
+            .add_bar(range, css_class::MEMBER_LEARNER, &name, &tooltip);
     }
 
     /// Draws a lane with a bar for each time that a node waited until etcd admitted it as a
     /// learner. Waits that overlap get separate rows; those beyond the last row are left out.
     fn draw_waiting_nodes(&mut self) {
-        let mut waits: Vec<SlotWait> = self
-            .cluster
-            .nodes
-            .iter()
-            .flat_map(|(name, node)| self.slot_waits(name, node))
-            .collect();
+        let waits = self.all_slot_waits();
         if waits.is_empty() {
             return;
         }
-        waits.sort();
 
         let rows = assign_rows(waits.iter().map(|wait| wait.range));
         let shows_all = rows.iter().all(|row| *row < MAX_WAITING_ROWS);
@@ -463,17 +476,24 @@ impl<'a> ClusterPainter<'a> {
             .start_lane(label, LabelStyle::Indented, LOW_LANE_HEIGHT);
 
         for (wait, row) in waits.iter().zip(rows) {
-            if row < MAX_WAITING_ROWS {
-                let tooltip = format!("{} {}", wait.node, wait.text);
-                self.lanes.select_row(row);
-                self.lanes.add_bar(
-                    wait.range,
-                    css_class::WAITING_FOR_LEARNER_SLOT,
-                    &wait.node,
-                    &tooltip,
-                );
+            if row >= MAX_WAITING_ROWS {
+                continue;
             }
+            let class = css_class::WAITING_FOR_LEARNER_SLOT;
+            let tooltip = format!("{} {}", wait.node, wait.text);
+            self.lanes.select_row(row);
+            self.lanes.add_bar(wait.range, class, &wait.node, &tooltip);
         }
+    }
+
+    /// The waits of all nodes for the learner slot, the earliest first.
+    fn all_slot_waits(&self) -> Vec<SlotWait> {
+        let mut waits = Vec::new();
+        for (name, node) in &self.cluster.nodes {
+            waits.extend(self.slot_waits(name, node));
+        }
+        waits.sort();
+        waits
     }
 
     /// The times during which a node waited because etcd refused to add it as a learner, one for
@@ -486,8 +506,10 @@ impl<'a> ClusterPainter<'a> {
                 continue;
             };
 
-            let added = self.first_addition_since(name, refusals.first);
-            let end = added.or(run.ended).unwrap_or(self.scale.end());
+            let kubeadm_end = run.ended.unwrap_or(self.scale.end());
+            let end = self
+                .first_addition_since(name, refusals.first)
+                .unwrap_or(kubeadm_end);
             waits.push(SlotWait {
                 range: TimeRange::new(refusals.first, end),
                 node: self.abbreviate(name),
@@ -515,19 +537,18 @@ impl<'a> ClusterPainter<'a> {
         let Some(last_call_end) = client.last_call_ended else {
             return;
         };
+        let label = self.abbreviate(name);
+        self.lanes
+            .start_lane(&label, LabelStyle::Indented, LOW_LANE_HEIGHT);
+
         let last_success = client.last_success.unwrap_or(first_call.began);
-        let operations = if client.is_writer { "writes" } else { "reads" };
-        self.lanes.start_lane(
-            &self.abbreviate(name),
-            LabelStyle::Indented,
-            LOW_LANE_HEIGHT,
+        self.lanes.add_unlabelled_bar(
+            TimeRange::new(first_call.began, last_success),
+            css_class::CALLS_SUCCEED,
+            &describe_client(name, client),
         );
 
-        let until_last_success = TimeRange::new(first_call.began, last_success);
-        let statistics = describe_client(name, client, operations);
-        self.lanes
-            .add_unlabelled_bar(until_last_success, css_class::CALLS_SUCCEED, &statistics);
-
+        let operations = operations_word(client);
         if last_success < last_call_end {
             let final_gap = TimeRange::new(last_success, last_call_end);
             self.draw_gap(
@@ -609,35 +630,47 @@ impl<'a> ClusterPainter<'a> {
     fn draw_kubeadm_run(&mut self, run: &KubeadmRun) {
         let command = format!("kubeadm {}", run.command);
         let end = run.ended.unwrap_or(self.end);
+        let phases = kubeadm_phases(run);
 
-        let first_phase_start = run.phases.first().map_or(end, |(_, start)| *start);
-        let startup = TimeRange::new(run.began, first_phase_start);
+        let startup_end = match phases.first() {
+            Some(first_phase) => first_phase.period.start,
+            None => end,
+        };
         self.lanes.add_unlabelled_bar(
-            startup,
+            TimeRange::new(run.began, startup_end),
             css_class::PHASE_OTHER,
             &format!("{command} starts"),
         );
 
-        for (phase, period) in kubeadm_phases(run) {
-            let tooltip = format!("{command}: {phase}");
+        for phase in phases {
+            let range = phase.period.ending_by(end);
+            let tooltip = format!("{command}: {}", phase.name);
             self.lanes
-                .add_bar(period.ending_by(end), phase_class(phase), phase, &tooltip);
+                .add_bar(range, phase_class(phase.name), phase.name, &tooltip);
         }
 
-        if let Some(error) = run.failure()
-            && let Some(time) = run.ended
-        {
-            let text = if run.exit_code.is_none() {
-                "killed"
-            } else {
-                "failed"
-            };
-            let tooltip = format!(
-                "{command} {text} at {}: {error}",
-                self.scale.format_time(time)
-            );
-            self.lanes.add_flag(time, text, tooltip);
-        }
+        self.draw_failure_flag(run);
+    }
+
+    /// Puts a flag at the end of a kubeadm command if it has failed or was killed.
+    fn draw_failure_flag(&mut self, run: &KubeadmRun) {
+        let Some(error) = run.failure() else {
+            return;
+        };
+        let Some(end) = run.ended else {
+            return;
+        };
+
+        let result = match run.exit_code {
+            Some(_) => "failed",
+            None => "killed",
+        };
+        let tooltip = format!(
+            "kubeadm {} {result} at {}: {error}",
+            run.command,
+            self.scale.format_time(end)
+        );
+        self.lanes.add_flag(end, result, tooltip);
     }
 
     /// Draws the lane of the calls that a node's kubeadm has made, if a proxy has recorded any.
@@ -657,19 +690,24 @@ impl<'a> ClusterPainter<'a> {
         self.lanes
             .start_lane("calls", LabelStyle::Indented, LOW_LANE_HEIGHT);
         for call in calls {
-            let (class, result) = match &call.disturbance {
-                Some(disturbance) => (css_class::FAULT_ACTIVE, disturbance.as_str()),
-                None if call.has_succeeded() => (css_class::CALLS_SUCCEED, "ok"),
-                None => (css_class::CALL_FAILED, call.message.as_str()),
-            };
-            let tooltip = format!("{} to {}: {result}", call.method, call.endpoint);
-            self.lanes.add_bar(
-                TimeRange::new(call.began, call.ended),
-                class,
-                &call.method,
-                &tooltip,
-            );
+            self.draw_kubeadm_call(call);
         }
+    }
+
+    /// Draws a bar for one of kubeadm's calls. Its colour shows whether a fault has disturbed the
+    /// call, and otherwise whether it has succeeded.
+    fn draw_kubeadm_call(&mut self, call: &KubeadmCall) {
+        let (class, result) = if let Some(disturbance) = &call.disturbance {
+            (css_class::FAULT_ACTIVE, disturbance.as_str())
+        } else if call.has_succeeded() {
+            (css_class::CALLS_SUCCEED, "ok")
+        } else {
+            (css_class::CALL_FAILED, call.message.as_str())
+        };
+
+        let range = TimeRange::new(call.began, call.ended);
+        let tooltip = format!("{} to {}: {result}", call.method, call.endpoint);
+        self.lanes.add_bar(range, class, &call.method, &tooltip);
     }
 
     /// Draws the lane of a node's etcd member: its waits to be added as a learner, its states, and
@@ -694,50 +732,53 @@ impl<'a> ClusterPainter<'a> {
         for member in members {
             self.draw_member_states(member);
         }
-        self.draw_member_outages(node);
+        self.draw_publish_timeouts(node);
+        self.draw_outages(node);
     }
 
     /// Draws one bar for each state of a member. A state lasts until the next one, and the last
     /// state until the member's removal or the end of the cluster.
     fn draw_member_states(&mut self, member: &MemberHistory) {
-        let end = milestone_time(member, MemberMilestone::Removed).unwrap_or(self.end);
+        let member_end = milestone_time(member, MemberMilestone::Removed).unwrap_or(self.end);
         let changes = state_changes(member);
 
-        for (index, &(start, state)) in changes.iter().enumerate() {
+        for (index, change) in changes.iter().enumerate() {
             let state_end = match changes.get(index + 1) {
-                Some((next_start, _)) => *next_start,
-                None => end.max(start),
+                Some(next) => next.time,
+                None => member_end.max(change.time),
             };
-            let name = state.name();
-            self.lanes.add_bar(
-                TimeRange::new(start, state_end),
-                state.css_class(),
-                name,
-                &format!("member {name}"),
-            );
+            let range = TimeRange::new(change.time, state_end);
+            let name = change.state.name();
+            let tooltip = format!("member {name}");
+            self.lanes
+                .add_bar(range, change.state.css_class(), name, &tooltip);
         }
     }
 
-    /// Draws the times during which the node's etcd served no clients. That has two causes. A new member
-    /// may miss that its name was published to the cluster, and then waits for a timeout before it tries
-    /// again. Or etcd does not answer at all.
-    fn draw_member_outages(&mut self, node: &NodeState) {
+    /// Draws the times during which a new member on this node served no clients, because it had missed
+    /// that its name was published to the cluster, and waited for a timeout before it tried again.
+    fn draw_publish_timeouts(&mut self, node: &NodeState) {
+        let class = css_class::with_publish_timeout(css_class::MEMBER_NOT_ANSWERING);
+        let tooltip = "etcd serves no clients until it publishes its name again after 7s";
         for delay in node.publish_delays(self.end) {
-            let class = css_class::with_publish_timeout(css_class::MEMBER_NOT_ANSWERING);
-            let tooltip = "etcd serves no clients until it publishes its name again after 7s";
             self.lanes
                 .add_bar(delay, &class, "publish timeout", tooltip);
         }
+    }
 
+    /// Draws the times during which the node's etcd did not answer.
+    fn draw_outages(&mut self, node: &NodeState) {
         for outage in &node.outages {
-            // `self.end` is where this cluster's lanes end, for example because it was deleted.
-            if outage.start < self.end {
-                let end = outage.end.unwrap_or(self.end).max(outage.start);
-                let range = TimeRange::new(outage.start, end);
-                let tooltip = "etcd does not answer";
-                self.lanes
-                    .add_bar(range, css_class::MEMBER_NOT_ANSWERING, "no answer", tooltip);
+            // Once the cluster is deleted, no answer is expected.
+            if outage.start >= self.end {
+                continue;
             }
+
+            let end = outage.end.unwrap_or(self.end).max(outage.start);
+            let range = TimeRange::new(outage.start, end);
+            let tooltip = "etcd does not answer";
+            self.lanes
+                .add_bar(range, css_class::MEMBER_NOT_ANSWERING, "no answer", tooltip);
         }
     }
 
@@ -752,17 +793,23 @@ impl<'a> ClusterPainter<'a> {
 
         // The span of the whole join is left out, because its bar would hide those of its parts.
         for span in join_spans(node).filter(|span| span.kind != SpanKind::Join) {
-            let name = span.kind.as_str();
-            let tooltip = format!("span {name}: {}", describe_span_kind(span.kind));
-            let range = span_range(span);
-            let class = css_class::for_join_span(span.kind);
-            if is_publish_timeout(span) {
-                let class = css_class::with_publish_timeout(&class);
-                self.lanes
-                    .add_bar(range, &class, "publish timeout", &tooltip);
-            } else {
-                self.lanes.add_bar(range, &class, name, &tooltip);
-            }
+            self.draw_span(span);
+        }
+    }
+
+    /// Draws a bar for one timed part of a join. It stands out if etcd's publish timeout has made it long.
+    fn draw_span(&mut self, span: &JoinSpan) {
+        let name = span.kind.as_str();
+        let tooltip = format!("span {name}: {}", describe_span_kind(span.kind));
+        let range = span_range(span);
+        let class = css_class::for_join_span(span.kind);
+
+        if is_publish_timeout(span) {
+            let class = css_class::with_publish_timeout(&class);
+            self.lanes
+                .add_bar(range, &class, "publish timeout", &tooltip);
+        } else {
+            self.lanes.add_bar(range, &class, name, &tooltip);
         }
     }
 
@@ -783,7 +830,22 @@ impl<'a> ClusterPainter<'a> {
     }
 }
 
-#[derive(Clone, Copy)]
+/// The number of the colour that each leader has got.
+#[derive(Default)]
+struct LeaderColours {
+    by_member: BTreeMap<MemberId, usize>,
+}
+
+impl LeaderColours {
+    /// The CSS classes for a term of this leader. A member that leads for the first time gets the next colour.
+    fn class_for(&mut self, leader: MemberId) -> String {
+        let next_colour = self.by_member.len() % LEADER_COLOURS;
+        let colour = self.by_member.entry(leader).or_insert(next_colour);
+        css_class::for_leader(*colour)
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum MemberState {
     Announced,
     Learner,
@@ -808,11 +870,18 @@ impl MemberState {
     }
 }
 
-/// The states that a member went through, each with the time at which it began.
-fn state_changes(member: &MemberHistory) -> Vec<(Stamp, MemberState)> {
-    let mut changes = Vec::new();
-    for (time, milestone) in milestones_by_time(member) {
-        let is_voter = matches!(changes.last(), Some((_, MemberState::Voter)));
+struct StateChange {
+    time: Stamp,
+    state: MemberState,
+}
+
+/// The states that a member went through, the earliest first.
+fn state_changes(member: &MemberHistory) -> Vec<StateChange> {
+    let mut changes: Vec<StateChange> = Vec::new();
+    for MilestonePeriod { milestone, period } in milestone_periods(member) {
+        let is_voter = changes
+            .last()
+            .is_some_and(|last| last.state == MemberState::Voter);
         let state = match milestone {
             MemberMilestone::Announced => MemberState::Announced,
             // A member that was added as a voter does not become a learner by starting.
@@ -821,12 +890,20 @@ fn state_changes(member: &MemberHistory) -> Vec<(Stamp, MemberState)> {
             MemberMilestone::Founded | MemberMilestone::Promoted => MemberState::Voter,
             _ => continue,
         };
-        changes.push((time, state));
+        changes.push(StateChange {
+            time: period.start,
+            state,
+        });
     }
     changes
 }
 
-fn describe_client(name: &str, client: &ClientStats, operations: &str) -> String {
+fn operations_word(client: &ClientStats) -> &'static str {
+    if client.is_writer { "writes" } else { "reads" }
+}
+
+fn describe_client(name: &str, client: &ClientStats) -> String {
+    let operations = operations_word(client);
     let longest_gap = human_duration(Duration::from_nanos(client.longest_gap_ns));
     format!(
         "{name}: {} {operations}, {} failed, {} with unknown result; longest gap {longest_gap}",

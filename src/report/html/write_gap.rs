@@ -72,23 +72,32 @@ pub(super) fn describe_api_gap(cluster: &ClusterState, scale: Scale) -> Option<S
 }
 
 /// The longest time in which etcd acknowledged no write. It may be a gap that was still going on at
-/// the end of the record, unless that is very short: when a cluster is shut down, the clients
-/// always keep trying for a moment after etcd has stopped.
+/// the end of the record.
 fn longest_gap(cluster: &ClusterState) -> Option<Gap> {
-    let longest_ended = cluster.etcd_write_gap.longest;
-
-    if let Some(ongoing) = cluster.etcd_write_gap.ongoing()
-        && ongoing.duration() >= MIN_ONGOING_GAP
-        && longest_ended.is_none_or(|ended| ongoing.duration() > ended.duration())
-    {
-        return Some(Gap {
-            range: ongoing,
-            is_ongoing: true,
-        });
-    }
-    longest_ended.map(|range| Gap {
+    let ended = cluster.etcd_write_gap.longest.map(|range| Gap {
         range,
         is_ongoing: false,
+    });
+    let Some(ongoing) = ongoing_gap(cluster) else {
+        return ended;
+    };
+
+    match ended {
+        Some(ended) if ended.range.duration() >= ongoing.range.duration() => Some(ended),
+        _ => Some(ongoing),
+    }
+}
+
+/// The write gap that was still going on at the end of the record, unless it is very short: when a
+/// cluster is shut down, the clients keep trying for a moment after etcd has stopped.
+fn ongoing_gap(cluster: &ClusterState) -> Option<Gap> {
+    let range = cluster.etcd_write_gap.ongoing()?;
+    if range.duration() < MIN_ONGOING_GAP {
+        return None;
+    }
+    Some(Gap {
+        range,
+        is_ongoing: true,
     })
 }
 
@@ -114,17 +123,7 @@ impl IncidentSearch<'_> {
         incidents.extend(self.faults());
         incidents.extend(self.unanswering_members());
         incidents.extend(self.times_without_leader());
-        if let Some(loss) = find_quorum_loss(self.cluster, self.gap) {
-            let text = format!(
-                "from {} on {}",
-                self.scale.format_time(loss.time),
-                loss.describe()
-            );
-            incidents.push(Incident {
-                time: loss.time,
-                text,
-            });
-        }
+        incidents.extend(self.quorum_loss());
 
         incidents.sort();
         let texts: Vec<String> = incidents
@@ -140,49 +139,53 @@ impl IncidentSearch<'_> {
     fn membership_changes(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
         for member in self.cluster.members.values() {
-            let name = member
-                .node
-                .as_deref()
-                .map_or("a member", |node| self.case.short_node_name(node));
-
-            for (milestone, observation) in &member.milestones {
-                let time = observation.time;
-                if self.may_have_caused_gap(time)
-                    && let Some(change) = self.describe_change(*milestone, time)
-                {
-                    let text = format!("{name} {change} at {}", self.scale.format_time(time));
-                    incidents.push(Incident { time, text });
+            for (&milestone, observation) in &member.milestones {
+                if self.may_have_caused_gap(observation.time) {
+                    incidents.extend(self.membership_change(member, milestone, observation.time));
                 }
             }
         }
         incidents
     }
 
-    /// Words for a milestone that a member reached at `time`, if it changed etcd's membership;
-    /// `None` for other milestones.
-    fn describe_change(&self, milestone: MemberMilestone, time: Stamp) -> Option<&'static str> {
-        match milestone {
-            MemberMilestone::Announced => Some("was added as a learner"),
+    /// The incident for a milestone that a member reached at `time`; `None` if the milestone did not
+    /// change etcd's membership.
+    fn membership_change(
+        &self,
+        member: &MemberHistory,
+        milestone: MemberMilestone,
+        time: Stamp,
+    ) -> Option<Incident> {
+        let change = match milestone {
+            MemberMilestone::Announced => "was added as a learner",
             // `Founded` means that the member was a voter from the start. That is only a change if
             // the cluster existed before.
-            MemberMilestone::Founded if self.is_after_founding(time) => {
-                Some("was added as a voter")
-            }
-            MemberMilestone::Promoted => Some("was promoted"),
-            MemberMilestone::Removed => Some("was removed"),
-            _ => None,
-        }
+            MemberMilestone::Founded if self.is_after_founding(time) => "was added as a voter",
+            MemberMilestone::Promoted => "was promoted",
+            MemberMilestone::Removed => "was removed",
+            _ => return None,
+        };
+        let name = match &member.node {
+            Some(node) => self.case.short_node_name(node),
+            None => "a member",
+        };
+
+        let text = format!("{name} {change} at {}", self.scale.format_time(time));
+        Some(Incident { time, text })
     }
 
     /// Whether `time` is clearly later than the moment at which the cluster's first voter appeared.
     fn is_after_founding(&self, time: Stamp) -> bool {
-        let founding = self
+        let first_voter_time = self
             .cluster
             .members
             .values()
             .filter_map(|member| milestone_time(member, MemberMilestone::Founded))
             .min();
-        founding.is_some_and(|founding| time.since(founding) > FOUNDING_WINDOW)
+        match first_voter_time {
+            Some(founding) => time.since(founding) > FOUNDING_WINDOW,
+            None => false,
+        }
     }
 
     /// The faults that began during the write gap or shortly before it.
@@ -207,10 +210,9 @@ impl IncidentSearch<'_> {
     fn unanswering_members(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
         for (name, node) in &self.cluster.nodes {
+            let condition = format!("etcd on {} gave no answer", self.case.short_node_name(name));
             for &outage in &node.outages {
                 if self.overlaps_gap(outage) {
-                    let condition =
-                        format!("etcd on {} gave no answer", self.case.short_node_name(name));
                     incidents.push(self.lasting_incident(&condition, outage));
                 }
             }
@@ -219,10 +221,23 @@ impl IncidentSearch<'_> {
     }
 
     fn times_without_leader(&self) -> Vec<Incident> {
-        leader_terms(self.cluster)
-            .filter(|(term, period)| term.leader.is_none() && self.overlaps_gap(*period))
-            .map(|(_, period)| self.lasting_incident("there was no leader", period))
-            .collect()
+        let mut incidents = Vec::new();
+        for (term, period) in leader_terms(self.cluster) {
+            if term.leader.is_none() && self.overlaps_gap(period) {
+                incidents.push(self.lasting_incident("there was no leader", period));
+            }
+        }
+        incidents
+    }
+
+    /// The first moment during the write gap at which too few voters answered for a quorum.
+    fn quorum_loss(&self) -> Option<Incident> {
+        let voters = find_quorum_loss(self.cluster, self.gap)?;
+        let start = self.scale.format_time(voters.time);
+        Some(Incident {
+            time: voters.time,
+            text: format!("from {start} on {}", voters.describe()),
+        })
     }
 
     /// Describes a `condition` that lasted for a while, such as `etcd on node-2 gave no answer`,
@@ -319,16 +334,19 @@ fn is_voter_at(member: &MemberHistory, time: Stamp) -> bool {
 /// Whether the member's node had no outage of etcd at `time`. A member whose node is unknown counts
 /// as answering.
 fn is_answering_at(cluster: &ClusterState, member: &MemberHistory, time: Stamp) -> bool {
-    let Some(node) = member
-        .node
-        .as_ref()
-        .and_then(|name| cluster.nodes.get(name))
-    else {
+    let Some(node_name) = &member.node else {
         return true;
     };
-    let is_in_outage = node
+    let Some(node) = cluster.nodes.get(node_name) else {
+        return true;
+    };
+    !node
         .outages
         .iter()
-        .any(|outage| outage.start <= time && outage.end.is_none_or(|end| time < end));
-    !is_in_outage
+        .any(|outage| is_ongoing_at(*outage, time))
+}
+
+fn is_ongoing_at(period: OpenTimeRange, time: Stamp) -> bool {
+    let has_ended = period.end.is_some_and(|end| end <= time);
+    period.start <= time && !has_ended
 }

@@ -27,32 +27,39 @@ pub(crate) fn verbose_event_text(entry: &EventRecord) -> Option<String> {
 /// The line that shows an event to the user, without its time; `None` if the event is not shown.
 /// The verbose view shows more events, such as kubeadm's phases.
 pub(super) fn event_line(entry: &EventRecord, view: View) -> Option<StyledLine> {
-    if view == View::Verbose
-        && let Some(detail) = describe_detail(entry)
-    {
+    let event = &entry.event;
+    let is_verbose = view == View::Verbose;
+    if is_verbose && let Some(detail) = describe_detail(entry) {
         return Some(StyledLine::faint(detail));
     }
+    // There are many invariants, and the summary at the end lists them all.
+    if !is_verbose && is_invariant_without_problem(event) {
+        return None;
+    }
 
-    let event = &entry.event;
     match event {
         Event::CaseStarted { .. } => describe_case_start(event).map(StyledLine::plain),
-        Event::Judged { judgement, .. } => {
-            // There are many invariants, and the summary at the end lists them all.
-            let is_routine = is_verdict_on_invariant(event) && !is_problem(judgement.verdict);
-            if is_routine && view != View::Verbose {
-                None
-            } else {
-                Some(verdict_line(judgement, view))
-            }
-        }
+        Event::Judged { judgement, .. } => Some(verdict_line(judgement, view)),
         // An event belongs to at most one of these two groups.
         _ => progress_line(event).or_else(|| cluster_change_line(event)),
     }
 }
 
-fn is_verdict_on_invariant(event: &Event) -> bool {
+/// Whether the event is a verdict on an invariant that needs no attention.
+fn is_invariant_without_problem(event: &Event) -> bool {
+    let Event::Judged {
+        task_index,
+        task_name,
+        judgement,
+        ..
+    } = event
+    else {
+        return false;
+    };
+
     // Invariants belong to no task of the workflow, so they get an index that no task has.
-    matches!(event, Event::Judged { task_index: 0, task_name, .. } if task_name == INVARIANTS_TASK)
+    let is_invariant = *task_index == 0 && task_name == INVARIANTS_TASK;
+    is_invariant && !is_problem(judgement.verdict)
 }
 
 /// The line for an event that shows how far the run has got, or that is a message to the user;
@@ -188,20 +195,22 @@ fn describe_case_start(event: &Event) -> Option<String> {
         return None;
     };
 
-    let mut title = file.clone();
-    if *case_count > 1 {
-        title = format!("case {index} of {case_count}: {title}");
-    }
-    if !matrix_values.is_empty() {
-        // The file has several cases, and the name says which one this is.
-        title = format!("{title} ({case_name})");
-    }
+    let position = if *case_count > 1 {
+        format!("case {index} of {case_count}: ")
+    } else {
+        String::new()
+    };
+    let title = if matrix_values.is_empty() {
+        format!("{position}{file}")
+    } else {
+        format!("{position}{file} ({case_name})")
+    };
 
     let mut lines = vec![title];
     if !summary.is_empty() {
         lines.push(summary.trim_end().replace('\n', LINE_BREAK));
     }
-    // a workflow without nodes has no image
+    // A workflow without nodes has no image.
     if !image.is_empty() {
         lines.push(describe_versions(kubernetes, etcd, image));
     }

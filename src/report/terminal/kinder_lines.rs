@@ -15,31 +15,37 @@ impl KinderLines {
     /// Takes the next event, and returns what kinder would print for it, with line ends. That is
     /// empty except at the start and the end of a task in a workflow of kinder's.
     pub(crate) fn apply(&mut self, event: &Event) -> String {
+        if let Event::CaseStarted {
+            language, tasks, ..
+        } = event
+        {
+            self.tasks = if *language == KINDER_LANGUAGE {
+                tasks.clone()
+            } else {
+                Vec::new()
+            };
+        }
+        self.render_task_event(event).unwrap_or_default()
+    }
+
+    /// What kinder prints at the start or the end of a task; `None` for other events, and for the
+    /// tasks of a workflow that is not kinder's.
+    fn render_task_event(&self, event: &Event) -> Option<String> {
         match event {
-            Event::CaseStarted {
-                language, tasks, ..
-            } => {
-                self.tasks = if *language == KINDER_LANGUAGE {
-                    tasks.clone()
-                } else {
-                    Vec::new()
-                };
-                String::new()
+            Event::TaskStarted { index, .. } => {
+                let task = self.find_task(*index)?;
+                Some(Self::task_header(task))
             }
-            Event::TaskStarted { index, .. } => match self.find_task(*index) {
-                Some(task) => Self::task_header(task),
-                None => String::new(),
-            },
             Event::TaskFinished {
                 index,
                 outcome,
                 counts_as_failure,
                 ..
-            } => match self.find_task(*index) {
-                Some(task) => Self::task_end(task, outcome, *counts_as_failure),
-                None => String::new(),
-            },
-            _ => String::new(),
+            } => {
+                let task = self.find_task(*index)?;
+                Some(Self::task_end(task, outcome, *counts_as_failure))
+            }
+            _ => None,
         }
     }
 
@@ -55,7 +61,7 @@ impl KinderLines {
 
     /// What kinder prints when a task has ended: `completed!`, or why it failed or was skipped.
     fn task_end(task: &TaskPlan, outcome: &Outcome, fails_case: bool) -> String {
-        // a skipped task never started, so its header is still missing
+        // A skipped task has never started, so its header is still missing.
         let header = match outcome {
             Outcome::Skipped { .. } => Self::task_header(task),
             _ => String::new(),

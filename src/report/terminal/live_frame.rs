@@ -18,6 +18,8 @@ const SPACING_WIDTH: usize = 6;
 /// A phase's name is unreadable in fewer columns.
 const MIN_ACTIVITY_WIDTH: usize = 14;
 const MAX_ACTIVITY_WIDTH: usize = 36;
+/// The height of the line of totals at the bottom of the view.
+const TOTALS_ROWS: usize = 1;
 
 /// The lines of the live view at `now`: the current case's nodes, its running tasks, and a line of
 /// totals. Each is cut to the terminal's width.
@@ -26,38 +28,49 @@ pub(in crate::report) fn render_frame(
     now: Stamp,
     size: TerminalSize,
 ) -> Vec<StyledLine> {
-    let mut lines = Vec::new();
-    if let Some(case) = &run.current_case {
-        let task_lines: Vec<StyledLine> = case
-            .tasks
-            .iter()
-            .filter_map(|task| running_task_line(task, now))
-            .collect();
-
-        // The view uses two thirds of the terminal, so that earlier output stays visible.
-        let view_rows = size.rows * 2 / 3;
-        let totals_rows = 1;
-        let rows_below_nodes = task_lines.len() + totals_rows;
-        let node_area = TerminalSize {
-            columns: size.columns,
-            rows: view_rows.saturating_sub(rows_below_nodes).max(1),
-        };
-        lines.extend(node_lines(&run.cluster, case, now, node_area));
-        lines.extend(task_lines);
-    }
+    let mut lines = match &run.current_case {
+        Some(case) => case_lines(&run.cluster, case, now, size),
+        None => Vec::new(),
+    };
     lines.push(StyledLine::faint(describe_totals(run, now)));
 
     for line in &mut lines {
-        line.text = truncate_to_width(
-            &make_printable(&line.text).replace('\n', " "),
-            size.usable_columns(),
-        );
+        let single_line = make_printable(&line.text).replace('\n', " ");
+        line.text = truncate_to_width(&single_line, size.usable_columns());
     }
+    lines
+}
+
+/// A line for each node that fits into the view, followed by a line for each running task.
+fn case_lines(
+    cluster: &ClusterState,
+    case: &Case,
+    now: Stamp,
+    size: TerminalSize,
+) -> Vec<StyledLine> {
+    let task_lines: Vec<StyledLine> = case
+        .tasks
+        .iter()
+        .filter_map(|task| running_task_line(task, now))
+        .collect();
+
+    // The view uses two thirds of the terminal, so that earlier output stays visible.
+    let view_rows = size.rows * 2 / 3;
+    let rows_below_nodes = task_lines.len() + TOTALS_ROWS;
+    let node_area = TerminalSize {
+        columns: size.columns,
+        rows: view_rows.saturating_sub(rows_below_nodes).max(1),
+    };
+
+    let mut lines = node_lines(cluster, case, now, node_area);
+    lines.extend(task_lines);
     lines
 }
 
 /// A node that exists.
 struct NodeRow<'a> {
+    /// Its place among the sorted nodes.
+    position: usize,
     name: String,
     activity: Activity<'a>,
     since: Stamp,
@@ -100,6 +113,7 @@ fn node_rows<'a>(cluster: &'a ClusterState, case: &Case) -> Vec<NodeRow<'a>> {
             && let Some((activity, since)) = node.activity()
         {
             rows.push(NodeRow {
+                position: rows.len(),
                 name: make_printable(case.short_node_name(name)),
                 activity,
                 since,
@@ -131,18 +145,19 @@ fn member_state(cluster: &ClusterState, node: &str) -> &'static str {
 }
 
 /// Chooses the nodes to show in `max_rows` rows, in their original order. If not all fit, busy
-/// nodes are preferred, then those that changed last, and one row is left for counting the others.
+/// nodes are preferred, then those that changed last.
 fn choose_visible<'a, 'b>(nodes: &'b [NodeRow<'a>], max_rows: usize) -> Vec<&'b NodeRow<'a>> {
-    if nodes.len() <= max_rows {
-        return nodes.iter().collect();
+    let mut visible: Vec<&NodeRow<'_>> = nodes.iter().collect();
+    if visible.len() <= max_rows {
+        return visible;
     }
 
-    let mut indexes: Vec<usize> = (0..nodes.len()).collect();
-    indexes.sort_by_key(|&index| Reverse((nodes[index].activity.is_busy(), nodes[index].since)));
-    indexes.truncate(max_rows - 1);
+    visible.sort_by_key(|node| Reverse((node.activity.is_busy(), node.since)));
+    // One row is needed to say how many nodes are hidden.
+    visible.truncate(max_rows - 1);
 
-    indexes.sort_unstable();
-    indexes.into_iter().map(|index| &nodes[index]).collect()
+    visible.sort_by_key(|node| node.position);
+    visible
 }
 
 impl ColumnWidths {
@@ -191,14 +206,16 @@ impl NodeRow<'_> {
 /// Pads or shortens a name to exactly `columns` columns. A long name loses its start, because nodes
 /// differ in the ends of their names.
 fn fit_keeping_end(name: &str, columns: usize) -> String {
+    const ELLIPSIS_WIDTH: usize = 1;
+
     if display_width(name) <= columns {
         return fit_to_width(name, columns);
     }
 
     let mut end = String::new();
     for c in name.chars().rev() {
-        // one column is needed for the ellipsis
-        if display_width(&end) + display_width(&c.to_string()) >= columns {
+        let width_with_c = display_width(&end) + display_width(&c.to_string());
+        if ELLIPSIS_WIDTH + width_with_c > columns {
             break;
         }
         end.insert(0, c);
@@ -249,24 +266,12 @@ fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
         parts.push(format!("case {} of {}", case.index, case.case_count));
     }
 
-    let ended = case
-        .tasks
-        .iter()
-        .filter(|task| matches!(task.state, TaskState::Ended { .. }))
-        .count();
-    parts.push(format!("{ended} of {} tasks", case.tasks.len()));
-
-    for (verdict, label) in [
-        (Verdict::Fail, "failed"),
-        (Verdict::Inconclusive, "inconclusive"),
-        (Verdict::KnownFailure, "known"),
-        (Verdict::Pass, "passed"),
-    ] {
-        let count = case.count_verdicts(verdict);
-        if count > 0 {
-            parts.push(format!("{count} {label}"));
-        }
-    }
+    parts.push(format!(
+        "{} of {} tasks",
+        count_ended_tasks(case),
+        case.tasks.len()
+    ));
+    parts.extend(describe_verdict_counts(case));
 
     if is_one_of_several_cases(case) {
         parts.push(format!(
@@ -275,6 +280,30 @@ fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
         ));
     }
     parts
+}
+
+fn count_ended_tasks(case: &Case) -> usize {
+    case.tasks
+        .iter()
+        .filter(|task| matches!(task.state, TaskState::Ended { .. }))
+        .count()
+}
+
+/// A text such as `2 failed` for each verdict that the case's expectations have got so far.
+fn describe_verdict_counts(case: &Case) -> Vec<String> {
+    let mut counts = Vec::new();
+    for (verdict, label) in [
+        (Verdict::Fail, "failed"),
+        (Verdict::Inconclusive, "inconclusive"),
+        (Verdict::KnownFailure, "known"),
+        (Verdict::Pass, "passed"),
+    ] {
+        let count = case.count_verdicts(verdict);
+        if count > 0 {
+            counts.push(format!("{count} {label}"));
+        }
+    }
+    counts
 }
 
 #[cfg(test)]

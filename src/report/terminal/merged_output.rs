@@ -8,7 +8,7 @@ use super::mode::{LogReader, OutputMode, View};
 use super::render_event::{render_case_end, render_event};
 use crate::event::{Event, EventRecord};
 use crate::report::case_queries::describe_case_counts;
-use crate::state::{CaseStatus, RunState};
+use crate::state::{Case, CaseStatus, RunState};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::lock;
 use crate::text::style::{StyledLine, one_line, truncate_to_width};
@@ -54,7 +54,8 @@ impl MergedOutput {
         }
     }
 
-    /// The text to print now for an event, which must already be applied to `run`.
+    /// The text to print now for an event, which must already be applied to `run`. The lines of a
+    /// case are held back until it ends.
     pub(in crate::report) fn render_event(
         &mut self,
         entry: &EventRecord,
@@ -63,26 +64,36 @@ impl MergedOutput {
         now: Stamp,
     ) -> String {
         if let Some(case) = run.just_ended() {
-            let all_lines = std::mem::take(&mut self.lines_of_case);
-            let warnings = std::mem::take(&mut self.warnings_of_case);
-            // A CI system folds the lines of a case.
-            let shows_all = case.status() != CaseStatus::Passed
-                || mode.view == View::Verbose
-                || mode.reader != LogReader::Person;
-
-            let shown = if shows_all { all_lines } else { warnings };
-            return shown + &render_case_end(case, now, run, mode);
+            return self.take_held_lines(case, mode) + &render_case_end(case, now, run, mode);
         }
 
         let text = render_event(entry, run, mode);
         if run.current_case.is_none() {
             return text;
         }
-        if matches!(entry.event, Event::Warning { .. }) {
-            self.warnings_of_case += &text;
-        }
-        self.lines_of_case += &text;
+        self.hold_back(&entry.event, &text);
         String::new()
+    }
+
+    fn hold_back(&mut self, event: &Event, text: &str) {
+        if matches!(event, Event::Warning { .. }) {
+            self.warnings_of_case += text;
+        }
+        self.lines_of_case += text;
+    }
+
+    /// Takes the lines that were held back for a case that has ended. If it has passed, its warnings
+    /// are usually enough.
+    fn take_held_lines(&mut self, case: &Case, mode: OutputMode) -> String {
+        let all_lines = std::mem::take(&mut self.lines_of_case);
+        let warnings = std::mem::take(&mut self.warnings_of_case);
+
+        let is_folded_by_ci = mode.reader != LogReader::Person;
+        if case.status() != CaseStatus::Passed || mode.view == View::Verbose || is_folded_by_ci {
+            all_lines
+        } else {
+            warnings
+        }
     }
 
     /// The lines of the live view: one for each job or part that is at work, and the totals.
@@ -94,29 +105,38 @@ impl MergedOutput {
     ) -> Vec<StyledLine> {
         let by_worker = lock(&self.activities.by_worker);
         // The view uses half of the terminal, so that earlier output stays visible.
-        let shown = by_worker.values().take(size.rows / 2);
-        let mut lines: Vec<StyledLine> = shown
-            .map(|text| StyledLine::plain(format!("▶ {text}")))
-            .collect();
-        if by_worker.len() > lines.len() {
-            lines.push(StyledLine::faint(format!(
-                "  … and {} more",
-                by_worker.len() - lines.len()
-            )));
-        }
-
-        let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
-        lines.push(StyledLine::faint(format!(
-            "{} of {} cases: {} · {} in all",
-            run.finished_cases.len(),
-            self.activities.case_count,
-            describe_case_counts(run),
-            human_duration(elapsed)
-        )));
+        let mut lines = activity_lines(&by_worker, size.rows / 2);
+        lines.push(StyledLine::faint(self.describe_totals(run, now)));
 
         for line in &mut lines {
             line.text = truncate_to_width(&one_line(&line.text), size.usable_columns());
         }
         lines
     }
+
+    fn describe_totals(&self, run: &RunState, now: Stamp) -> String {
+        let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
+        format!(
+            "{} of {} cases: {} · {} in all",
+            run.finished_cases.len(),
+            self.activities.case_count,
+            describe_case_counts(run),
+            human_duration(elapsed)
+        )
+    }
+}
+
+/// A line for each of the first `max_shown` activities, followed by a line that counts the others.
+fn activity_lines(by_worker: &BTreeMap<usize, String>, max_shown: usize) -> Vec<StyledLine> {
+    let mut lines: Vec<StyledLine> = by_worker
+        .values()
+        .take(max_shown)
+        .map(|text| StyledLine::plain(format!("▶ {text}")))
+        .collect();
+
+    let hidden = by_worker.len() - lines.len();
+    if hidden > 0 {
+        lines.push(StyledLine::faint(format!("  … and {hidden} more")));
+    }
+    lines
 }

@@ -41,7 +41,8 @@ pub(in crate::report) fn render_event(
     text
 }
 
-/// The result of a case that is one of several or has run apart, after what a CI system needs at its end.
+/// The text at the end of a case: the commands that close its section in a CI log, then a line with
+/// its result. A run with a single case gets no such line, unless that case was merged into it.
 pub(super) fn render_case_end(case: &Case, now: Stamp, run: &RunState, mode: OutputMode) -> String {
     let mut text = ci_case_end(case, now, mode.reader);
     if is_one_of_several_cases(case) || run.is_merged {
@@ -115,10 +116,16 @@ fn gitlab_command(entry: &EventRecord, case: &Case) -> Option<String> {
     }
 }
 
-/// A task gets its section when it starts. Tasks of a group get none, because sections must not overlap.
+/// Whether a task has a foldable section in a GitLab job log.
 fn has_gitlab_section(case: &Case, task_index: usize) -> bool {
-    find_task(case, task_index)
-        .is_some_and(|task| task.run_time.is_some() && task.plan.group.is_none())
+    let Some(task) = find_task(case, task_index) else {
+        return false;
+    };
+
+    let has_started = task.run_time.is_some();
+    // The tasks of a group run at the same time, and sections must not overlap.
+    let is_in_group = task.plan.group.is_some();
+    has_started && !is_in_group
 }
 
 /// The task that this event ends, if its step has failed.
@@ -126,13 +133,17 @@ fn task_that_just_failed<'a>(entry: &EventRecord, run: &'a RunState) -> Option<&
     let Event::TaskFinished { index, .. } = entry.event else {
         return None;
     };
-    find_task(run.current_case.as_ref()?, index).filter(|task| task.step_error().is_some())
+    let case = run.current_case.as_ref()?;
+    find_task(case, index).filter(|task| task.step_error().is_some())
 }
 
-/// The time since the run began. Within a merged case, which may have another clock, it is the time since that began.
+/// The column at the start of a line, with the seconds since the run began.
 fn time_prefix(now: Stamp, run: &RunState) -> String {
-    let merged_case = run.current_case.as_ref().filter(|_| run.is_merged);
-    let start = merged_case.map(|case| case.began).or(run.began);
+    let start = match &run.current_case {
+        // A merged case may have run with another clock, so its times count from its own start.
+        Some(case) if run.is_merged => Some(case.began),
+        _ => run.began,
+    };
     let elapsed = start.map(|start| now.since(start)).unwrap_or_default();
     format!("{:7.1}s ", elapsed.as_secs_f64())
 }

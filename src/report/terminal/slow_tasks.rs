@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::report::case_queries::is_group;
 use crate::report::optional_text::prefix_unless_empty;
-use crate::state::{Case, ClusterState, RunState, TaskState};
+use crate::state::{Case, ClusterState, NodeState, RunState, TaskRecord, TaskState};
 use crate::sys::clock::{Stamp, human_duration};
 
 /// A task is slow after half of its timeout, and at the latest after this time.
@@ -25,8 +25,7 @@ struct TaskId {
 
 impl SlowTasks {
     /// Returns a notice for each running task that has become slow, and remembers those tasks, so
-    /// that each is reported only once. A task is slow after half of its timeout, or after a minute
-    /// if that is sooner.
+    /// that each is reported only once.
     pub(in crate::report) fn take_new_notices(
         &mut self,
         run: &RunState,
@@ -42,46 +41,44 @@ impl SlowTasks {
                 continue;
             };
             let elapsed = now.since(began);
-            let is_slow = elapsed >= (task.plan.timeout / 2).min(ALWAYS_SLOW_AFTER);
-            // a group is only slow because of its tasks, which are reported themselves
-            if !is_slow || is_group(case, task) {
+            // A group is only slow because of its tasks, which are reported themselves.
+            if elapsed < slow_after(task) || is_group(case, task) {
                 continue;
             }
 
-            let id = TaskId {
+            let is_first_notice = self.reported.insert(TaskId {
                 case_index: case.index,
                 task_index: task.plan.index,
-            };
-            let is_first_notice = self.reported.insert(id);
+            });
             if is_first_notice {
                 let busy_nodes = describe_busy_nodes(&run.cluster, case, now);
-                notices.push(format!(
-                    "slow: {} has been running for {} (limit {}){}",
-                    task.plan.name,
-                    human_duration(elapsed),
-                    human_duration(task.plan.timeout),
-                    prefix_unless_empty("; ", &busy_nodes)
-                ));
+                notices.push(describe_slow_task(task, elapsed, &busy_nodes));
             }
         }
         notices
     }
 }
 
+/// The time after which a running task counts as slow.
+fn slow_after(task: &TaskRecord) -> Duration {
+    (task.plan.timeout / 2).min(ALWAYS_SLOW_AFTER)
+}
+
+fn describe_slow_task(task: &TaskRecord, elapsed: Duration, busy_nodes: &str) -> String {
+    format!(
+        "slow: {} has been running for {} (limit {}){}",
+        task.plan.name,
+        human_duration(elapsed),
+        human_duration(task.plan.timeout),
+        prefix_unless_empty("; ", busy_nodes)
+    )
+}
+
 /// Says what the first few busy nodes are doing and for how long, and counts the others.
 fn describe_busy_nodes(cluster: &ClusterState, case: &Case, now: Stamp) -> String {
     let mut nodes = Vec::new();
     for (name, node) in cluster.sorted_nodes() {
-        if !node.is_removed
-            && let Some((activity, since)) = node.activity()
-            && activity.is_busy()
-        {
-            nodes.push(format!(
-                "{} in {activity} for {}",
-                case.short_node_name(name),
-                human_duration(now.since(since))
-            ));
-        }
+        nodes.extend(describe_if_busy(case.short_node_name(name), node, now));
     }
 
     if nodes.len() > MAX_NAMED_NODES {
@@ -90,6 +87,18 @@ fn describe_busy_nodes(cluster: &ClusterState, case: &Case, now: Stamp) -> Strin
         nodes.push(format!("and {unnamed} more"));
     }
     nodes.join(", ")
+}
+
+/// Says what a node is doing and for how long; `None` if it is idle or was removed.
+fn describe_if_busy(name: &str, node: &NodeState, now: Stamp) -> Option<String> {
+    let (activity, since) = node.activity()?;
+    if node.is_removed || !activity.is_busy() {
+        return None;
+    }
+    Some(format!(
+        "{name} in {activity} for {}",
+        human_duration(now.since(since))
+    ))
 }
 
 #[cfg(test)]

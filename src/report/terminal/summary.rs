@@ -8,7 +8,8 @@ use crate::event::{Outcome, Verdict};
 use crate::ledger::statistics;
 use crate::report::artifacts::ArtifactsError;
 use crate::report::case_queries::{
-    describe_case_counts, expected_and_actual, is_one_of_several_cases, task_verdicts,
+    describe_case_counts, expected_and_actual, invariant_names, is_ignored_failure,
+    is_one_of_several_cases, task_verdicts,
 };
 use crate::report::causes::rows_by_failure;
 use crate::report::node_times::NodeTimes;
@@ -74,6 +75,10 @@ impl Summary<'_> {
         ));
     }
 
+    fn add_blank_line(&mut self) {
+        self.lines.push(StyledLine::plain(""));
+    }
+
     /// A run with one case begins with why kubeadm has failed in it, also if that was expected.
     fn add_causes_of_only_case(&mut self) {
         if let [case] = &self.run.finished_cases[..]
@@ -83,17 +88,25 @@ impl Summary<'_> {
         }
     }
 
+    /// Explains each of kubeadm's failures in a case, with a blank line after it.
     fn add_causes(&mut self, case: &Case) {
         for rows in rows_by_failure(case) {
-            for (label, line) in rows.iter().flat_map(Row::labelled_lines) {
-                let tone = if label == "cause" {
-                    Tone::Warning
-                } else {
-                    Tone::Plain
-                };
-                self.add_line(tone, label, line);
+            for row in &rows {
+                self.add_cause_row(row);
             }
-            self.lines.push(StyledLine::plain(""));
+            self.add_blank_line();
+        }
+    }
+
+    /// Adds one row of an explanation. The line that names the cause is highlighted.
+    fn add_cause_row(&mut self, row: &Row) {
+        for (label, line) in row.labelled_lines() {
+            let tone = if label == "cause" {
+                Tone::Warning
+            } else {
+                Tone::Plain
+            };
+            self.add_line(tone, label, line);
         }
     }
 
@@ -105,34 +118,50 @@ impl Summary<'_> {
 
         for case in &self.run.finished_cases {
             let table = NodeTimes::new(&self.run.cluster, case).to_cells();
-            if !table.is_empty() {
-                self.lines
-                    .extend(align_table(&table).into_iter().map(StyledLine::plain));
-                self.lines.push(StyledLine::plain(""));
+            if table.is_empty() {
+                continue;
             }
+            for line in align_table(&table) {
+                self.lines.push(StyledLine::plain(line));
+            }
+            self.add_blank_line();
         }
     }
 
-    /// Adds the results of all cases, the worst first. If there are several, only their problems are
-    /// listed.
+    /// Adds the results of all cases, the worst first.
     fn add_cases(&mut self) {
         let mut cases: Vec<&Case> = self.run.finished_cases.iter().collect();
         cases.sort_by_key(|case| case.status());
 
         for case in cases {
-            if self.has_several_cases && case.status() != CaseStatus::Passed {
-                self.lines.push(case_end_line(case));
-                self.add_causes(case);
+            if self.has_several_cases {
+                self.add_case_briefly(case);
+            } else {
+                self.add_case_in_full(case);
             }
-            self.add_problems(case);
-            if !self.has_several_cases {
-                self.add_checks_without_problem(case);
-                self.add_write_gaps(&self.run.cluster);
-            }
-            // Leftovers are containers and other objects that the clean-up could not remove.
-            if !case.leftovers.is_empty() {
-                self.add_line(Tone::Bad, "LEFT", &case.leftovers.join("; "));
-            }
+            self.add_leftovers(case);
+        }
+    }
+
+    /// Adds only the problems of a case, below its name and its causes unless it has passed.
+    fn add_case_briefly(&mut self, case: &Case) {
+        if case.status() != CaseStatus::Passed {
+            self.lines.push(case_end_line(case));
+            self.add_causes(case);
+        }
+        self.add_problems(case);
+    }
+
+    fn add_case_in_full(&mut self, case: &Case) {
+        self.add_problems(case);
+        self.add_checks_without_problem(case);
+        self.add_write_gaps(&self.run.cluster);
+    }
+
+    /// Names the containers and other objects that the clean-up could not remove.
+    fn add_leftovers(&mut self, case: &Case) {
+        if !case.leftovers.is_empty() {
+            self.add_line(Tone::Bad, "LEFT", &case.leftovers.join("; "));
         }
     }
 
@@ -140,9 +169,9 @@ impl Summary<'_> {
     /// have held, that a known bug has broken, and that do not apply.
     fn add_checks_without_problem(&mut self, case: &Case) {
         self.add_expectations(case, Verdict::Pass);
-        self.add_invariant_names(case, Verdict::Pass, "held");
-        self.add_invariant_names(case, Verdict::KnownFailure, "known");
-        self.add_invariant_names(case, Verdict::NotApplicable, "n/a");
+        self.add_list("held", &invariant_names(case, Verdict::Pass));
+        self.add_list("known", &invariant_names(case, Verdict::KnownFailure));
+        self.add_list("n/a", &describe_inapplicable_invariants(case));
     }
 
     /// Adds a case's failed steps, its failed and inconclusive checks, the command that runs it
@@ -167,27 +196,22 @@ impl Summary<'_> {
 
     /// Adds a line if the task's step failed, or a signal interrupted it.
     fn add_unsuccessful_step(&mut self, task: &TaskRecord) {
-        let name = &task.plan.name;
         if let TaskState::Ended {
             outcome: Outcome::Stopped,
             duration,
             ..
         } = task.state
         {
-            self.add_line(
-                Tone::Bad,
-                "STOPPED",
-                &format!("{name}: after {}", human_duration(duration)),
-            );
-            return;
+            let text = format!("{}: after {}", task.plan.name, human_duration(duration));
+            self.add_line(Tone::Bad, "STOPPED", &text);
+        } else if let Some(error) = task.step_error() {
+            self.add_step_error(task, &error);
         }
-        let Some(reason) = task.step_error() else {
-            return;
-        };
+    }
 
-        // Further lines of the reason are indented past the column of labels.
-        let line_break = format!("\n{:LABEL_WIDTH$} ", "");
-        let text = format!("{name}: {}", reason.replace('\n', &line_break));
+    /// Adds the error of a task's step, labelled by whether it fails the case or is ignored.
+    fn add_step_error(&mut self, task: &TaskRecord, error: &str) {
+        let text = format!("{}: {}", task.plan.name, indent_past_labels(error));
         if task.failed() {
             self.add_line(Tone::Bad, "FAIL", &text);
         } else {
@@ -195,24 +219,27 @@ impl Summary<'_> {
         }
     }
 
-    /// Adds a line for each expectation with this verdict. Unless it has passed, the samples that
-    /// the verdict is based on follow.
     fn add_expectations(&mut self, case: &Case, verdict: Verdict) {
         for (task, check) in task_verdicts(case) {
-            if check.judgement.verdict != verdict {
-                continue;
+            if check.judgement.verdict == verdict {
+                self.add_expectation(task, check);
             }
+        }
+    }
 
-            let text = format!("{} / {}", task.plan.name, describe_check(check));
-            if verdict == Verdict::Fail && task.ignores_failures() {
-                self.add_line(Tone::Warning, "IGNORED", &text);
-            } else {
-                self.add_line(Tone::for_verdict(verdict), verdict_label(verdict), &text);
-            }
+    /// Adds the line for one expectation. Unless it has passed, the samples that its verdict is based
+    /// on follow.
+    fn add_expectation(&mut self, task: &TaskRecord, check: &ExplainedVerdict) {
+        let verdict = check.judgement.verdict;
+        let text = format!("{} / {}", task.plan.name, describe_check(check));
+        if is_ignored_failure(task, check) {
+            self.add_line(Tone::Warning, "IGNORED", &text);
+        } else {
+            self.add_line(Tone::for_verdict(verdict), verdict_label(verdict), &text);
+        }
 
-            if verdict != Verdict::Pass {
-                self.add_samples(check);
-            }
+        if verdict != Verdict::Pass {
+            self.add_samples(check);
         }
     }
 
@@ -235,23 +262,10 @@ impl Summary<'_> {
         }
     }
 
-    /// Adds one line that names all invariants with this verdict. If only a few are not applicable,
-    /// each gets its reason.
-    fn add_invariant_names(&mut self, case: &Case, verdict: Verdict, label: &str) {
-        let with_reasons = verdict == Verdict::NotApplicable
-            && case.invariants_with(verdict).count() <= MAX_LISTED_REASONS;
-
-        let mut names = Vec::new();
-        for ExplainedVerdict { judgement, .. } in case.invariants_with(verdict) {
-            if with_reasons {
-                names.push(format!("{} ({})", judgement.name, judgement.actual));
-            } else {
-                names.push(judgement.name.to_string());
-            }
-        }
-
-        if !names.is_empty() {
-            self.add_line(Tone::Faint, label, &names.join(", "));
+    /// Adds one line that lists the items, unless the list is empty.
+    fn add_list(&mut self, label: &str, items: &[String]) {
+        if !items.is_empty() {
+            self.add_line(Tone::Faint, label, &items.join(", "));
         }
     }
 
@@ -339,6 +353,22 @@ fn describe_check(check: &ExplainedVerdict) -> String {
     format!("{text} (events {})", numbers.join(", "))
 }
 
+/// Indents all lines of a text but the first, so that they start to the right of the column of labels.
+fn indent_past_labels(text: &str) -> String {
+    let indent = " ".repeat(LABEL_WIDTH + 1);
+    text.replace('\n', &format!("\n{indent}"))
+}
+
+/// Names the invariants that do not apply, each with its reason unless there are many.
+fn describe_inapplicable_invariants(case: &Case) -> Vec<String> {
+    if case.invariants_with(Verdict::NotApplicable).count() > MAX_LISTED_REASONS {
+        return invariant_names(case, Verdict::NotApplicable);
+    }
+    case.invariants_with(Verdict::NotApplicable)
+        .map(|check| format!("{} ({})", check.judgement.name, check.judgement.actual))
+        .collect()
+}
+
 #[derive(Default)]
 struct TaskCounts {
     passed: usize,
@@ -348,22 +378,34 @@ struct TaskCounts {
     stopped: usize,
 }
 
+impl TaskCounts {
+    fn add(&mut self, task: &TaskRecord) {
+        if task.failed() {
+            self.failed += 1;
+            return;
+        }
+        let TaskState::Ended { outcome, .. } = &task.state else {
+            self.stopped += 1;
+            return;
+        };
+
+        match outcome {
+            Outcome::Passed => self.passed += 1,
+            Outcome::Skipped { .. } => self.skipped += 1,
+            Outcome::Stopped => self.stopped += 1,
+            // The step has failed without failing the case.
+            Outcome::Failed { .. } | Outcome::NotStarted { .. } | Outcome::TimedOut { .. } => {
+                self.ignored += 1;
+            }
+        }
+    }
+}
+
 /// How many tasks of all ended cases have each result, such as `3 passed, 1 failed`.
 fn describe_task_counts(run: &RunState) -> String {
     let mut counts = TaskCounts::default();
     for task in run.finished_cases.iter().flat_map(|case| &case.tasks) {
-        if task.failed() {
-            counts.failed += 1;
-        } else if task.is_unfinished() {
-            counts.stopped += 1;
-        } else if let TaskState::Ended { outcome, .. } = &task.state {
-            match outcome {
-                Outcome::Passed => counts.passed += 1,
-                Outcome::Skipped { .. } => counts.skipped += 1,
-                // The step has failed without failing the case.
-                _ => counts.ignored += 1,
-            }
-        }
+        counts.add(task);
     }
 
     join_counts(&[
@@ -389,31 +431,34 @@ fn describe_verdict_counts(run: &RunState) -> String {
 fn count_verdicts(run: &RunState, verdict: Verdict) -> usize {
     let mut count = 0;
     for (task, check) in run.finished_cases.iter().flat_map(task_verdicts) {
-        let is_ignored = verdict == Verdict::Fail && task.ignores_failures();
-        if check.judgement.verdict == verdict && !is_ignored {
+        if check.judgement.verdict == verdict && !is_ignored_failure(task, check) {
             count += 1;
         }
     }
     count
 }
 
-/// Turns a table into lines of text. The first column, which has names, is aligned to the left, and
-/// the other ones, which have times, to the right.
+/// Turns a table into lines of text, in which each column is as wide as its widest cell.
 fn align_table(table: &[Vec<String>]) -> Vec<String> {
     let column_count = table.first().map_or(0, Vec::len);
     let widths: Vec<usize> = (0..column_count)
         .map(|column| column_width(table, column))
         .collect();
+    table.iter().map(|row| align_row(row, &widths)).collect()
+}
 
-    let mut lines = Vec::new();
-    for row in table {
-        let mut cells = vec![fit_to_width(&row[0], widths[0])];
-        for (time, &width) in row.iter().zip(&widths).skip(1) {
-            cells.push(format!("{time:>width$}"));
+/// Joins a row's cells. The first one, a name, is aligned to the left, and the times to the right.
+fn align_row(row: &[String], widths: &[usize]) -> String {
+    let mut cells = Vec::new();
+    for (cell, &width) in row.iter().zip(widths) {
+        let is_name = cells.is_empty();
+        if is_name {
+            cells.push(fit_to_width(cell, width));
+        } else {
+            cells.push(format!("{cell:>width$}"));
         }
-        lines.push(cells.join("  "));
     }
-    lines
+    cells.join("  ")
 }
 
 fn column_width(table: &[Vec<String>], column: usize) -> usize {

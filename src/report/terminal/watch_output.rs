@@ -26,10 +26,30 @@ pub(crate) struct WatchDisplay {
 
 enum Format {
     Live(LiveView),
-    Blocks {
-        last_printed: Option<Box<ClusterSnapshot>>,
-    },
+    Blocks(BlockPrinter),
     Json,
+}
+
+/// Prints one table after another.
+#[derive(Default)]
+struct BlockPrinter {
+    last_printed: Option<Box<ClusterSnapshot>>,
+}
+
+impl BlockPrinter {
+    /// Prints a snapshot as a table, unless the cluster's status is the same as in the last table.
+    fn print_if_changed(&mut self, snapshot: &ClusterSnapshot, use_colour: bool) -> io::Result<()> {
+        let separator = match &self.last_printed {
+            Some(last) if last.has_same_status(snapshot) => return Ok(()),
+            Some(_) => "\n",
+            None => "",
+        };
+
+        let table = paint_lines(&render_table(snapshot, BLOCK_SIZE), use_colour);
+        write_stdout(&format!("{separator}{}\n", escape_ci_commands(&table)))?;
+        self.last_printed = Some(Box::new(snapshot.clone()));
+        Ok(())
+    }
 }
 
 impl WatchDisplay {
@@ -47,7 +67,7 @@ impl WatchDisplay {
         } else if mode.view == View::Live && is_stdout_terminal && !once {
             Format::Live(LiveView::new())
         } else {
-            Format::Blocks { last_printed: None }
+            Format::Blocks(BlockPrinter::default())
         };
         Self {
             format,
@@ -70,17 +90,7 @@ impl WatchDisplay {
                 let line = serde_json::to_string(snapshot)?;
                 write_stdout(&format!("{}\n", escape_ci_commands_in_json(&line)))?;
             }
-            Format::Blocks { last_printed } => {
-                if let Some(last) = last_printed
-                    && last.has_same_status(snapshot)
-                {
-                    return Ok(());
-                }
-                let separator = if last_printed.is_some() { "\n" } else { "" };
-                let table = paint_lines(&render_table(snapshot, BLOCK_SIZE), self.use_colour);
-                write_stdout(&format!("{separator}{}\n", escape_ci_commands(&table)))?;
-                *last_printed = Some(Box::new(snapshot.clone()));
-            }
+            Format::Blocks(printer) => printer.print_if_changed(snapshot, self.use_colour)?,
         }
         Ok(())
     }
@@ -101,20 +111,20 @@ pub(crate) async fn wait_for_closed_stdout() {
 /// Returns when the reader of the pipe that `writer` writes to has closed it. Never returns if
 /// `writer` is something else, such as a file.
 async fn wait_for_closed_pipe(writer: impl AsFd) {
-    // A pipe without a reader reports an error to its writers. This copy of the descriptor is only
-    // polled for that, so it need not be non-blocking.
+    // This copy of the descriptor is only polled for errors, so it need not be non-blocking.
     let pipe = writer
         .as_fd()
         .try_clone_to_owned()
         .and_then(Sender::from_owned_fd_unchecked);
+    let Ok(pipe) = pipe else {
+        return pending().await;
+    };
 
-    if let Ok(pipe) = pipe
-        && let Ok(readiness) = pipe.ready(Interest::ERROR).await
-        && readiness.is_error()
-    {
-        return;
+    // A pipe without a reader reports an error to its writers.
+    match pipe.ready(Interest::ERROR).await {
+        Ok(readiness) if readiness.is_error() => {}
+        _ => pending().await,
     }
-    pending::<()>().await;
 }
 
 fn write_stdout(text: &str) -> io::Result<()> {

@@ -58,27 +58,20 @@ const COMPONENTS: &[Component] = &[
 pub(super) fn render_table(snapshot: &ClusterSnapshot, size: TerminalSize) -> Vec<StyledLine> {
     let mut lines = vec![StyledLine::plain(describe_cluster(snapshot))];
     lines.extend(node_lines(snapshot, size));
-    lines.extend(
-        snapshot
-            .members_without_node
-            .iter()
-            .map(member_without_node_line),
-    );
+    for member in &snapshot.members_without_node {
+        lines.push(member_without_node_line(member));
+    }
 
     lines.push(learner_slot_line(snapshot));
     lines.push(alarms_line(snapshot));
     if snapshot.cluster_ids.len() > 1 {
-        lines.push(StyledLine::bad(format!(
-            "members belong to {} different clusters: {}",
-            snapshot.cluster_ids.len(),
-            snapshot.cluster_ids.join(", ")
-        )));
+        lines.push(different_clusters_line(&snapshot.cluster_ids));
     }
     lines.extend(node_error_lines(snapshot));
 
     for line in &mut lines {
         let text = truncate_to_width(&one_line(&line.text), size.usable_columns());
-        text.trim_end().clone_into(&mut line.text);
+        line.text = text.trim_end().into();
     }
     lines
 }
@@ -88,19 +81,23 @@ fn describe_cluster(snapshot: &ClusterSnapshot) -> String {
     let kubernetes = prefix_unless_empty(" · Kubernetes ", &snapshot.kubernetes);
     let voters = pluralize(snapshot.voters, "voter");
     let learners = pluralize(snapshot.learners, "learner");
-    let leader = match (&snapshot.leader, snapshot.term) {
-        (Some(leader), Some(term)) => {
-            format!("{} is leader in term {term}", snapshot.short_name(leader))
-        }
-        (None, Some(term)) => format!("no leader in term {term}"),
-        (_, None) => "no etcd member answers".to_owned(),
-    };
+    let leader = describe_leader(snapshot);
     let time = snapshot.time.strftime("%H:%M:%S");
 
     format!(
         "{}{kubernetes} · {voters}, {learners} · {leader} · {time}",
         snapshot.cluster
     )
+}
+
+fn describe_leader(snapshot: &ClusterSnapshot) -> String {
+    let Some(term) = snapshot.term else {
+        return "no etcd member answers".to_owned();
+    };
+    match &snapshot.leader {
+        Some(leader) => format!("{} is leader in term {term}", snapshot.short_name(leader)),
+        None => format!("no leader in term {term}"),
+    }
 }
 
 fn pluralize(count: usize, noun: &str) -> String {
@@ -198,23 +195,24 @@ impl Layout {
         let lag = member.and_then(|member| member.lag);
         let in_sync = member.and_then(|member| member.in_sync);
         let db_size = member.and_then(|member| member.db_size);
-        let resource_usage = self
-            .components
-            .iter()
-            .map(|component| format_optional(node.usage.get(component.name), format_usage))
-            .collect();
 
         let cells = Cells {
             name,
             state: &state.text,
             entries_behind_leader: &format_optional(lag, |entries| entries.to_string()),
-            percent_in_sync: &format_optional(in_sync, |percent| {
-                format!("{:.0} %", percent.floor())
-            }),
+            percent_in_sync: &format_optional(in_sync, format_percent),
             database_size: &format_optional(db_size, format_bytes),
-            resource_usage,
+            resource_usage: self.usage_cells(node),
         };
         StyledLine::new(state.tone, self.align(&cells))
+    }
+
+    /// The CPU and memory on this node of each component that has a column.
+    fn usage_cells(&self, node: &NodeSnapshot) -> Vec<String> {
+        self.components
+            .iter()
+            .map(|component| format_optional(node.usage.get(component.name), format_usage))
+            .collect()
     }
 
     /// Joins the cells of one line of the table, each padded to the width of its column. The three
@@ -305,6 +303,14 @@ fn alarms_line(snapshot: &ClusterSnapshot) -> StyledLine {
     }
 }
 
+fn different_clusters_line(cluster_ids: &[String]) -> StyledLine {
+    StyledLine::bad(format!(
+        "members belong to {} different clusters: {}",
+        cluster_ids.len(),
+        cluster_ids.join(", ")
+    ))
+}
+
 /// One warning for each of the first few nodes that do not answer, or whose etcd does not.
 fn node_error_lines(snapshot: &ClusterSnapshot) -> Vec<StyledLine> {
     let mut lines = Vec::new();
@@ -326,6 +332,10 @@ fn node_error_lines(snapshot: &ClusterSnapshot) -> Vec<StyledLine> {
 
 fn format_optional<T>(value: Option<T>, format: impl FnOnce(T) -> String) -> String {
     value.map_or_else(|| NO_VALUE.to_owned(), format)
+}
+
+fn format_percent(percent: f64) -> String {
+    format!("{:.0} %", percent.floor())
 }
 
 /// The cores and the memory that a component uses. Memory is the working set, or resident memory if
