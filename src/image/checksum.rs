@@ -62,6 +62,14 @@ impl Algorithm {
         }
     }
 
+    /// Whether `text` is hexadecimal, and as long as this algorithm's digests.
+    fn is_hex_digest(self, text: &str) -> bool {
+        const DIGITS_PER_BYTE: usize = 2;
+
+        let expected_digits = self.hasher().output_size() * DIGITS_PER_BYTE;
+        text.len() == expected_digits && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
     /// Reads a file in chunks, and returns its digest in hexadecimal.
     pub(super) fn hash_file(self, path: &Path) -> io::Result<String> {
         let mut file = File::open(path)?;
@@ -106,9 +114,7 @@ impl Checksum {
         let without_bom = text.trim_start_matches('\u{feff}');
         let digest = without_bom.split_whitespace().next().unwrap_or_default();
 
-        let expected_digits = algorithm.hasher().output_size() * 2;
-        let is_hexadecimal = digest.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if digest.len() != expected_digits || !is_hexadecimal {
+        if !algorithm.is_hex_digest(digest) {
             return Err(ChecksumError::Malformed {
                 checksum_file: checksum_file.to_owned(),
                 algorithm,

@@ -73,9 +73,8 @@ pub(crate) async fn build_cluster_api_image(
     let name = full_name(&format!("{CLUSTER_API_REPOSITORY}:{tag}"))?;
 
     // The image of a release is built only once. A checkout is always built, because it may have changed.
-    if let ManagerSource::Release(_) = manager_source
-        && let Ok(Some(_)) = engine.inspect_image(&name).await
-    {
+    let is_release = matches!(manager_source, ManagerSource::Release(_));
+    if is_release && is_known_to_exist(engine, &name).await {
         return Ok(BuiltImage::existing(name));
     }
 
@@ -101,6 +100,10 @@ pub(crate) async fn build_cluster_api_image(
     let mut built = result.map_err(|error| error.with_leftovers(&leftovers))?;
     built.leftovers.extend(leftovers);
     Ok(built)
+}
+
+async fn is_known_to_exist(engine: &dyn ContainerEngine, image: &str) -> bool {
+    matches!(engine.inspect_image(image).await, Ok(Some(_)))
 }
 
 /// Checks that this machine has Go and enough disk space, and returns an empty folder in which to compile Cluster API.
@@ -170,15 +173,7 @@ impl ManagerBuild<'_> {
             stop,
             on_progress,
         } = self.session;
-        let source_dir = match &self.source {
-            ManagerSource::Release(version) => {
-                let module = download_module(MODULE, version, self.work_dir, stop).await?;
-                module.dir
-            }
-            ManagerSource::Checkout(folder) => {
-                folder.canonicalize().path_context("read", folder)?
-            }
-        };
+        let source_dir = self.get_source_dir().await?;
 
         on_progress(&format!(
             "{name}: compiling the managers in {}",
@@ -193,6 +188,18 @@ impl ManagerBuild<'_> {
             ..VariantRequest::default()
         };
         build_variant(&request, engine, cache_dir, stop, on_progress).await
+    }
+
+    /// The folder with Cluster API's source code. A release is downloaded first.
+    async fn get_source_dir(&self) -> Result<PathBuf, ImageError> {
+        match &self.source {
+            ManagerSource::Release(version) => {
+                let module =
+                    download_module(MODULE, version, self.work_dir, self.session.stop).await?;
+                Ok(module.dir)
+            }
+            ManagerSource::Checkout(folder) => folder.canonicalize().path_context("read", folder),
+        }
     }
 
     /// Compiles Cluster API's managers (the controller programs), and returns everything that has to be copied into
@@ -219,6 +226,13 @@ impl ManagerBuild<'_> {
             paths.push(copy_to_cluster_api_home(manifests_dir, manager.name));
         }
 
+        paths.extend(self.write_embedded_files()?);
+        Ok(paths)
+    }
+
+    /// Writes the start script and the CRDs into the work folder, and returns the requests to copy them into the image.
+    fn write_embedded_files(&self) -> Result<Vec<CopiedPath>, ImageError> {
+        let mut paths = Vec::new();
         for (name, text) in EMBEDDED_FILES {
             let path = self.work_dir.join(name);
             write_text(&path, text)?;

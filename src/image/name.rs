@@ -18,6 +18,14 @@ pub(super) fn repository(name: &str) -> &str {
     repository
 }
 
+/// What follows the last slash, such as `node` in `docker.io/kindest/node`; the whole text if it has no slash.
+pub(super) fn last_path_part(path: &str) -> &str {
+    match path.rsplit_once('/') {
+        Some((_parents, last_part)) => last_part,
+        None => path,
+    }
+}
+
 /// The version in a name such as `kindest/node:v1.36.4`.
 pub(super) fn version_in_tag(name: &str) -> Option<Version> {
     let (_repository, tag) = split_tag(without_digest(name));

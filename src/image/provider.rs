@@ -108,11 +108,7 @@ impl<'a> ImageProvider<'a> {
             Ok(image) => return Ok(image),
             Err(error) => error,
         };
-        let is_unavailable = matches!(
-            error,
-            ImageError::Missing { .. } | ImageError::Pull { .. } | ImageError::Release { .. }
-        );
-        if !is_unavailable {
+        if !is_unavailable(&error) {
             return Err(error);
         }
         // A request for a minor version has already accepted any patch version.
@@ -122,12 +118,12 @@ impl<'a> ImageProvider<'a> {
 
         let minor = VersionRequest::same_minor_as(&version).to_string();
         let Ok(image) = self.node_image(Some(&minor), etcd).await else {
-            (self.on_progress)(
+            self.report(
                 "the version is that of the configuration file; `--image` runs it with another one",
             );
             return Err(error);
         };
-        (self.on_progress)(&format!(
+        self.report(&format!(
             "warning: cannot get Kubernetes {kubernetes}, so the nodes have another patch version: {}",
             local_images::image_reference(&image)
         ));
@@ -239,20 +235,24 @@ impl<'a> ImageProvider<'a> {
         &self,
         node_image: &str,
     ) -> Result<Option<String>, ImageError> {
-        let image = find_image(self.engine, node_image).await?;
-        let Some(base) = image.filter(has_packed_images) else {
+        let Some(base) = find_image(self.engine, node_image).await? else {
             return Ok(None);
         };
+        if !has_packed_images(&base) {
+            return Ok(None);
+        }
 
         let name = unpacked_image_name(&base);
-        let unpack = async |work_dir: &Path| {
-            self.report(&format!(
-                "{name}: unpacking the images in {node_image} once, so that nodes start faster"
-            ));
-            build_unpacked_image(self.session(), &base, &name, work_dir).await
-        };
+        let result = self
+            .derive_once(&name, async |work_dir| {
+                self.report(&format!(
+                    "{name}: unpacking the images in {node_image} once, so that nodes start faster"
+                ));
+                build_unpacked_image(self.session(), &base, &name, work_dir).await
+            })
+            .await;
 
-        match self.derive_once(&name, unpack).await {
+        match result {
             Ok(_image) => Ok(Some(name)),
             Err(error) if self.stop.soft.is_cancelled() => Err(error),
             Err(error) => {
@@ -351,12 +351,7 @@ impl<'a> ImageProvider<'a> {
     /// images of that release, and puts them into another node image. If the request is for a minor version, its
     /// newest release is used.
     async fn derive_release_image(&self, request: &VersionRequest) -> Result<Image, ImageError> {
-        let kubernetes = match request {
-            VersionRequest::Exact(version) => version.clone(),
-            VersionRequest::Minor(minor) => newest_release(*minor)
-                .await
-                .map_err(|error| explain_missing_release(request, error))?,
-        };
+        let kubernetes = resolve_exact_version(request).await?;
         let name = derived_node_image_name(&kubernetes);
 
         self.derive_once(&name, async |work_dir| {
@@ -429,10 +424,7 @@ impl<'a> ImageProvider<'a> {
     async fn nearest_node_image(&self, kubernetes: &Version) -> Result<Image, ImageError> {
         let same_minor = VersionRequest::same_minor_as(kubernetes);
         let Some(choice) = self.choose_node_image(&same_minor).await? else {
-            return match self.name_of_nearest_present_image(kubernetes).await? {
-                Some(name) => self.named_image(&name).await,
-                None => self.default_node_image().await,
-            };
+            return self.nearest_present_or_default_image(kubernetes).await;
         };
 
         let result = self.get_chosen_image(choice, &same_minor).await;
@@ -442,6 +434,16 @@ impl<'a> ImageProvider<'a> {
             return self.named_image(&name).await;
         }
         result
+    }
+
+    async fn nearest_present_or_default_image(
+        &self,
+        kubernetes: &Version,
+    ) -> Result<Image, ImageError> {
+        match self.name_of_nearest_present_image(kubernetes).await? {
+            Some(name) => self.named_image(&name).await,
+            None => self.default_node_image().await,
+        }
     }
 
     /// Of the node images that the engine has, names the one whose minor version is nearest to that of `kubernetes`.
@@ -511,15 +513,8 @@ impl<'a> ImageProvider<'a> {
     /// Returns an image from which the programs of this version of etcd can be taken: a node image that the engine
     /// already has, or else etcd's official image, which is pulled.
     async fn get_etcd_source(&self, version: &Version) -> Result<EtcdSource, ImageError> {
-        let present = local_images::list_present_node_images(self.engine, &self.published).await?;
-        for candidate in present {
-            // A node image that cannot be inspected is skipped, since the official image may still work.
-            if let Ok(Some(image)) = find_image(self.engine, &candidate.name).await
-                && let Ok(versions) = node_versions(self.engine, &image).await
-                && versions.etcd.as_ref() == Some(version)
-            {
-                return Ok(EtcdSource::NodeImage(image));
-            }
+        if let Some(image) = self.find_node_image_with_etcd(version).await? {
+            return Ok(EtcdSource::NodeImage(image));
         }
 
         let name = self.published.etcd_image_name(version);
@@ -529,6 +524,23 @@ impl<'a> ImageProvider<'a> {
             .pull_published_image(&name, description, &build_command)
             .await?;
         Ok(EtcdSource::OfficialImage(image))
+    }
+
+    /// Looks in the engine for a node image that has this version of etcd. Images that cannot be inspected are skipped.
+    async fn find_node_image_with_etcd(&self, etcd: &Version) -> Result<Option<Image>, ImageError> {
+        let present = local_images::list_present_node_images(self.engine, &self.published).await?;
+        for candidate in present {
+            let Ok(Some(image)) = find_image(self.engine, &candidate.name).await else {
+                continue;
+            };
+            let Ok(versions) = node_versions(self.engine, &image).await else {
+                continue;
+            };
+            if versions.etcd.as_ref() == Some(etcd) {
+                return Ok(Some(image));
+            }
+        }
+        Ok(None)
     }
 
     /// Builds an image of etcd without Kubernetes from the programs in `source`, unless that image exists.
@@ -568,15 +580,14 @@ impl<'a> ImageProvider<'a> {
         // Look again: another process may have built the image while this one waited for the lock.
         let result = match find_image(self.engine, name).await {
             Ok(None) => derive(work_dir.path()).await,
-            Ok(Some(_)) => Ok(()),
+            Ok(Some(_built_meanwhile)) => Ok(()),
             Err(error) => Err(error),
         };
 
         let leftovers = work_dir.remove();
         // This releases the lock.
         drop(work_dir);
-        result.map_err(|error| error.with_leftovers(&leftovers))?;
-        self.session().warn_about_leftovers(&leftovers);
+        self.session().report_leftovers_with(result, &leftovers)?;
 
         self.named_image(name).await
     }
@@ -648,6 +659,24 @@ fn name_with_replaced_etcd(base: &Image, kubernetes: &Version, etcd: &Version) -
         derived_node_image_name(kubernetes)
     };
     format!("{name_without_etcd}-etcd{}", etcd.in_image_tag())
+}
+
+/// Whether the error means that an image is neither in the engine, nor can be pulled or made from a release.
+fn is_unavailable(error: &ImageError) -> bool {
+    matches!(
+        error,
+        ImageError::Missing { .. } | ImageError::Pull { .. } | ImageError::Release { .. }
+    )
+}
+
+/// The version of Kubernetes for a request. For a minor version, the release server is asked for its newest release.
+async fn resolve_exact_version(request: &VersionRequest) -> Result<Version, ImageError> {
+    match request {
+        VersionRequest::Exact(version) => Ok(version.clone()),
+        VersionRequest::Minor(minor) => newest_release(*minor)
+            .await
+            .map_err(|error| explain_missing_release(request, error)),
+    }
 }
 
 fn describe_node_image(request: &VersionRequest) -> String {

@@ -1,5 +1,6 @@
 //! What every operation on images needs from its caller.
 
+use super::error::ImageError;
 use crate::engine::ContainerEngine;
 use crate::sys::stop::Stop;
 
@@ -17,6 +18,18 @@ pub(crate) struct Session<'a> {
 impl Session<'_> {
     pub(crate) fn report(&self, message: &str) {
         (self.on_progress)(message);
+    }
+
+    /// Passes on the `result` of some work, and makes sure that the user learns what could not be removed afterwards:
+    /// as a part of the error if the work has failed, and as warnings otherwise.
+    pub(crate) fn report_leftovers_with<T>(
+        &self,
+        result: Result<T, ImageError>,
+        leftovers: &[String],
+    ) -> Result<T, ImageError> {
+        let value = result.map_err(|error| error.with_leftovers(leftovers))?;
+        self.warn_about_leftovers(leftovers);
+        Ok(value)
     }
 
     /// Tells the user what could not be removed after work that has otherwise succeeded.

@@ -25,20 +25,10 @@ impl Version {
         given: &str,
         example: &'static str,
     ) -> Result<Self, ImageError> {
-        if let Some(version) = Self::try_parse(given) {
-            return Ok(version);
-        }
-
-        let before_prerelease_and_build = given.split(['-', '+']).next().unwrap_or_default();
-        let reason = if before_prerelease_and_build.split('.').count() == 3 {
-            "its parts are not all plain numbers"
-        } else {
-            "a version has three numbers"
-        };
-        Err(ImageError::InvalidVersionOrName {
+        Self::try_parse(given).ok_or_else(|| ImageError::InvalidVersionOrName {
             subject,
             given: given.to_owned(),
-            reason,
+            reason: explain_invalid_version(given),
             example,
         })
     }
@@ -79,6 +69,16 @@ impl Version {
         let mut version = self.0.clone();
         version.major = 0;
         format!("v{version}")
+    }
+}
+
+fn explain_invalid_version(text: &str) -> &'static str {
+    let before_prerelease_and_build = text.split(['-', '+']).next().unwrap_or_default();
+    let has_three_parts = before_prerelease_and_build.split('.').count() == 3;
+    if has_three_parts {
+        "its parts are not all plain numbers"
+    } else {
+        "a version has three numbers"
     }
 }
 

@@ -82,7 +82,8 @@ impl Cache {
 
             let lock_path = self.root.join(LOCKS_DIR).join(lock_name);
             let lock_file = File::create(&lock_path).path_context(LOCK_ACTION, &lock_path)?;
-            if lock_file.try_lock().is_ok() {
+            let is_abandoned = lock_file.try_lock().is_ok();
+            if is_abandoned {
                 remove_if_exists(&self.root.join(&name))?;
             }
         }
@@ -125,32 +126,36 @@ impl Cache {
         on_progress: &OnProgress<'_>,
         build: impl AsyncFnOnce(&Path) -> Result<(), ImageError>,
     ) -> Result<PathBuf, ImageError> {
-        if let Some(dir) = self.reuse(entry, on_progress) {
+        if let Some(dir) = self.reuse_if_built(entry, on_progress) {
             return Ok(dir);
         }
 
         let lock = self.lock(entry, stop, on_progress).await?;
         // Look again: another build may have finished the entry while this one waited for the lock.
-        if let Some(dir) = self.reuse(entry, on_progress) {
+        if let Some(dir) = self.reuse_if_built(entry, on_progress) {
             return Ok(dir);
         }
 
         let work_dir = lock.create_work_dir()?;
         let finished_dir = self.finished_dir(entry);
-        let work = async {
+        let build_and_keep = async {
             build(work_dir.path()).await?;
             fs::rename(work_dir.path(), &finished_dir).path_context("keep the stage", &finished_dir)
         };
 
-        let result = report_duration(entry.name, on_progress, work).await;
-        match result {
-            Ok(()) => Ok(finished_dir),
-            Err(error) => Err(error.with_leftovers(&work_dir.remove())),
+        if let Err(error) = report_duration(entry.name, on_progress, build_and_keep).await {
+            let leftovers = work_dir.remove();
+            return Err(error.with_leftovers(&leftovers));
         }
+        Ok(finished_dir)
     }
 
     /// If the entry is already built, tells the user so and returns its folder.
-    fn reuse(&self, entry: CacheEntry<'_>, on_progress: &OnProgress<'_>) -> Option<PathBuf> {
+    fn reuse_if_built(
+        &self,
+        entry: CacheEntry<'_>,
+        on_progress: &OnProgress<'_>,
+    ) -> Option<PathBuf> {
         if !self.contains(entry) {
             return None;
         }
@@ -186,13 +191,11 @@ async fn wait_for_file_lock(
     })
     .await;
 
-    match outcome {
-        Ok(system_call_result) => system_call_result.path_context(LOCK_ACTION, path),
-        Err(timed_out_or_stopped) => Err(ImageError::Wait {
-            action: "wait for another build",
-            source: timed_out_or_stopped,
-        }),
-    }
+    let lock_result = outcome.map_err(|source| ImageError::Wait {
+        action: "wait for another build",
+        source,
+    })?;
+    lock_result.path_context(LOCK_ACTION, path)
 }
 
 /// Tries once to lock a file. Returns `NotYet` if another process holds the lock, so that the caller tries again.

@@ -1,5 +1,6 @@
 //! The programs that are compiled for images: their Go modules, packages and linker flags.
 
+use crate::image::name::last_path_part;
 use crate::image::version::Version;
 
 /// The linker's flags that leave out symbols and debug information.
@@ -112,8 +113,7 @@ impl Component {
 /// Returns the name of the program that is built from a Go package: the last part of the package's path, ignoring a
 /// `/v3` suffix. The exception is etcd's package `server`, whose program is called `etcd`.
 fn binary_name(package: &str) -> &str {
-    let last_part = package.trim_end_matches("/v3").rsplit('/').next();
-    match last_part.unwrap_or_default() {
+    match last_path_part(package.trim_end_matches("/v3")) {
         "server" => "etcd",
         name => name,
     }

@@ -40,23 +40,33 @@ pub(super) fn find_apt_candidate() -> Result<AptCandidate, ImageError> {
         return Err(ImageError::NoAptCandidate { output });
     };
 
-    // Debian adds its own revision to etcd's version, as in `3.4.23-4+b4`.
-    let upstream_version = package_version
-        .split(['-', '+', '~'])
-        .next()
-        .unwrap_or_default();
+    let upstream_version = without_debian_revision(package_version);
+    let example_in_error = "3.5.16";
     Ok(AptCandidate {
-        etcd_version: Version::parse("etcd version", upstream_version, "3.5.16")?,
+        etcd_version: Version::parse("etcd version", upstream_version, example_in_error)?,
         package_version: package_version.to_owned(),
     })
 }
 
-/// Extracts the version that apt would install from the output of `apt-cache policy`.
+/// Turns the version of a package, such as `3.4.23-4+b4`, into that of its program, `3.4.23`.
+fn without_debian_revision(package_version: &str) -> &str {
+    match package_version.split_once(['-', '+', '~']) {
+        Some((upstream_version, _revision)) => upstream_version,
+        None => package_version,
+    }
+}
+
+/// Extracts the version that apt would install from the output of `apt-cache policy`, which has a line such as
+/// `Candidate: 3.4.23-4+b4`.
 fn candidate_in_policy(output: &str) -> Option<&str> {
-    output
+    let candidate = output
         .lines()
-        .find_map(|line| line.trim().strip_prefix("Candidate: "))
-        .filter(|version| *version != "(none)")
+        .find_map(|line| line.trim().strip_prefix("Candidate: "))?;
+    if candidate == "(none)" {
+        None
+    } else {
+        Some(candidate)
+    }
 }
 
 /// Downloads and unpacks Debian's packages of etcd without installing them. Puts the programs into `dir/bin`, and the
@@ -68,25 +78,41 @@ pub(super) async fn build_stage(dir: &Path, stop: &Stop) -> Result<(), ImageErro
         .run(stop)
         .await?;
 
-    let bin_dir = dir.join("bin");
     let unpacked_dir = dir.join("unpacked");
-    create_dirs(&bin_dir)?;
-    for name in list_names(dir).path_context("list", dir)? {
-        if has_extension(&name, "deb") {
-            unpack_and_remove(&dir.join(name), &unpacked_dir, stop).await?;
-        }
-    }
-
-    for name in ETCD_PROGRAMS {
-        let source = unpacked_dir.join("usr/bin").join(name);
-        if source.exists() {
-            let program = bin_dir.join(name);
-            fs::copy(&source, &program).path_context("copy", &source)?;
-            copy_libraries(name, &program, &dir.join(LIBRARIES_DIR), stop).await?;
-        }
-    }
+    create_dirs(&dir.join("bin"))?;
+    unpack_packages(dir, &unpacked_dir, stop).await?;
+    copy_programs_and_libraries(&unpacked_dir, dir, stop).await?;
 
     fs::remove_dir_all(&unpacked_dir).path_context("remove", &unpacked_dir)
+}
+
+/// Unpacks each `.deb` file in `dir` to `destination`, and removes the file.
+async fn unpack_packages(dir: &Path, destination: &Path, stop: &Stop) -> Result<(), ImageError> {
+    for name in list_names(dir).path_context("list", dir)? {
+        if has_extension(&name, "deb") {
+            unpack_and_remove(&dir.join(name), destination, stop).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Copies those of etcd's programs that the unpacked packages have into `stage_dir`, with their shared libraries.
+async fn copy_programs_and_libraries(
+    unpacked_dir: &Path,
+    stage_dir: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
+    for name in ETCD_PROGRAMS {
+        let source = unpacked_dir.join("usr/bin").join(name);
+        if !source.exists() {
+            continue;
+        }
+
+        let program = stage_dir.join("bin").join(name);
+        fs::copy(&source, &program).path_context("copy", &source)?;
+        copy_libraries(name, &program, &stage_dir.join(LIBRARIES_DIR), stop).await?;
+    }
+    Ok(())
 }
 
 async fn unpack_and_remove(

@@ -62,15 +62,16 @@ fn add_etcd_files(layer: &mut LayerWriter, bin_dir: &Path) -> io::Result<()> {
         }
     }
 
-    // Only Debian's etcd needs shared libraries. Its build puts them into a folder next to `bin_dir`.
-    if let Some(stage_dir) = bin_dir.parent() {
-        let libraries = stage_dir.join(LIBRARIES_DIR);
-        if libraries.is_dir() {
-            let emptied_dirs = [];
-            layer.add_tree(&libraries, &emptied_dirs)?;
-        }
+    if let Some(libraries) = find_libraries(bin_dir) {
+        layer.add_whole_tree(&libraries)?;
     }
     Ok(())
+}
+
+/// The folder next to `bin_dir` with the programs' shared libraries. Only Debian's etcd has that folder.
+fn find_libraries(bin_dir: &Path) -> Option<PathBuf> {
+    let libraries = bin_dir.parent()?.join(LIBRARIES_DIR);
+    libraries.is_dir().then_some(libraries)
 }
 
 #[cfg(test)]

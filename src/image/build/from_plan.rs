@@ -228,11 +228,18 @@ impl<'a> PlannedImage<'a> {
 
         // `has_name` also accepts `localhost/NAME`, which is how Podman lists `NAME`. For Docker that is another name, so
         // check that the engine really finds the image.
-        let found_by_name = engine
+        Ok(self.find_by_name(engine).await?.is_some())
+    }
+
+    /// The image that has the planned name in the engine, whatever it was built from.
+    async fn find_by_name(
+        &self,
+        engine: &dyn ContainerEngine,
+    ) -> Result<Option<Image>, ImageError> {
+        engine
             .inspect_image(self.name)
             .await
-            .engine_context("look for the image")?;
-        Ok(found_by_name.is_some())
+            .engine_context("look for the image")
     }
 
     /// Calls `assemble` to make the image, while holding a lock so that only one process does so. Nothing is done if
@@ -256,10 +263,7 @@ impl<'a> PlannedImage<'a> {
         }
 
         let work_dir = lock.create_work_dir()?;
-        let previous_image = engine
-            .inspect_image(self.name)
-            .await
-            .engine_context("look for the image")?;
+        let previous_image = self.find_by_name(engine).await?;
 
         let mut temporary = TemporaryObjects::default();
         let assembly = assemble(work_dir.path(), &mut temporary);
@@ -305,10 +309,16 @@ impl<'a> PlannedImage<'a> {
 ///
 /// A failure is ignored, because the engine refuses to remove an image that a container still uses.
 async fn remove_replaced_image(engine: &dyn ContainerEngine, replaced: &Image) {
-    if replaced.labels.contains_key(label::PLAN)
-        && let Ok(Some(image)) = engine.inspect_image(&replaced.id).await
-        && image.tags.is_empty()
-    {
+    let is_built_from_plan = replaced.labels.contains_key(label::PLAN);
+    if !is_built_from_plan {
+        return;
+    }
+
+    // `replaced` still lists the tags from before the build.
+    let Ok(Some(current)) = engine.inspect_image(&replaced.id).await else {
+        return;
+    };
+    if current.tags.is_empty() {
         let _ = engine.remove_image(&replaced.id).await;
     }
 }

@@ -14,33 +14,38 @@ pub(super) struct UpstreamGoMod {
 }
 
 impl UpstreamGoMod {
-    /// Reads the Go version, the `godebug` settings and the staging modules from the text of a `go.mod`. A staging
-    /// module is one that Kubernetes replaces by a folder below `./staging/src`.
-    ///
-    /// A directive stands either on one line with its keyword, or on a line of its own in a block `KEYWORD ( … )`.
+    /// Reads the Go version, the `godebug` settings and the staging modules from the text of a `go.mod`.
     pub(super) fn parse(text: &str) -> Self {
         let mut upstream = Self::default();
         let mut is_in_godebug_block = false;
 
         for line in text.lines() {
-            let tokens: Vec<&str> = line.split_whitespace().collect();
-            match tokens[..] {
-                ["go", version] => version.clone_into(&mut upstream.go_version),
+            let words: Vec<&str> = line.split_whitespace().collect();
+            match words[..] {
+                ["go", version] => upstream.go_version = version.into(),
                 ["godebug", "("] => is_in_godebug_block = true,
                 [")"] => is_in_godebug_block = false,
-                ["godebug", setting] => upstream.godebug_settings.push(setting.to_owned()),
-                [setting] if is_in_godebug_block => {
-                    upstream.godebug_settings.push(setting.to_owned());
-                }
-                [module, "=>", target] | ["replace", module, "=>", target]
-                    if target.starts_with("./staging/src/") =>
-                {
-                    upstream.staging_modules.push(module.to_owned());
-                }
-                _ => {}
+                ["godebug", setting] => upstream.godebug_settings.push(setting.into()),
+                [setting] if is_in_godebug_block => upstream.godebug_settings.push(setting.into()),
+                _ => upstream
+                    .staging_modules
+                    .extend(parse_staging_module(&words)),
             }
         }
         upstream
+    }
+}
+
+/// The module that a line of `go.mod` replaces with one of Kubernetes' staging folders, such as `k8s.io/api` in
+/// `replace k8s.io/api => ./staging/src/k8s.io/api`. Within a block, the line lacks the word `replace`.
+fn parse_staging_module(words: &[&str]) -> Option<String> {
+    match *words {
+        ["replace", module, "=>", target] | [module, "=>", target]
+            if target.starts_with("./staging/src/") =>
+        {
+            Some(module.to_owned())
+        }
+        _ => None,
     }
 }
 

@@ -33,6 +33,14 @@ pub(crate) struct DownloadedModule {
     go_mod: PathBuf,
 }
 
+impl DownloadedModule {
+    /// The time at which this version was released; empty if the module proxy's information is malformed.
+    fn read_release_date(&self) -> Result<String, ImageError> {
+        let info: VersionInfo = serde_json::from_str(&read_text(&self.info)?).unwrap_or_default();
+        Ok(info.time)
+    }
+}
+
 /// The module proxy's information about a version.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -95,11 +103,11 @@ pub(super) async fn build_component(
 
     // The release date of the version is used as the build date, so that builds are reproducible. It is also saved to
     // a file, because the images that are built later use it as their creation time.
-    let info: VersionInfo = serde_json::from_str(&read_text(&upstream.info)?).unwrap_or_default();
-    write_text(&dir.join(DATE_FILE), &info.time)?;
+    let release_date = upstream.read_release_date()?;
+    write_text(&dir.join(DATE_FILE), &release_date)?;
 
     let action = format!("build {} {version}", component.name());
-    let linker_flags = component.linker_flags(version, &info.time);
+    let linker_flags = component.linker_flags(version, &release_date);
     module
         .compile(action, &linker_flags, component.packages())
         .await?;
@@ -214,20 +222,22 @@ async fn required_toolchain(
     };
     let required = required.trim();
 
-    let action = "ask Go for its version".to_owned();
-    let query = go_command(
-        action,
-        working_dir,
-        GoModAccess::Update,
-        &["go", "env", "GOVERSION"],
-    );
-    let installed = query.run(stop).await?;
-
-    if requires_other_minor(required, installed.trim()) {
+    let installed = installed_go_version(working_dir, stop).await?;
+    if requires_other_minor(required, &installed) {
         Ok(Some(format!("go{required}")))
     } else {
         Ok(None)
     }
+}
+
+/// The version of this machine's Go, such as `go1.26.8`.
+async fn installed_go_version(working_dir: &Path, stop: &Stop) -> Result<String, ImageError> {
+    let action = "ask Go for its version".to_owned();
+    let argv = ["go", "env", "GOVERSION"];
+    let output = go_command(action, working_dir, GoModAccess::Update, &argv)
+        .run(stop)
+        .await?;
+    Ok(output.trim().to_owned())
 }
 
 fn requires_other_minor(required: &str, installed: &str) -> bool {
@@ -245,14 +255,14 @@ fn major_and_minor(go_version: &str) -> Vec<&str> {
 
 /// Returns the release date of the programs in `bin_dir`, which [`build_component`] has saved in a file next to that
 /// folder. Returns a fixed date if there is no such file, as for programs that were not compiled here.
-pub(super) fn commit_date(bin_dir: &Path) -> String {
-    if let Some(stage_dir) = bin_dir.parent()
-        && let Ok(date) = fs::read_to_string(stage_dir.join(DATE_FILE))
-        && !date.is_empty()
-    {
-        return date;
+pub(super) fn saved_release_date(bin_dir: &Path) -> String {
+    let Some(stage_dir) = bin_dir.parent() else {
+        return FALLBACK_DATE.to_owned();
+    };
+    match fs::read_to_string(stage_dir.join(DATE_FILE)) {
+        Ok(date) if !date.is_empty() => date,
+        _ => FALLBACK_DATE.to_owned(),
     }
-    FALLBACK_DATE.to_owned()
 }
 
 /// Downloads a version of a Go module into Go's cache. If that version does not exist, the error lists the newest ones

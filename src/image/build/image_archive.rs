@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -88,14 +88,7 @@ impl ImageArchive {
         work_dir: &Path,
     ) -> Result<(), ImageError> {
         let path = work_dir.join("image.tar");
-        run_blocking({
-            let path = path.clone();
-            move || {
-                self.write(&path)
-                    .path_context("write the image archive", &path)
-            }
-        })
-        .await?;
+        self.write_in_thread(path.clone()).await?;
 
         let action = "load the image into the engine";
         check_not_stopped(session.stop, action)?;
@@ -106,6 +99,15 @@ impl ImageArchive {
             .engine_context(action)?;
 
         fs::remove_file(&path).path_context("remove", &path)
+    }
+
+    async fn write_in_thread(self, path: PathBuf) -> Result<(), ImageError> {
+        run_blocking(move || {
+            self.write(&path)
+                .path_context("write the image archive", &path)
+        })
+        .await?;
+        Ok(())
     }
 
     /// Writes the archive to `path`: the layers, the configuration, and the manifest that names both. Returns the
@@ -135,7 +137,8 @@ impl ImageArchive {
         for layer in &self.layers {
             let file = File::open(&layer.file)?;
             let path = format!("{}/layer.tar", layer.diff_id);
-            if !paths.contains(&path) {
+            let is_stored = paths.contains(&path);
+            if !is_stored {
                 let mut header = fixed_header(EntryType::Regular, 0o644, file.metadata()?.len());
                 builder.append_data(&mut header, &path, file)?;
             }

@@ -35,6 +35,7 @@ const START_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const STOP_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// Number of lines of containerd's log in the error if it does not start.
 const ERROR_LOG_LINES: usize = 10;
+const START_ACTION: &str = "start containerd in a build container";
 const UNPACK_ACTION: &str = "unpack component images";
 
 /// The container in which containerd runs. The caller removes it.
@@ -82,28 +83,24 @@ impl StoreContainer<'_> {
 
     /// Creates the container, copies containerd's configuration into it, starts it, and waits until containerd answers.
     async fn start_containerd(&self) -> Result<(), ImageError> {
-        let action = "start containerd in a build container";
         let engine = self.session.engine;
         engine
             .create_container(&self.spec())
             .await
-            .engine_context(action)?;
-
-        let config = Tar::with_single_file(
-            IMPORT_CONFIG_PATH,
-            0o644,
-            CONTAINERD_IMPORT_CONFIG.as_bytes(),
-        )
-        .path_context("pack files for", Path::new(IMPORT_CONFIG_PATH))?;
+            .engine_context(START_ACTION)?;
         engine
-            .upload_archive(&self.name, config)
+            .upload_archive(&self.name, pack_containerd_config()?)
             .await
-            .engine_context(action)?;
+            .engine_context(START_ACTION)?;
         engine
             .start_container(&self.name)
             .await
-            .engine_context(action)?;
+            .engine_context(START_ACTION)?;
 
+        self.wait_for_containerd().await
+    }
+
+    async fn wait_for_containerd(&self) -> Result<(), ImageError> {
         let wait_options = WaitOptions {
             limit: START_TIMEOUT,
             interval: START_POLL_INTERVAL,
@@ -112,7 +109,10 @@ impl StoreContainer<'_> {
         let condition = "containerd answers in the build container";
         wait(condition, &wait_options, || self.ping_containerd())
             .await
-            .map_err(|source| ImageError::Wait { action, source })
+            .map_err(|source| ImageError::Wait {
+                action: START_ACTION,
+                source,
+            })
     }
 
     /// Checks once whether containerd answers in its container.
@@ -127,12 +127,19 @@ impl StoreContainer<'_> {
             Err(error) => error.to_string(),
         };
 
-        let container = engine.inspect_container(&self.name).await;
-        if container.is_ok_and(|container| container.state == "exited") {
+        if self.has_exited().await {
             let log = engine.container_logs(&self.name, ERROR_LOG_LINES).await;
             return Attempt::Never(log.unwrap_or(exec_error));
         }
         Attempt::NotYet(exec_error)
+    }
+
+    /// Whether the container is known to have exited.
+    async fn has_exited(&self) -> bool {
+        match self.session.engine.inspect_container(&self.name).await {
+            Ok(container) => container.state == "exited",
+            Err(_) => false,
+        }
     }
 
     /// Writes the archive of an image to the temporary file `archive_path`, and copies it into the container as
@@ -243,6 +250,12 @@ pub(super) fn container_that_may_mount(name: &str, image: &str) -> ContainerSpec
     }
 }
 
+fn pack_containerd_config() -> Result<Tar, ImageError> {
+    let config = CONTAINERD_IMPORT_CONFIG.as_bytes();
+    Tar::with_single_file(IMPORT_CONFIG_PATH, 0o644, config)
+        .path_context("pack files for", Path::new(IMPORT_CONFIG_PATH))
+}
+
 /// Wraps the archive of an image in another tar archive, which can be uploaded into the container.
 ///
 /// The file `image_archive` is deleted right away. Its contents stay readable, because the returned archive keeps the
@@ -257,27 +270,38 @@ fn pack_for_upload(image_archive: &Path) -> io::Result<Tar> {
 /// Makes a layer of the [`STORE_PARTS`] in an archive of containerd's folder, and removes that archive.
 fn repack_store(containerd_archive: &Path, layer_path: &Path) -> io::Result<Layer> {
     let mut layer = LayerWriter::create(layer_path, Packing::Plain)?;
-    layer.add_dir_with_parents(STORE_DIR)?;
     for part in STORE_PARTS {
-        if let Some((parent, _name)) = part.rsplit_once('/') {
-            layer.add_dir_with_parents(&format!("{STORE_DIR}/{parent}"))?;
-        }
+        layer.add_parent_dirs(&format!("{STORE_DIR}/{part}"))?;
     }
-
-    let reader = BufReader::with_capacity(IO_BUFFER_BYTES, File::open(containerd_archive)?);
-    let mut archive = tar::Archive::new(reader);
-    for entry in archive.entries()? {
-        let mut entry = entry?;
-        // Each path in the archive begins with the folder `containerd`, which is dropped.
-        let path: PathBuf = entry.path()?.components().skip(1).collect();
-        if STORE_PARTS.iter().any(|part| path.starts_with(part)) {
-            layer.add_entry(&Path::new(STORE_DIR).join(path), &mut entry)?;
-        }
-    }
+    copy_store_parts(containerd_archive, &mut layer)?;
 
     let layer = layer.finish()?;
     fs::remove_file(containerd_archive)?;
     Ok(layer)
+}
+
+/// Copies the entries of the [`STORE_PARTS`] from an archive of containerd's folder into the layer.
+fn copy_store_parts(containerd_archive: &Path, layer: &mut LayerWriter) -> io::Result<()> {
+    let reader = BufReader::with_capacity(IO_BUFFER_BYTES, File::open(containerd_archive)?);
+    let mut archive = tar::Archive::new(reader);
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        let path_in_archive = entry.path()?;
+        if let Some(destination) = path_in_node_image(&path_in_archive) {
+            layer.add_entry(&destination, &mut entry)?;
+        }
+    }
+    Ok(())
+}
+
+/// Where a file of containerd's folder belongs in a node image: `containerd/PATH` becomes `kind/store/PATH`. `None`
+/// if a node does not need the file.
+fn path_in_node_image(path_in_archive: &Path) -> Option<PathBuf> {
+    let path_in_store: PathBuf = path_in_archive.components().skip(1).collect();
+    let is_needed = STORE_PARTS
+        .iter()
+        .any(|part| path_in_store.starts_with(part));
+    is_needed.then(|| Path::new(STORE_DIR).join(path_in_store))
 }
 
 #[cfg(test)]

@@ -86,15 +86,22 @@ impl LayerWriter {
     /// They all get the default mode. Do not use this if one of them has another mode in a lower layer, because that
     /// mode would be overridden.
     pub(super) fn add_dir_with_parents(&mut self, path: &str) -> io::Result<()> {
-        for (end, _) in path.match_indices('/') {
-            self.add_dir(&path[..end])?;
-        }
+        self.add_parent_dirs(path)?;
         self.add_dir(path)
+    }
+
+    /// Adds the folders above `path`, such as `usr` and `usr/bin` for `usr/bin/etcd`, with the default mode.
+    pub(super) fn add_parent_dirs(&mut self, path: &str) -> io::Result<()> {
+        for (slash_index, _slash) in path.match_indices('/') {
+            self.add_dir(&path[..slash_index])?;
+        }
+        Ok(())
     }
 
     /// Adds a folder, unless the layer already has it.
     pub(super) fn add_dir(&mut self, path: &str) -> io::Result<()> {
-        if self.added_dirs.insert(path.to_owned()) {
+        let is_new = self.added_dirs.insert(path.to_owned());
+        if is_new {
             append_dir(&mut self.builder, path)?;
         }
         Ok(())
@@ -146,6 +153,11 @@ impl LayerWriter {
             first_paths: HashMap::new(),
         };
         tree_walk.add_children(Path::new(""))
+    }
+
+    /// Like [`Self::add_tree`], with the contents of all folders.
+    pub(super) fn add_whole_tree(&mut self, root: &Path) -> io::Result<()> {
+        self.add_tree(root, &[])
     }
 
     pub(super) fn finish(self) -> io::Result<Layer> {
@@ -217,8 +229,7 @@ impl TreeWalk<'_> {
         self.layer.builder.append_link(&mut header, path, target)
     }
 
-    /// Adds a regular file. If the same file was added before under another name, this name becomes a hard link to that
-    /// one.
+    /// Adds a regular file. If the same file was added before under another name, it becomes a hard link.
     fn add_file(&mut self, path: PathBuf, metadata: &Metadata) -> io::Result<()> {
         let mut header = header_from_metadata(metadata)?;
         let id = FileId {
@@ -226,9 +237,8 @@ impl TreeWalk<'_> {
             inode: metadata.ino(),
         };
 
-        if metadata.nlink() > 1
-            && let Some(first_path) = self.first_paths.get(&id)
-        {
+        let has_several_names = metadata.nlink() > 1;
+        if has_several_names && let Some(first_path) = self.first_paths.get(&id) {
             header.set_entry_type(EntryType::Link);
             header.set_size(0);
             return self

@@ -6,16 +6,21 @@ use std::path::Path;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host::files::create_dirs;
 
-/// Extracts the paths of the libraries from the output of `ldd`, by taking the first absolute path in each line.
-///
-/// Lines that end with a colon are skipped, because they name the examined program. The kernel's virtual library is
-/// skipped too, because it has no path.
+/// Extracts the paths of the libraries from the output of `ldd`, which has lines such as
+/// `libc.so.6 => /lib/libc.so.6 (0x7f3a)`.
 pub(super) fn libraries_in_ldd_output(output: &str) -> Vec<&str> {
-    output
-        .lines()
-        .filter(|line| !line.ends_with(':'))
-        .filter_map(|line| line.split_whitespace().find(|word| word.starts_with('/')))
-        .collect()
+    let mut libraries = Vec::new();
+    for line in output.lines() {
+        // Given several programs, `ldd` puts `PROGRAM:` above the libraries of each.
+        if line.ends_with(':') {
+            continue;
+        }
+        // The line of the kernel's virtual library has no path.
+        if let Some(path) = line.split_whitespace().find(|word| word.starts_with('/')) {
+            libraries.push(path);
+        }
+    }
+    libraries
 }
 
 /// Copies a file to the same path under another root.

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::component::Component;
 use super::embedded::{CONTAINERD_CONFIG, NODE_FILES};
-use super::go_modules::commit_date;
+use super::go_modules::saved_release_date;
 use super::image_archive::{ImageArchive, ImageConfig};
 use super::image_store::StoreContainer;
 use super::layer::{Layer, LayerWriter, write_layer};
@@ -20,6 +20,7 @@ use super::stage::StageDirs;
 use crate::image::container::temporary::{TemporaryObjects, temporary_labels};
 use crate::image::error::{ImageError, check_not_stopped};
 use crate::image::host::kubeadm::list_images;
+use crate::image::name::last_path_part;
 use crate::image::session::Session;
 
 /// The folders for a node's configuration. Their parent folders already exist in the root file system.
@@ -59,7 +60,7 @@ pub(super) async fn assemble_node_image(
 ) -> Result<(), ImageError> {
     let image_names = ask_kubeadm_for_image_names(session, plan, dirs).await?;
     // A fixed date makes the build reproducible.
-    let created = commit_date(&dirs.kubernetes);
+    let created = saved_release_date(&dirs.kubernetes);
 
     let rootfs_layer = rootfs::finished_layer(&dirs.rootfs)?;
     let files_layer = write_common_files_layer(dirs, work_dir).await?;
@@ -177,7 +178,7 @@ fn add_embedded_files(layer: &mut LayerWriter) -> io::Result<()> {
 /// Adds the links that `systemctl enable`, `mask` and `set-default` would create.
 fn add_systemd_links(layer: &mut LayerWriter) -> io::Result<()> {
     for unit_path in ENABLED_UNITS {
-        let unit = unit_path.rsplit('/').next().unwrap_or(unit_path);
+        let unit = last_path_part(unit_path);
         let link = format!("etc/systemd/system/{WANTED_UNITS_DIR}/{unit}");
         layer.add_symlink(&link, unit_path)?;
     }

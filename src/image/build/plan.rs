@@ -120,15 +120,12 @@ fn node_image_labels(kubernetes: &Version, etcd: &Version, digest: &str) -> Labe
 /// The version of CoreDNS that this version of kubeadm uses, if known; otherwise the default.
 fn coredns_version_for(kubernetes: &Version) -> Result<Version, ImageError> {
     let minor = kubernetes.minor_version().to_string();
-    let known = COREDNS_BY_KUBERNETES_MINOR
-        .iter()
-        .find(|(known_minor, _)| *known_minor == minor);
-
-    let coredns = match known {
-        Some(&(_, coredns)) => coredns,
-        None => COREDNS,
-    };
-    Version::parse("CoreDNS version", coredns, COREDNS)
+    for &(known_minor, coredns) in COREDNS_BY_KUBERNETES_MINOR {
+        if known_minor == minor {
+            return Version::parse("CoreDNS version", coredns, COREDNS);
+        }
+    }
+    parse_default_version("CoreDNS version", COREDNS)
 }
 
 /// Hashes everything that goes into a node image: the versions, the configuration and files that are embedded in

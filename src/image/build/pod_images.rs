@@ -10,6 +10,7 @@ use super::layer::{Layer, LayerWriter, Packing};
 use super::rootfs::{CATATONIT_FILE, KUBE_PROXY_TOOLS_DIR};
 use super::stage::StageDirs;
 use crate::image::error::ImageError;
+use crate::image::name::last_path_part;
 use crate::image::version::Version;
 
 /// Each has an image with the program of the same name.
@@ -56,14 +57,21 @@ impl PodImageNames {
     }
 }
 
-/// Finds the line `REGISTRY/COMPONENT:TAG` for a component in the output of `kubeadm config images list`, and splits it
-/// at the colon. Lines with a space are kubeadm's warnings, and are skipped.
+/// Finds a component's line in the output of `kubeadm config images list`, such as `registry.k8s.io/pause:3.10` for
+/// `pause`, and splits it at the colon.
 fn find_repository_and_tag<'a>(list: &'a str, component: &str) -> Option<(&'a str, &'a str)> {
-    list.lines()
-        .map(str::trim)
-        .filter(|line| !line.contains(' '))
-        .filter_map(|line| line.rsplit_once(':'))
-        .find(|(repository, _tag)| repository.rsplit('/').next() == Some(component))
+    for line in list.lines().map(str::trim) {
+        let is_warning = line.contains(' ');
+        if is_warning {
+            continue;
+        }
+        if let Some((repository, tag)) = line.rsplit_once(':')
+            && last_path_part(repository) == component
+        {
+            return Some((repository, tag));
+        }
+    }
+    None
 }
 
 /// A component image to build.
@@ -187,14 +195,11 @@ impl PodImage {
     fn write_layer(&self, path: &Path) -> io::Result<Layer> {
         let mut layer = LayerWriter::create(path, Packing::Gzip)?;
         if let Some(tree) = &self.base_tree {
-            let emptied_dirs = [];
-            layer.add_tree(tree, &emptied_dirs)?;
+            layer.add_whole_tree(tree)?;
         }
 
         for program in &self.programs {
-            if let Some((dir, _name)) = program.path_in_image.rsplit_once('/') {
-                layer.add_dir_with_parents(dir)?;
-            }
+            layer.add_parent_dirs(&program.path_in_image)?;
             layer.add_program(&program.path_in_image, &program.source)?;
         }
         layer.finish()

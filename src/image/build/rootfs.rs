@@ -166,8 +166,8 @@ async fn copy_kube_proxy_tools(
     copy_with_libraries(KUBE_PROXY_TOOLS, root, destination, stop).await?;
     create_kube_proxy_links_and_dirs(destination).path_context(action, destination)?;
 
-    // iptables loads its extensions by name at run time, so ldd does not list them. Some need further libraries: without libm,
-    // `statistic` does not load, and Services with two endpoints do not work
+    // iptables loads its extensions at run time, so `ldd` lists neither them nor their libraries. For example,
+    // Services with two endpoints need the extension `statistic`, which needs libm.
     let extension_paths = list_iptables_extensions(root).path_context(action, root)?;
     let extensions: Vec<&str> = extension_paths.iter().map(String::as_str).collect();
     copy_with_libraries(&extensions, root, destination, stop).await
@@ -189,8 +189,10 @@ fn list_iptables_extensions(root: &Path) -> io::Result<Vec<String>> {
     let lib_dir = root.join("usr/lib");
     let mut extensions = Vec::new();
     for target in list_names(&lib_dir)? {
-        let names = list_names(&lib_dir.join(&target).join("xtables"));
-        for name in names.unwrap_or_default() {
+        let Ok(names) = list_names(&lib_dir.join(&target).join("xtables")) else {
+            continue;
+        };
+        for name in names {
             extensions.push(format!("/usr/lib/{target}/xtables/{name}"));
         }
     }
@@ -244,17 +246,21 @@ fn adapt_for_nodes(root: &Path) -> io::Result<()> {
 /// Removes manuals and translations from a root file system. Of each package's documentation, only the licence stays.
 fn remove_documentation(root: &Path) -> io::Result<()> {
     for dir in DOCUMENTATION_DIRS {
-        // not all of them exist
+        // Errors are ignored, because not all of these folders exist.
         let _ = fs::remove_dir_all(root.join(dir));
     }
 
     let doc_dir = root.join("usr/share/doc");
     for package in list_names(&doc_dir)? {
-        let package_dir = doc_dir.join(package);
-        for name in list_names(&package_dir).unwrap_or_default() {
-            if name != "copyright" {
-                remove_file_or_dir(&package_dir.join(name))?;
-            }
+        remove_all_but_licence(&doc_dir.join(package))?;
+    }
+    Ok(())
+}
+
+fn remove_all_but_licence(package_doc_dir: &Path) -> io::Result<()> {
+    for name in list_names(package_doc_dir).unwrap_or_default() {
+        if name != "copyright" {
+            remove_file_or_dir(&package_doc_dir.join(name))?;
         }
     }
     Ok(())

@@ -13,7 +13,7 @@ use super::rootfs;
 use crate::image::default_versions::DEBIAN;
 use crate::image::error::ImageError;
 use crate::image::host;
-use crate::image::host::binaries::{BinarySet, ETCD_BINARIES, KUBERNETES_BINARIES};
+use crate::image::host::binaries::{BinarySet, ETCD_BINARIES, HashedBinary, KUBERNETES_BINARIES};
 use crate::image::version::Version;
 
 /// Increase this whenever images of etcd are built differently, so that cached ones are not reused.
@@ -115,11 +115,7 @@ impl VersionedStage {
                 Self::from_go_modules(Component::Etcd, Version::parse_etcd(version)?)
             }
             BinarySource::Dir(path) => {
-                let folder = match path.parent() {
-                    Some(parent) if path.is_file() => parent,
-                    _ => path,
-                };
-                Self::from_folder(Component::Etcd, &ETCD_BINARIES, folder)
+                Self::from_folder(Component::Etcd, &ETCD_BINARIES, parent_if_file(path))
             }
         }
     }
@@ -132,8 +128,6 @@ impl VersionedStage {
     /// Describes a build step that compiles nothing, but takes the programs of `component` from a user's folder.
     /// `binaries` says which programs must be there; they are checked and asked for their version. An empty path is the
     /// current folder.
-    ///
-    /// The step's cache key is made of the programs' hashes, so that an image is built again when they change.
     fn from_folder(
         component: Component,
         binaries: &BinarySet,
@@ -147,14 +141,9 @@ impl VersionedStage {
         let checked = binaries.check_folder(folder)?;
 
         let name = component.name();
-        let mut key_parts = vec![FOLDER_KEY_PREFIX, name];
-        for binary in &checked.binaries {
-            key_parts.extend([binary.name, binary.sha256.as_str()]);
-        }
-
         let stage = Stage {
             name,
-            key: cache_key(&key_parts),
+            key: folder_key(name, &checked.binaries),
             description: format!(
                 "{name} {} from {}",
                 checked.version.tagged(),
@@ -166,6 +155,23 @@ impl VersionedStage {
             version: checked.version,
             stage,
         })
+    }
+}
+
+/// The key for programs in a user's folder. It is made of their hashes, so that an image is built again when they
+/// change.
+fn folder_key(component_name: &str, binaries: &[HashedBinary]) -> String {
+    let mut parts = vec![FOLDER_KEY_PREFIX, component_name];
+    for binary in binaries {
+        parts.extend([binary.name, binary.sha256.as_str()]);
+    }
+    cache_key(&parts)
+}
+
+fn parent_if_file(path: &Path) -> &Path {
+    match path.parent() {
+        Some(parent) if path.is_file() => parent,
+        _ => path,
     }
 }
 

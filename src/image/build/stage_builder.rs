@@ -75,18 +75,16 @@ impl StageBuilder<'_> {
             ..self
         };
 
-        let results = tokio::join!(
+        let (rootfs, programs) = tokio::join!(
             stop_on_error(&shared_stop, builder.build(&stages.rootfs)),
             stop_on_error(&shared_stop, builder.build_programs(stages)),
         );
 
-        match results {
-            (Ok(rootfs), Ok(programs)) => Ok(programs.with_rootfs(rootfs)),
-            // The root file system was only stopped because the programs had failed, so report their error.
-            (Err(rootfs_error), Err(programs_error)) if rootfs_error.is_stop() => {
-                Err(programs_error)
-            }
-            (Err(error), _) | (_, Err(error)) => Err(error),
+        match rootfs {
+            Ok(rootfs) => Ok(programs?.with_rootfs(rootfs)),
+            // A failure of the programs stops the root file system, and is then the error to report.
+            Err(error) if error.is_stop() => Err(programs.err().unwrap_or(error)),
+            Err(error) => Err(error),
         }
     }
 

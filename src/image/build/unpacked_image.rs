@@ -67,9 +67,8 @@ pub(crate) async fn build_unpacked_image(
         .add_local_file(&format!("/{ARCHIVE_NAME}"), 0o600, &archive_path)
         .path_context("read", &archive_path)?;
     let build = DockerfileBuild::new(session)?;
-    build
-        .run(name, &dockerfile(base, &build.label()), files)
-        .await
+    let dockerfile = unpacked_dockerfile(base, &build.label());
+    build.run(name, &dockerfile, files).await
 }
 
 /// Unpacks the component images of `base` in a temporary container, and downloads the result to `archive_path`. The
@@ -86,21 +85,25 @@ async fn unpack_in_container(
         ..container_that_may_mount(&container_name, image_reference(base))
     };
 
-    let result = async {
-        start_with_script(session.engine, &container).await?;
-        run_script(session, &container_name).await?;
-        download_result(session.engine, &container_name, archive_path).await
-    }
-    .await;
+    let result = run_and_download(session, &container, archive_path).await;
 
     let temporary = TemporaryObjects {
         containers: vec![container_name],
         ..TemporaryObjects::default()
     };
     let leftovers = temporary.remove_all(session.engine, session.stop).await;
-    result.map_err(|error| error.with_leftovers(&leftovers))?;
-    session.warn_about_leftovers(&leftovers);
-    Ok(())
+    session.report_leftovers_with(result, &leftovers)
+}
+
+/// Starts the container, runs the unpacking script in it, and downloads the result to `archive_path`.
+async fn run_and_download(
+    session: Session<'_>,
+    container: &ContainerSpec,
+    archive_path: &Path,
+) -> Result<(), ImageError> {
+    start_with_script(session.engine, container).await?;
+    run_script(session, &container.name).await?;
+    download_result(session.engine, &container.name, archive_path).await
 }
 
 /// Creates the container, copies the unpacking script into it, and starts the container. The script is not run yet.
@@ -187,7 +190,7 @@ async fn download_result(
 
 /// Writes the Dockerfile that adds the archive of unpacked layers to the node image `base`. `build_label` is the
 /// `KEY="VALUE"` by which the clean-up finds the images of this build.
-fn dockerfile(base: &Image, build_label: &str) -> String {
+fn unpacked_dockerfile(base: &Image, build_label: &str) -> String {
     let mut dockerfile = DockerfileWriter::default();
     dockerfile.begin_final_stage(image_reference(base));
     dockerfile.set_labels(&[build_label, &format_label(label::UNPACKED_FROM, &base.id)]);

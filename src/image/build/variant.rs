@@ -44,9 +44,10 @@ pub(crate) async fn build_variant(
         on_progress,
     };
     let name = full_name(&request.name)?;
-    let on_wait =
-        |_default_message: &str| session.report("another build makes this image, waiting");
-    let work_dir = prepare_work_dir(session, cache_dir, &name, &on_wait).await?;
+    let work_dir = prepare_work_dir(session, cache_dir, &name, &|_default_message| {
+        session.report("another build makes this image, waiting");
+    })
+    .await?;
 
     let result = fetch_and_build(session, request, &name, work_dir.path()).await;
 

@@ -37,17 +37,19 @@ impl VariantFiles {
     ) -> Result<Self, ImageError> {
         let subfolder = "init";
         let release = fetcher.fetch_release(source, subfolder).await?;
-        let (image_archives, programs): (FilePaths, FilePaths) = release
-            .paths
-            .into_iter()
-            .partition(|(name, _)| is_image_archive(name));
 
-        Ok(Self {
+        let mut files = Self {
             init_version: Some(release.version),
-            programs,
-            image_archives: image_archives.into_values().collect(),
-            upgrade: None,
-        })
+            ..Self::default()
+        };
+        for (name, path) in release.paths {
+            if is_image_archive(&name) {
+                files.image_archives.push(path);
+            } else {
+                files.programs.insert(name, path);
+            }
+        }
+        Ok(files)
     }
 
     /// Gets all files that a request names: the release that nodes start with, a kubeadm and a kubelet that replace
@@ -57,34 +59,19 @@ impl VariantFiles {
         fetcher: &Fetcher<'_>,
     ) -> Result<Self, ImageError> {
         // Report a local path that does not exist before anything is downloaded.
-        for path in &request.copied_paths {
-            path.source.metadata().path_context("read", &path.source)?;
-        }
+        check_sources_exist(&request.copied_paths)?;
 
         let mut files = match &request.init_release {
             Some(source) => Self::fetch_init_release(source, fetcher).await?,
             None => Self::default(),
         };
 
-        if let Some(source) = &request.kubeadm {
-            let kubeadm = fetcher
-                .fetch_files(source, RequestedFiles::Kubeadm, "kubeadm")
-                .await?;
-            files.programs.extend(kubeadm.paths);
-        }
-        if let Some(source) = &request.kubelet {
-            let kubelet = fetcher
-                .fetch_files(source, RequestedFiles::Kubelet, "kubelet")
-                .await?;
-            files.programs.extend(kubelet.paths);
-        }
-        for (index, source) in request.extra_images.iter().enumerate() {
-            let subfolder = format!("images-{index}");
-            let images = fetcher
-                .fetch_files(source, RequestedFiles::AnyImages, &subfolder)
-                .await?;
-            files.image_archives.extend(images.paths.into_values());
-        }
+        let programs = fetch_replacement_programs(request, fetcher).await?;
+        files.programs.extend(programs);
+
+        let image_archives = fetch_image_archives(&request.extra_images, fetcher).await?;
+        files.image_archives.extend(image_archives);
+
         if let Some(source) = &request.upgrade_release {
             files.upgrade = Some(fetcher.fetch_release(source, "upgrade").await?);
         }
@@ -97,10 +84,13 @@ impl VariantFiles {
         &self,
         stop: &Stop,
     ) -> Result<Option<Version>, ImageError> {
-        match (self.programs.get("kubeadm"), &self.init_version) {
-            (Some(kubeadm), Some(version)) => default_etcd_version(kubeadm, version, stop).await,
-            _ => Ok(None),
-        }
+        let Some(kubernetes) = &self.init_version else {
+            return Ok(None);
+        };
+        let Some(kubeadm) = self.programs.get("kubeadm") else {
+            return Ok(None);
+        };
+        default_etcd_version(kubeadm, kubernetes, stop).await
     }
 
     /// Whether [`Self::pack`] creates the folder `files`, which is copied to the image's root.
@@ -146,6 +136,51 @@ impl VariantFiles {
     }
 }
 
+fn check_sources_exist(paths: &[CopiedPath]) -> Result<(), ImageError> {
+    for path in paths {
+        path.source.metadata().path_context("read", &path.source)?;
+    }
+    Ok(())
+}
+
+/// Gets the kubeadm and the kubelet for which the request names a source of their own.
+async fn fetch_replacement_programs(
+    request: &VariantRequest,
+    fetcher: &Fetcher<'_>,
+) -> Result<FilePaths, ImageError> {
+    let mut programs = FilePaths::new();
+    if let Some(source) = &request.kubeadm {
+        let kubeadm = fetcher
+            .fetch_files(source, RequestedFiles::Kubeadm, "kubeadm")
+            .await?;
+        programs.extend(kubeadm.paths);
+    }
+    if let Some(source) = &request.kubelet {
+        let kubelet = fetcher
+            .fetch_files(source, RequestedFiles::Kubelet, "kubelet")
+            .await?;
+        programs.extend(kubelet.paths);
+    }
+    Ok(programs)
+}
+
+/// Gets the image archives of these sources. Each source has its own subfolder, because their files may have the same
+/// names.
+async fn fetch_image_archives(
+    sources: &[ReleaseSource],
+    fetcher: &Fetcher<'_>,
+) -> Result<Vec<PathBuf>, ImageError> {
+    let mut archives = Vec::new();
+    for (index, source) in sources.iter().enumerate() {
+        let subfolder = format!("images-{index}");
+        let images = fetcher
+            .fetch_files(source, RequestedFiles::AnyImages, &subfolder)
+            .await?;
+        archives.extend(images.paths.into_values());
+    }
+    Ok(archives)
+}
+
 fn add_version_file(archive: &mut TarBuilder, path: &str, version: &str) -> io::Result<()> {
     archive.add_file(path, 0o644, format!("{version}\n").as_bytes())
 }
@@ -176,17 +211,21 @@ fn add_copied_paths(archive: &mut TarBuilder, paths: &[CopiedPath]) -> io::Resul
         destinations.push_str(&path.destination);
         destinations.push('\n');
 
-        // The copy keeps the name that the user wrote, even if that is a link to another name. A path such as `.`
-        // only has a name once it is resolved, and `/` has no name at all.
         let resolved = path.source.canonicalize()?;
-        let name = match path.source.file_name().or(resolved.file_name()) {
-            Some(name) => name.to_string_lossy().into_owned(),
-            None => "files".to_owned(),
-        };
+        let name = name_of_copy(&path.source, &resolved);
         add_recursively(archive, &resolved, &format!("/work/paths/{number}/{name}"))?;
     }
 
     archive.add_file("/work/destinations", 0o644, destinations.as_bytes())
+}
+
+/// A copy keeps the name that the user wrote, even if that is a link to another name. A path such as `.` only has a
+/// name once it is resolved, and `/` has no name at all.
+fn name_of_copy(as_written: &Path, resolved: &Path) -> String {
+    match as_written.file_name().or(resolved.file_name()) {
+        Some(name) => name.to_string_lossy().into_owned(),
+        None => "files".to_owned(),
+    }
 }
 
 /// Adds the local file, link or folder `source` to the archive. Links are not followed.

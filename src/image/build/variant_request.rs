@@ -43,16 +43,14 @@ pub(crate) enum CopiedPathError {
 impl FromStr for CopiedPath {
     type Err = CopiedPathError;
 
-    /// Parses `SOURCE:DESTINATION`. The destination must be absolute and without `..`. It must not have a newline
-    /// either, because a script reads destinations line by line.
+    /// Parses `SOURCE:DESTINATION`, such as `./audit.yaml:/etc/kubernetes`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (source, destination) = text.split_once(':').ok_or(CopiedPathError::Malformed)?;
         if source.is_empty() || destination.contains(':') {
             return Err(CopiedPathError::Malformed);
         }
 
-        let has_parent_part = destination.split('/').any(|part| part == "..");
-        if !destination.starts_with('/') || has_parent_part || destination.contains('\n') {
+        if !is_valid_destination(destination) {
             return Err(CopiedPathError::InvalidDestination(destination.to_owned()));
         }
 
@@ -61,6 +59,13 @@ impl FromStr for CopiedPath {
             destination: destination.to_owned(),
         })
     }
+}
+
+/// A destination must be absolute and without `..`. It must be a single line, because a script reads destinations line
+/// by line.
+fn is_valid_destination(path: &str) -> bool {
+    let has_parent_part = path.split('/').any(|part| part == "..");
+    path.starts_with('/') && !has_parent_part && !path.contains('\n')
 }
 
 #[cfg(test)]

@@ -9,8 +9,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::temporary::{describe_leftover_image, random_id};
-use crate::engine::{Tar, TarBuilder, label};
-use crate::image::error::{EngineContext, ImageError, PathContext};
+use crate::engine::{EngineError, Tar, TarBuilder, label};
+use crate::image::error::{ImageError, PathContext};
 use crate::image::session::Session;
 
 /// containerd's configuration while it only unpacks images at build time.
@@ -20,6 +20,14 @@ const SCRIPT: &str = include_str!("../../../images/variant");
 const BUILD_ID_LENGTH: usize = 12;
 /// Pause between attempts to end a build after a stop.
 const KILL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Which images of a build are removed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Removal {
+    /// Those without a tag.
+    Intermediate,
+    All,
+}
 
 pub(crate) struct DockerfileBuild<'a> {
     session: Session<'a>,
@@ -60,18 +68,30 @@ impl<'a> DockerfileBuild<'a> {
             return Err(self.hard_stop_error(name));
         };
 
-        let has_failed = engine_result.is_err();
-        let log_or_error = if has_failed && self.session.stop.soft.is_cancelled() {
-            Err(stopped_error(name))
-        } else {
-            engine_result.engine_context("build an image")
-        };
+        match engine_result {
+            Ok(build_log) => {
+                let leftovers = self.remove_images(Removal::Intermediate).await;
+                self.report_warnings(&build_log);
+                self.session.warn_about_leftovers(&leftovers);
+                Ok(())
+            }
+            Err(engine_error) => {
+                let error = self.build_error(name, engine_error);
+                let leftovers = self.remove_images(Removal::All).await;
+                Err(error.with_leftovers(&leftovers))
+            }
+        }
+    }
 
-        let leftovers = self.remove_unneeded_images(has_failed).await;
-        let build_log = log_or_error.map_err(|error| error.with_leftovers(&leftovers))?;
-        self.report_warnings(&build_log);
-        self.session.warn_about_leftovers(&leftovers);
-        Ok(())
+    /// The error for a failed build. A soft stop makes the build fail, and is then reported instead of that failure.
+    fn build_error(&self, name: &str, source: EngineError) -> ImageError {
+        if self.session.stop.soft.is_cancelled() {
+            return stopped_error(name);
+        }
+        ImageError::Engine {
+            action: "build an image",
+            source,
+        }
     }
 
     /// Waits for the engine's `build` and returns its result. After a hard stop (the second Ctrl-C), returns `None`
@@ -131,18 +151,19 @@ impl<'a> DockerfileBuild<'a> {
         format!("images (docker image prune --filter label={filter})")
     }
 
-    /// Removes the build's intermediate images, which have no tag. If the build has failed, removes all its images.
-    /// Returns a description of each image that could not be removed.
-    async fn remove_unneeded_images(&self, has_failed: bool) -> Vec<String> {
+    /// Removes images of this build. Returns a description of each image that could not be removed.
+    async fn remove_images(&self, removal: Removal) -> Vec<String> {
         let engine = self.session.engine;
-        let Ok(images) = engine.list_images(&[self.label_filter()]).await else {
+        let Ok(mut images) = engine.list_images(&[self.label_filter()]).await else {
             return vec![self.describe_all_images()];
         };
+        if removal == Removal::Intermediate {
+            images.retain(|image| image.tags.is_empty());
+        }
 
         let mut leftovers = Vec::new();
         for image in images {
-            let is_unneeded = has_failed || image.tags.is_empty();
-            if is_unneeded && engine.remove_image(&image.id).await.is_err() {
+            if engine.remove_image(&image.id).await.is_err() {
                 leftovers.push(describe_leftover_image(&image.id));
             }
         }

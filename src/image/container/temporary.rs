@@ -35,10 +35,8 @@ pub(crate) async fn remove_orphans(engine: &dyn ContainerEngine) -> Result<(), I
 /// joinder process that created it, and is an orphan if that process has ended.
 async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineError> {
     let filter = [format!("{}={BUILD_ROLE}", label::ROLE)];
-
-    // `is_orphan` needs this list for volumes and images too. If a container of the owner is still running, the owner
-    // cannot have been ended by a restart of the machine.
     let containers = engine.list_containers(&filter).await?;
+
     for container in &containers {
         if is_orphan(&container.labels, &containers) {
             engine.remove_container(&container.name).await?;
@@ -59,7 +57,8 @@ async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineEr
     Ok(())
 }
 
-/// Whether the process that an object's `labels` name as its owner is known to have ended.
+/// Whether the process that an object's `labels` name as its owner is known to have ended. If one of the `containers`
+/// belongs to that owner and still runs, the owner cannot have been ended by a restart of the machine.
 fn is_orphan(labels: &Labels, containers: &[Container]) -> bool {
     owner_liveness(labels, containers) == Some(Liveness::Ended)
 }
@@ -93,12 +92,15 @@ impl TemporaryObjects {
     pub(crate) async fn remove_all(self, engine: &dyn ContainerEngine, stop: &Stop) -> Vec<String> {
         let mut leftovers = Vec::new();
         for name in self.containers {
-            if stop.hard.is_cancelled() || engine.remove_container(&name).await.is_err() {
+            let is_removed =
+                !stop.hard.is_cancelled() && engine.remove_container(&name).await.is_ok();
+            if !is_removed {
                 leftovers.push(format!("container {name} (docker rm -f -v {name})"));
             }
         }
         for name in self.images {
-            if stop.hard.is_cancelled() || engine.remove_image(&name).await.is_err() {
+            let is_removed = !stop.hard.is_cancelled() && engine.remove_image(&name).await.is_ok();
+            if !is_removed {
                 leftovers.push(describe_leftover_image(&name));
             }
         }

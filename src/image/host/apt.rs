@@ -10,11 +10,11 @@ pub(crate) fn find_debian_mirror() -> Option<String> {
 /// The first Debian mirror in apt's sources below this folder. Files that cannot be read are skipped.
 fn find_mirror_in(apt_dir: &Path) -> Option<String> {
     for file in source_files(apt_dir) {
-        let text = fs::read_to_string(file).unwrap_or_default();
-        if let Some(mirror) = repository_uris(&text)
-            .into_iter()
-            .find(|uri| is_debian_mirror(uri))
-        {
+        let Ok(text) = fs::read_to_string(file) else {
+            continue;
+        };
+        let mut uris = text.lines().flat_map(repository_uris);
+        if let Some(mirror) = uris.find(|uri| is_debian_mirror(uri)) {
             return Some(mirror.to_owned());
         }
     }
@@ -30,20 +30,18 @@ fn source_files(apt_dir: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// The URIs in a file of apt sources, in either format: `URIs: URI…` (deb822), or `deb [OPTIONS] URI SUITE…` (one
-/// line).
-fn repository_uris(text: &str) -> Vec<&str> {
-    let mut uris = Vec::new();
-    for line in text.lines().map(str::trim) {
-        if let Some(list) = line.strip_prefix("URIs:") {
-            uris.extend(list.split_whitespace());
-        } else if line.starts_with("deb ")
-            && let Some(uri) = line.split_whitespace().find(|word| word.contains("://"))
-        {
-            uris.push(uri);
-        }
+/// The URIs in a line of apt's sources, which has one of two formats: `URIs: URI…`, or `deb [OPTIONS] URI SUITE…`.
+fn repository_uris(line: &str) -> Vec<&str> {
+    let line = line.trim();
+    if let Some(list) = line.strip_prefix("URIs:") {
+        return list.split_whitespace().collect();
     }
-    uris
+    if line.starts_with("deb ")
+        && let Some(uri) = line.split_whitespace().find(|word| word.contains("://"))
+    {
+        return vec![uri];
+    }
+    Vec::new()
 }
 
 /// Tells a mirror of Debian's main archive from other repositories, such as Docker's or that for security updates.

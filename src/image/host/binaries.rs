@@ -82,6 +82,38 @@ struct ReportedVersion {
     version: Version,
 }
 
+/// What the binaries in a folder have answered when they were asked for their versions.
+#[derive(Default)]
+struct VersionAnswers {
+    reports: Vec<ReportedVersion>,
+    /// One for each binary that has reported no version.
+    problems: Vec<String>,
+}
+
+impl VersionAnswers {
+    /// The version that all binaries have reported. The error describes each problem.
+    fn into_common_version(self) -> Result<Version, Vec<String>> {
+        let Self {
+            reports,
+            mut problems,
+        } = self;
+        let Some(first) = reports.first() else {
+            return Err(problems);
+        };
+
+        let has_different_versions = reports.iter().any(|other| other.version != first.version);
+        if has_different_versions {
+            problems.push(describe_different_versions(&reports));
+        }
+
+        if problems.is_empty() {
+            Ok(first.version.clone())
+        } else {
+            Err(problems)
+        }
+    }
+}
+
 #[derive(Debug, Error)]
 enum VersionQueryError {
     #[error(transparent)]
@@ -94,14 +126,8 @@ impl BinarySet {
     /// Checks that a folder has all required binaries, that they can run on this machine, and that they report the same
     /// version. Returns that version and their hashes. The error lists all problems that were found.
     pub(crate) fn check_folder(&self, folder: &Path) -> Result<CheckedFolder, ImageError> {
-        let path = match folder.canonicalize() {
-            Ok(path) if path.is_dir() => path,
-            Ok(_) => {
-                let problem = "it is a file; name the folder that holds the binaries";
-                return Err(self.invalid_folder(folder, vec![problem.to_owned()]));
-            }
-            Err(error) => return Err(self.invalid_folder(folder, vec![error.to_string()])),
-        };
+        let path =
+            resolve_folder(folder).map_err(|problem| self.invalid_folder(folder, vec![problem]))?;
 
         let problems = self.file_problems(&path);
         if !problems.is_empty() {
@@ -109,7 +135,8 @@ impl BinarySet {
         }
 
         let version = self
-            .common_version(&path)
+            .query_versions(&path)
+            .into_common_version()
             .map_err(|problems| self.invalid_folder(folder, problems))?;
         let binaries = self.hash_binaries(&path)?;
         Ok(CheckedFolder {
@@ -136,22 +163,26 @@ impl BinarySet {
     /// Lists the problems of a folder that can be found without running any program: binaries that are missing, and
     /// binaries that cannot be used.
     fn file_problems(&self, dir: &Path) -> Vec<String> {
-        let mut problems = Vec::new();
+        let mut problems = self.describe_missing_binaries(dir);
+        for name in self.present_in(dir) {
+            problems.extend(self.binary_problem(name, &dir.join(name)));
+        }
+        problems
+    }
 
+    /// Names the required binaries that a folder lacks, followed by advice if it looks like a downloaded release.
+    /// Empty if the folder has them all.
+    fn describe_missing_binaries(&self, dir: &Path) -> Vec<String> {
         let mut missing = self.required.to_vec();
         missing.retain(|name| !dir.join(name).exists());
-        if !missing.is_empty() {
-            problems.push(format!("missing: {}", missing.join(", ")));
-            if self.has_image_archives(dir) {
-                let problem = "it has component images (*.tar): the release layout is not read; put the plain binaries there";
-                problems.push(problem.to_owned());
-            }
+        if missing.is_empty() {
+            return Vec::new();
         }
 
-        for name in self.present_in(dir) {
-            if let Some(problem) = self.binary_problem(name, &dir.join(name)) {
-                problems.push(problem);
-            }
+        let mut problems = vec![format!("missing: {}", missing.join(", "))];
+        if self.has_image_archives(dir) {
+            let problem = "it has component images (*.tar): the release layout is not read; put the plain binaries there";
+            problems.push(problem.to_owned());
         }
         problems
     }
@@ -189,32 +220,19 @@ impl BinarySet {
         None
     }
 
-    /// Runs the binaries to ask for their version, and returns it if all report the same one. Otherwise returns a
-    /// description of each problem.
-    fn common_version(&self, dir: &Path) -> Result<Version, Vec<String>> {
-        let mut problems = Vec::new();
-        let mut reports = Vec::new();
+    /// Runs the binaries in a folder to ask for their versions.
+    fn query_versions(&self, dir: &Path) -> VersionAnswers {
+        let mut answers = VersionAnswers::default();
         for &(binary, args) in self.version_commands {
             match query_version(&dir.join(binary), args) {
-                Ok(version) => reports.push(ReportedVersion { binary, version }),
+                Ok(version) => answers.reports.push(ReportedVersion { binary, version }),
                 Err(error) => {
-                    problems.push(format!("{binary} does not report its version: {error}"));
+                    let problem = format!("{binary} does not report its version: {error}");
+                    answers.problems.push(problem);
                 }
             }
         }
-
-        let Some(first) = reports.first() else {
-            return Err(problems);
-        };
-        if reports.iter().any(|other| other.version != first.version) {
-            problems.push(describe_different_versions(&reports));
-        }
-
-        if problems.is_empty() {
-            Ok(first.version.clone())
-        } else {
-            Err(problems)
-        }
+        answers
     }
 
     fn hash_binaries(&self, dir: &Path) -> Result<Vec<HashedBinary>, ImageError> {
@@ -227,6 +245,15 @@ impl BinarySet {
         }
         Ok(binaries)
     }
+}
+
+/// The absolute path of a folder. The error describes why `folder` cannot be used.
+fn resolve_folder(folder: &Path) -> Result<PathBuf, String> {
+    let path = folder.canonicalize().map_err(|error| error.to_string())?;
+    if !path.is_dir() {
+        return Err("it is a file; name the folder that holds the binaries".to_owned());
+    }
+    Ok(path)
 }
 
 fn describe_different_versions(reports: &[ReportedVersion]) -> String {

@@ -77,12 +77,13 @@ impl HostCommand {
     /// output.
     pub(crate) async fn run(self, stop: &Stop) -> Result<String, ImageError> {
         let mut output = Output::default();
+        let program = self.to_program();
         let result = process::run(
-            &self.to_program(),
+            &program,
             KILL_GRACE_PERIOD,
             stop,
-            |pipe, text, continues| {
-                output.push(pipe, &text, continues);
+            |pipe, text, line_continues| {
+                output.push(pipe, &text, line_continues);
             },
         )
         .await;

@@ -76,8 +76,14 @@ fn program_header_types(header: &[u8]) -> Option<Vec<u32>> {
     let entry_count = usize::from(read_u16(header, ENTRY_COUNT_OFFSET)?);
 
     let table = header.get(table_position..).unwrap_or_default();
-    let types = (0..entry_count).filter_map(|index| read_u32(table, index * entry_size));
-    Some(types.collect())
+    let mut types = Vec::new();
+    for index in 0..entry_count {
+        let entry_offset = index * entry_size;
+        if let Some(entry_type) = read_u32(table, entry_offset) {
+            types.push(entry_type);
+        }
+    }
+    Some(types)
 }
 
 fn read_u16(bytes: &[u8], offset: usize) -> Option<u16> {

@@ -2,7 +2,7 @@
 
 use super::published::PublishedImages;
 use crate::engine::{Image, label};
-use crate::image::name::without_digest;
+use crate::image::name::{last_path_part, without_digest};
 
 /// Whether an image is a user's own build, as opposed to the image of an official release. `requested_name` is the name
 /// by which the user has asked for it; `None` if joinder has chosen the image.
@@ -30,41 +30,63 @@ fn is_published(name: &str) -> bool {
     PublishedImages::load().is_ok_and(|published| published.contains(name))
 }
 
-/// Whether `name`, a name of `image`, is one that kind or joinder gives to the image of a release. The name has the form
-/// `[REGISTRY/]OWNER/REPOSITORY[:TAG][@DIGEST]`, and its registry does not matter.
-fn is_release_name(name: &str, image: &Image) -> bool {
-    let has_digest = name.contains('@');
-    let (registry_and_owner, repository_and_tag) =
-        without_digest(name).rsplit_once('/').unwrap_or_default();
-    let owner = registry_and_owner.rsplit('/').next().unwrap_or_default();
-    let (repository, tag) = repository_and_tag
-        .split_once(':')
-        .unwrap_or((repository_and_tag, ""));
+/// The parts of a name `[REGISTRY/]OWNER/REPOSITORY[:TAG][@DIGEST]`, such as `docker.io/kindest/node:v1.36.4`.
+struct NameParts<'a> {
+    owner: &'a str,
+    repository: &'a str,
+    /// Empty if the name has no tag.
+    tag: &'a str,
+    has_digest: bool,
+}
 
-    match (owner, repository) {
-        ("kindest", "node") => {
-            let has_only_digest = has_digest && tag.is_empty();
-            has_only_digest || is_release_version(tag)
-        }
-        ("joinder", "node") => is_default_tag_of_release(tag, image),
-        // The tag is `v1.36.3`, or `v1.36.3-etcd3.7.4` if etcd was replaced.
-        ("joinder", "release") => match tag.split_once("-etcd") {
-            Some((kubernetes, _etcd)) => is_release_version(kubernetes),
-            None => is_release_version(tag),
-        },
-        ("joinder", "etcd" | "release-etcd") => is_release_version(tag),
+impl<'a> NameParts<'a> {
+    /// Splits a name. Returns `None` if it has no owner.
+    fn parse(name: &'a str) -> Option<Self> {
+        let (registry_and_owner, repository_and_tag) = without_digest(name).rsplit_once('/')?;
+        let (repository, tag) = repository_and_tag
+            .split_once(':')
+            .unwrap_or((repository_and_tag, ""));
+        Some(Self {
+            owner: last_path_part(registry_and_owner),
+            repository,
+            tag,
+            has_digest: name.contains('@'),
+        })
+    }
+}
+
+/// Whether `name`, a name of `image`, is one that kind or joinder gives to the image of a release, in any registry.
+fn is_release_name(name: &str, image: &Image) -> bool {
+    let Some(name) = NameParts::parse(name) else {
+        return false;
+    };
+
+    match (name.owner, name.repository) {
+        ("kindest", "node") if name.tag.is_empty() => name.has_digest,
+        ("kindest", "node") | ("joinder", "etcd" | "release-etcd") => is_release_version(name.tag),
+        ("joinder", "node") => is_default_tag_of_release(name.tag, image),
+        ("joinder", "release") => is_release_version(without_etcd_suffix(name.tag)),
         _ => false,
+    }
+}
+
+/// Turns the tag of an image whose etcd was replaced, such as `v1.36.3-etcd3.7.4`, into `v1.36.3`.
+fn without_etcd_suffix(tag: &str) -> &str {
+    match tag.split_once("-etcd") {
+        Some((kubernetes, _etcd)) => kubernetes,
+        None => tag,
     }
 }
 
 /// Whether the image holds a release, and `joinder build node-image` would give it this tag.
 fn is_default_tag_of_release(tag: &str, image: &Image) -> bool {
-    let kubernetes = image
-        .labels
-        .get(label::KUBERNETES)
-        .map_or("", String::as_str);
+    let Some(kubernetes) = image.labels.get(label::KUBERNETES) else {
+        return false;
+    };
     let etcd = image.labels.get(label::ETCD).map_or("", String::as_str);
-    is_release_version(kubernetes) && tag == format!("{kubernetes}-etcd{etcd}")
+
+    let default_tag = format!("{kubernetes}-etcd{etcd}");
+    is_release_version(kubernetes) && tag == default_tag
 }
 
 /// Whether a version is that of an official release or pre-release, such as `v1.36.3` or `v1.38.0-rc.0`. A build from a
@@ -73,7 +95,10 @@ fn is_release_version(version: &str) -> bool {
     let Ok(version) = semver::Version::parse(version.trim_start_matches('v')) else {
         return false;
     };
-    version.build.is_empty() && (version.pre.is_empty() || is_official_prerelease(&version.pre))
+    if !version.build.is_empty() {
+        return false;
+    }
+    version.pre.is_empty() || is_official_prerelease(&version.pre)
 }
 
 fn is_official_prerelease(prerelease: &str) -> bool {

@@ -50,11 +50,13 @@ pub(crate) async fn choose_node_image(
         return Ok(Some(NodeImageChoice::Present(image)));
     }
 
-    for candidate in list_named_like_published(engine, published).await? {
-        if request.accepts(&candidate.kubernetes) {
-            let image = find_image(engine, &candidate.name).await?;
-            return Ok(image.map(NodeImageChoice::PresentByName));
-        }
+    let namesakes = list_named_like_published(engine, published).await?;
+    if let Some(namesake) = namesakes
+        .iter()
+        .find(|image| request.accepts(&image.kubernetes))
+    {
+        let image = find_image(engine, &namesake.name).await?;
+        return Ok(image.map(NodeImageChoice::PresentByName));
     }
 
     Ok(listed.map(|listed| NodeImageChoice::ToPull(listed.name.clone())))
@@ -89,11 +91,13 @@ pub(crate) async fn find_built_node_image(
     }
 
     let mut images = list_built_images(engine, &filters).await?;
-    images.retain(|image| {
-        kubernetes_in_label(image).is_some_and(|version| request.accepts(&version))
-    });
-    images.sort_by_key(|image| Reverse(Preference::of(image)));
+    images.retain(|image| has_requested_kubernetes(image, request));
+    images.sort_by_key(|image| Reverse(Preference::for_image(image)));
     inspect_first(engine, images).await
+}
+
+fn has_requested_kubernetes(image: &Image, request: &VersionRequest) -> bool {
+    kubernetes_in_label(image).is_some_and(|version| request.accepts(&version))
 }
 
 /// Orders the node images that fit a request. The greatest one is used; earlier fields count more.
@@ -108,7 +112,7 @@ struct Preference {
 impl Preference {
     /// Collects the facts by which a node image is ranked when several images fit a request. The fields are compared
     /// in the order below, and the image that ranks highest is used.
-    fn of(image: &Image) -> Self {
+    fn for_image(image: &Image) -> Self {
         Self {
             has_name: !image.tags.is_empty(),
             has_default_kubernetes: has_label(
@@ -157,7 +161,21 @@ pub(crate) async fn list_present_node_images(
     published: &PublishedImages,
 ) -> Result<Vec<NodeImageName>, ImageError> {
     let mut present = list_named_like_published(engine, published).await?;
+    present.extend(list_present_published(engine, published).await?);
 
+    let built_images = list_built_node_images(engine).await?;
+    present.extend(built_images.iter().filter_map(name_and_version));
+
+    sort_newest_first(&mut present);
+    Ok(present)
+}
+
+/// Those node images of the `published` list that the engine has.
+async fn list_present_published(
+    engine: &dyn ContainerEngine,
+    published: &PublishedImages,
+) -> Result<Vec<NodeImageName>, ImageError> {
+    let mut present = Vec::new();
     for listed in published.node_images() {
         let image = engine
             .inspect_image(&listed.name)
@@ -167,16 +185,15 @@ pub(crate) async fn list_present_node_images(
             present.push(listed.clone());
         }
     }
-
-    for image in list_built_node_images(engine).await? {
-        if let Some(kubernetes) = kubernetes_in_label(&image) {
-            let name = image_reference(&image).to_owned();
-            present.push(NodeImageName { kubernetes, name });
-        }
-    }
-
-    sort_newest_first(&mut present);
     Ok(present)
+}
+
+/// An image's name with the version of Kubernetes in its label; `None` if it has no such label.
+fn name_and_version(image: &Image) -> Option<NodeImageName> {
+    Some(NodeImageName {
+        kubernetes: kubernetes_in_label(image)?,
+        name: image_reference(image).to_owned(),
+    })
 }
 
 /// Lists the images in the engine that have the name of a published node image, whatever their digest, newest version
@@ -185,12 +202,16 @@ async fn list_named_like_published(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
 ) -> Result<Vec<NodeImageName>, ImageError> {
-    let images = list_images(engine, &[]).await?;
+    let no_filters = [];
+    let images = list_images(engine, &no_filters).await?;
 
     let mut matching_images = Vec::new();
     for name in images.into_iter().flat_map(|image| image.tags) {
         let has_published_name = is_in_kindest_node_repository(&name) || published.contains(&name);
-        if has_published_name && let Some(kubernetes) = version_in_tag(&name) {
+        if !has_published_name {
+            continue;
+        }
+        if let Some(kubernetes) = version_in_tag(&name) {
             matching_images.push(NodeImageName { kubernetes, name });
         }
     }
@@ -227,26 +248,33 @@ pub fn cluster_api_build_command(version: &str) -> String {
 /// Returns the image that a user has named, and pulls it if it is missing. If the pull fails, the error suggests what
 /// to use instead.
 pub(crate) async fn get_named_image(session: Session<'_>, name: &str) -> Result<Image, ImageError> {
-    let reason = match pull_if_missing(session, name).await {
-        Err(ImageError::Pull { reason, .. }) => reason,
-        result => return result,
-    };
+    match pull_if_missing(session, name).await {
+        Err(ImageError::Pull { reason, .. }) => {
+            let alternative = suggest_other_image(session.engine).await?;
+            Err(ImageError::Missing {
+                description: format!("image {name:?}"),
+                reason: Some(format!("it cannot be pulled: {reason}")),
+                hint: format!(
+                    "check the name; if the registry needs a login, run `docker login` for it; or {alternative}"
+                ),
+            })
+        }
+        result => result,
+    }
+}
 
-    let built_images = list_built_node_images(session.engine).await?;
-    let built_names: Vec<&str> = built_images.iter().map(image_reference).collect();
-    let alternative = if built_names.is_empty() {
-        "build an image: joinder build node-image".to_owned()
-    } else {
-        format!("use a node image that is there: {}", built_names.join(", "))
-    };
+/// Advises to use one of the node images that joinder has built, or to build the first one.
+async fn suggest_other_image(engine: &dyn ContainerEngine) -> Result<String, ImageError> {
+    let built_images = list_built_node_images(engine).await?;
+    if built_images.is_empty() {
+        return Ok("build an image: joinder build node-image".to_owned());
+    }
 
-    Err(ImageError::Missing {
-        description: format!("image {name:?}"),
-        reason: Some(format!("it cannot be pulled: {reason}")),
-        hint: format!(
-            "check the name; if the registry needs a login, run `docker login` for it; or {alternative}"
-        ),
-    })
+    let names: Vec<&str> = built_images.iter().map(image_reference).collect();
+    Ok(format!(
+        "use a node image that is there: {}",
+        names.join(", ")
+    ))
 }
 
 /// All images of `joinder build node-image`, newest first.

@@ -152,14 +152,7 @@ async fn read_version_file(
     if let Err(error) = &download
         && error.has_kind(EngineErrorKind::NotFound)
     {
-        return Err(ImageError::Unusable {
-            reason: format!(
-                "{} is not a node image: it has no file {VERSION_FILE}",
-                container.image
-            ),
-            hint: "use `kindest/node:VERSION`, or an image of `joinder build node-image`"
-                .to_owned(),
-        });
+        return Err(not_a_node_image_error(&container.image));
     }
     download.engine_context("read the Kubernetes version of an image")?;
 
@@ -168,6 +161,13 @@ async fn read_version_file(
     let subject_in_error = "the version in the image's /kind/version,";
     let example_in_error = "v1.36.4";
     Version::parse(subject_in_error, text.trim(), example_in_error)
+}
+
+fn not_a_node_image_error(image: &str) -> ImageError {
+    ImageError::Unusable {
+        reason: format!("{image} is not a node image: it has no file {VERSION_FILE}"),
+        hint: "use `kindest/node:VERSION`, or an image of `joinder build node-image`".to_owned(),
+    }
 }
 
 #[cfg(test)]

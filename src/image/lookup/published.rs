@@ -5,7 +5,7 @@ use std::path::Path;
 use thiserror::Error;
 
 use crate::image::error::{ImageError, PathContext};
-use crate::image::name::{repository, version_in_tag, without_digest};
+use crate::image::name::{last_path_part, repository, version_in_tag, without_digest};
 use crate::image::version::{Version, VersionRequest};
 use crate::sys::{env, input};
 
@@ -65,16 +65,14 @@ impl PublishedImages {
 
         let without_bom = text.trim_start_matches('\u{feff}');
         for (line_number, line) in (1..).zip(without_bom.lines()) {
-            match parse_line(line) {
-                Ok(Line::Blank) => {}
-                Ok(Line::NodeImage(image)) => node_images.push(image),
-                Ok(Line::EtcdRepository(name)) => etcd_repository = name,
-                Err(error) => {
-                    return Err(ImageError::InvalidList {
-                        location: format!("{file}:{line_number}"),
-                        reason: error.to_string(),
-                    });
-                }
+            let parsed = parse_line(line).map_err(|error| ImageError::InvalidList {
+                location: format!("{file}:{line_number}"),
+                reason: error.to_string(),
+            })?;
+            match parsed {
+                Line::Blank => {}
+                Line::NodeImage(image) => node_images.push(image),
+                Line::EtcdRepository(name) => etcd_repository = name,
             }
         }
 
@@ -139,10 +137,10 @@ enum LineError {
     NoVersionInTag { name: String },
 }
 
-/// Parses one line of the list. A repository whose last part is `etcd` is that of etcd's images; everything else is a
-/// node image.
+/// Parses one line of the list: etcd's repository, such as `mirror.example/etcd`, or a node image, such as
+/// `kindest/node:v1.36.4`.
 fn parse_line(line: &str) -> Result<Line<'_>, LineError> {
-    let name = line.split('#').next().unwrap_or_default().trim();
+    let name = without_comment(line).trim();
     if name.is_empty() {
         return Ok(Line::Blank);
     }
@@ -150,22 +148,39 @@ fn parse_line(line: &str) -> Result<Line<'_>, LineError> {
         return Err(LineError::NotAnImageName);
     }
 
-    let repository = repository(name);
-    if repository.rsplit('/').next() == Some("etcd") {
-        let has_tag_or_digest = repository != name;
-        if has_tag_or_digest {
-            return Err(LineError::EtcdWithTag {
-                repository: repository.to_owned(),
-            });
-        }
-        return Ok(Line::EtcdRepository(name));
+    if last_path_part(repository(name)) == "etcd" {
+        check_has_no_tag(name)?;
+        Ok(Line::EtcdRepository(name))
+    } else {
+        Ok(Line::NodeImage(parse_node_image(name)?))
     }
+}
 
+fn without_comment(line: &str) -> &str {
+    match line.split_once('#') {
+        Some((content, _comment)) => content,
+        None => line,
+    }
+}
+
+/// Fails if the name of etcd's repository is followed by a tag or a digest.
+fn check_has_no_tag(name: &str) -> Result<(), LineError> {
+    let repository = repository(name);
+    if repository == name {
+        return Ok(());
+    }
+    Err(LineError::EtcdWithTag {
+        repository: repository.to_owned(),
+    })
+}
+
+/// Reads the version of Kubernetes from the tag of a node image's name.
+fn parse_node_image(name: &str) -> Result<NodeImageName, LineError> {
     let name = name.to_owned();
     match version_in_tag(&name) {
         // Kubernetes' major version is 1. Any other one belongs to another program, as in `mirror/etcd-amd64:v3.6.8`.
         Some(kubernetes) if kubernetes.minor_version().major == 1 => {
-            Ok(Line::NodeImage(NodeImageName { kubernetes, name }))
+            Ok(NodeImageName { kubernetes, name })
         }
         _ => Err(LineError::NoVersionInTag { name }),
     }

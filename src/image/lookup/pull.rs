@@ -98,17 +98,21 @@ async fn pull_with_retries(session: Session<'_>, name: &str) -> Result<(), Image
             return Ok(());
         };
 
-        if is_transient(&error)
-            && let Some(pause_length) = remaining_pauses.next()
-        {
-            // A stop cuts the pause short, and is reported at the top of the loop.
-            let _ = pause("the next attempt to pull", pause_length, soft_stop).await;
-        } else {
-            return Err(ImageError::Pull {
-                image: name.to_owned(),
-                reason: error.message,
-            });
+        if !is_transient(&error) {
+            return Err(pull_error(name, error));
         }
+        let Some(pause_length) = remaining_pauses.next() else {
+            return Err(pull_error(name, error));
+        };
+        // A stop cuts the pause short, and is reported at the top of the loop.
+        let _ = pause("the next attempt to pull", pause_length, soft_stop).await;
+    }
+}
+
+fn pull_error(name: &str, error: EngineError) -> ImageError {
+    ImageError::Pull {
+        image: name.to_owned(),
+        reason: error.message,
     }
 }
 

@@ -37,8 +37,7 @@ pub(super) async fn extract_files(
         images: vec![container.image],
     };
     let leftovers = temporary.remove_all(session.engine, session.stop).await;
-    let tar = download_result.map_err(|error| error.with_leftovers(&leftovers))?;
-    session.warn_about_leftovers(&leftovers);
+    let tar = session.report_leftovers_with(download_result, &leftovers)?;
 
     let dir = dir.to_owned();
     run_blocking(move || {
@@ -79,19 +78,22 @@ fn export_dockerfile(base: &str, build_label: &str, requested: RequestedFiles) -
     }
     let labels: Vec<&str> = labels.iter().map(String::as_str).collect();
 
-    // The script takes `version` for the version file, `images` for all image archives, and any other word for a program.
-    let items = match requested {
-        RequestedFiles::All => [&["version", "images"], &NODE_BINARIES[..]].concat(),
-        RequestedFiles::Images | RequestedFiles::AnyImages => vec!["images"],
-        _ => requested.file_names(),
-    };
-
     let mut dockerfile = DockerfileWriter::default();
     dockerfile.begin_final_stage(base);
     dockerfile.set_labels(&labels);
     dockerfile.copy_helper_script();
-    dockerfile.run_helper_script(ScriptCommand::ExportFiles(&items));
+    dockerfile.run_helper_script(ScriptCommand::ExportFiles(&items_to_export(requested)));
     dockerfile.finish()
+}
+
+/// The helper script's words for the requested files: `version` for the version file, `images` for all image archives,
+/// and the names of programs.
+fn items_to_export(requested: RequestedFiles) -> Vec<&'static str> {
+    match requested {
+        RequestedFiles::All => [&["version", "images"], &NODE_BINARIES[..]].concat(),
+        RequestedFiles::Images | RequestedFiles::AnyImages => vec!["images"],
+        _ => requested.file_names(),
+    }
 }
 
 /// Creates the container without starting it, and downloads the folder to which files of the node image were exported.
@@ -121,32 +123,41 @@ async fn download_exported_files(
     Ok(tar)
 }
 
-/// Unpacks the regular files of an archive directly into `dir`, without their folders, and returns their paths. Each
-/// file appears atomically.
+/// Unpacks the regular files of an archive directly into `dir`, without their folders, and returns their paths.
 fn unpack(mut tar: File, requested: RequestedFiles, dir: &Path) -> io::Result<FilePaths> {
     tar.rewind()?;
 
     let mut paths = FilePaths::new();
     for entry in tar::Archive::new(tar).entries()? {
         let mut entry = entry?;
-        let file_name = entry
-            .path()?
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
-        // A node image also has images that are not part of Kubernetes' release, such as etcd's.
-        let is_unwanted_image =
-            requested == RequestedFiles::Images && !file_name.starts_with("kube-");
-        if is_unwanted_image || !entry.header().entry_type().is_file() {
-            continue;
+        let file_name = file_name_of(&entry.path()?);
+        let is_regular_file = entry.header().entry_type().is_file();
+        if is_regular_file && is_wanted(&file_name, requested) {
+            let destination = dir.join(&file_name);
+            unpack_atomically(&mut entry, &destination)?;
+            paths.insert(file_name, destination);
         }
-
-        let destination = dir.join(&file_name);
-        let temporary_path = temporary_file_next_to(&destination)?.into_temp_path();
-        entry.unpack(&temporary_path)?;
-        temporary_path.persist(&destination)?;
-        paths.insert(file_name, destination);
     }
     Ok(paths)
+}
+
+fn file_name_of(path: &Path) -> String {
+    let name = path.file_name().unwrap_or_default();
+    name.to_string_lossy().into_owned()
+}
+
+/// Whether an exported file was asked for. A node image also exports images that are not part of Kubernetes' release,
+/// such as etcd's.
+fn is_wanted(file_name: &str, requested: RequestedFiles) -> bool {
+    match requested {
+        RequestedFiles::Images => file_name.starts_with("kube-"),
+        _ => true,
+    }
+}
+
+fn unpack_atomically(entry: &mut tar::Entry<'_, File>, destination: &Path) -> io::Result<()> {
+    let temporary_path = temporary_file_next_to(destination)?.into_temp_path();
+    entry.unpack(&temporary_path)?;
+    temporary_path.persist(destination)?;
+    Ok(())
 }

@@ -144,30 +144,47 @@ async fn receive_body(
     mut response: Response,
     mut on_chunk: impl FnMut(&[u8]) -> io::Result<()>,
 ) -> Result<(), Failure> {
-    let expected_bytes = response.content_length();
-    let mut received_bytes = 0;
+    let mut progress = Progress {
+        received_bytes: 0,
+        expected_bytes: response.content_length(),
+    };
 
-    let interruption = loop {
-        let chunk = match timeout(IDLE_TIMEOUT, response.chunk()).await {
-            Ok(Ok(Some(chunk))) => chunk,
-            // The body is complete.
-            Ok(Ok(None)) => return Ok(()),
-            Ok(Err(error)) => break root_cause(&error),
-            Err(_elapsed) => break "no more data arrived".to_owned(),
+    loop {
+        let Ok(result) = timeout(IDLE_TIMEOUT, response.chunk()).await else {
+            return Err(progress.interrupted_by("no more data arrived"));
         };
+        let chunk = match result {
+            Ok(Some(chunk)) => chunk,
+            // The body is complete.
+            Ok(None) => return Ok(()),
+            Err(error) => return Err(progress.interrupted_by(&root_cause(&error))),
+        };
+
         on_chunk(&chunk).map_err(|error| {
             Failure::Unusable(format!("the received data cannot be written: {error}"))
         })?;
-        received_bytes += chunk.len();
-    };
+        progress.received_bytes += chunk.len();
+    }
+}
 
-    let progress = match expected_bytes {
-        Some(expected_bytes) => format!("{received_bytes} of {expected_bytes}"),
-        None => received_bytes.to_string(),
-    };
-    Err(Failure::ConnectionLost(format!(
-        "the download ended after {progress} bytes: {interruption}"
-    )))
+/// How much of a response's body has arrived.
+struct Progress {
+    received_bytes: usize,
+    /// `None` if the server has not announced a length.
+    expected_bytes: Option<u64>,
+}
+
+impl Progress {
+    /// The failure of a download that ends at this point.
+    fn interrupted_by(&self, cause: &str) -> Failure {
+        let progress = match self.expected_bytes {
+            Some(expected_bytes) => format!("{} of {expected_bytes}", self.received_bytes),
+            None => self.received_bytes.to_string(),
+        };
+        Failure::ConnectionLost(format!(
+            "the download ended after {progress} bytes: {cause}"
+        ))
+    }
 }
 
 /// Finds servers and proxies without glibc.

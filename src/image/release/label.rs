@@ -51,21 +51,9 @@ pub(super) async fn resolve_label(label: &str) -> Result<Version, ReleaseError> 
     }
 }
 
-/// Asks the release server for the newest release of a minor version.
-///
-/// The label `stable-MINOR` only exists once that minor version has been released. If it cannot be resolved, the
-/// newest pre-release (`latest-MINOR`) is returned instead.
+/// Asks the release server for the newest release of a minor version, or its newest pre-release if it has no release.
 pub(crate) async fn newest_release(minor: MinorVersion) -> Result<Version, ImageError> {
-    let stable_label = format!("release/stable-{minor}");
-    let latest_label = format!("release/latest-{minor}");
-    let version = match resolve_label(&stable_label).await {
-        Ok(version) => version,
-        Err(stable_error) => match resolve_label(&latest_label).await {
-            Ok(prerelease) => prerelease,
-            Err(_) => return Err(ImageError::release(&stable_label, stable_error)),
-        },
-    };
-
+    let version = resolve_stable_or_latest(minor).await?;
     if version.minor_version() != minor {
         let error = ReleaseError::LabelOfOtherMinor {
             version: version.tagged(),
@@ -75,30 +63,68 @@ pub(crate) async fn newest_release(minor: MinorVersion) -> Result<Version, Image
     Ok(version)
 }
 
+/// Resolves the label `stable-MINOR`, which only exists once that minor version has been released. If that fails,
+/// `latest-MINOR` is tried. If both fail, the error is about the first label.
+async fn resolve_stable_or_latest(minor: MinorVersion) -> Result<Version, ImageError> {
+    let stable_label = format!("release/stable-{minor}");
+    let stable_error = match resolve_label(&stable_label).await {
+        Ok(version) => return Ok(version),
+        Err(error) => error,
+    };
+
+    resolve_label(&format!("release/latest-{minor}"))
+        .await
+        .map_err(|_latest_error| ImageError::release(&stable_label, stable_error))
+}
+
 /// Finds the version of Kubernetes that a label stands for, or else the URL from which that version must be downloaded.
 ///
-/// A label is `CHANNEL/NAME`, where the channel is `ci` or `release`. If the name is a version, as in `release/v1.36.3`
-/// or just `v1.36.3`, that is the result. Any other name, as in `release/stable-1.36`, is a file that contains the
-/// version. It is on the release server, or in a local folder that mirrors that server.
+/// A label that contains no version, such as `release/stable-1.36`, names a file with the version. That file is on the
+/// release server, or in a local folder that mirrors the server.
 fn resolve_locally(label: &str) -> Result<LocalResolution, ReleaseError> {
-    let (channel, name) = label.split_once('/').unwrap_or(("", label));
-    let is_known_channel = matches!(channel, "ci" | "release");
-    let is_channel_omitted = channel.is_empty();
-
-    if (is_known_channel || is_channel_omitted)
-        && let Some(version) = Version::try_parse(name)
-    {
+    let parts = LabelParts::split(label);
+    if let Some(version) = parts.version() {
         return Ok(LocalResolution::Resolved(version));
     }
-
-    let escapes_channel_folder = name.split('/').any(|part| part == "..");
-    if !is_known_channel || name.is_empty() || escapes_channel_folder {
+    if !parts.names_file_in_channel() {
         return Err(ReleaseError::NotALabel(label.to_owned()));
     }
 
-    match label_location(channel, name) {
+    match label_location(parts.channel, parts.name) {
         Location::Url(url) => Ok(LocalResolution::NeedsDownload { url }),
         Location::Local(path) => read_label(label, &path).map(LocalResolution::Resolved),
+    }
+}
+
+/// A label `CHANNEL/NAME`, such as `release/stable-1.36`.
+struct LabelParts<'a> {
+    /// Empty if the label has no slash.
+    channel: &'a str,
+    name: &'a str,
+}
+
+impl<'a> LabelParts<'a> {
+    fn split(label: &'a str) -> Self {
+        let (channel, name) = label.split_once('/').unwrap_or(("", label));
+        Self { channel, name }
+    }
+
+    fn has_known_channel(&self) -> bool {
+        matches!(self.channel, "ci" | "release")
+    }
+
+    /// The version in a label such as `release/v1.36.3` or just `v1.36.3`.
+    fn version(&self) -> Option<Version> {
+        if self.has_known_channel() || self.channel.is_empty() {
+            Version::try_parse(self.name)
+        } else {
+            None
+        }
+    }
+
+    fn names_file_in_channel(&self) -> bool {
+        let escapes_channel_folder = self.name.split('/').any(|part| part == "..");
+        self.has_known_channel() && !self.name.is_empty() && !escapes_channel_folder
     }
 }
 

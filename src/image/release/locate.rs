@@ -119,20 +119,28 @@ fn locate_in_folder(dir: &Path, requested: RequestedFiles) -> Result<LocatedFile
 
     let mut located = LocatedFiles::default();
     if requested == RequestedFiles::All {
-        let text = read_version_file(&dir.join(VERSION_FILE))
-            .map_err(file_error(Path::new(VERSION_FILE)))?;
-        located.version = Some(parse_version_file(&text)?);
-
-        // A folder that was extracted from a node image also has archives such as those of CoreDNS and pause.
-        let mut further_images = list_image_archives(dir)?;
-        further_images.retain(|name| !IMAGE_ARCHIVES.contains(&name.as_str()));
-        names.extend(further_images);
+        located.version = Some(read_version_in_folder(dir)?);
+        names.extend(list_further_image_archives(dir)?);
     }
 
     for name in names {
         located.add(&name, Location::Local(dir.join(&name)));
     }
     Ok(located)
+}
+
+fn read_version_in_folder(dir: &Path) -> Result<Version, ReleaseError> {
+    let text =
+        read_version_file(&dir.join(VERSION_FILE)).map_err(file_error(Path::new(VERSION_FILE)))?;
+    parse_version_file(&text)
+}
+
+/// The image archives in a folder that are not part of a release. A folder that was extracted from a node image has
+/// some, such as those of CoreDNS and pause.
+fn list_further_image_archives(dir: &Path) -> Result<Vec<String>, ReleaseError> {
+    let mut names = list_image_archives(dir)?;
+    names.retain(|name| !IMAGE_ARCHIVES.contains(&name.as_str()));
+    Ok(names)
 }
 
 /// Returns the names of the files to take from a folder. For [`RequestedFiles::AnyImages`], these are all image

@@ -101,8 +101,11 @@ pub(super) fn mirror_hint(url: &str) -> String {
 
 /// Returns the part of a URL that starts at its last `release` or `ci` folder, such as `ci/latest.txt`.
 fn path_from_channel(url: &str) -> Option<&str> {
-    let slash_before_channel = url.rfind("/release/").max(url.rfind("/ci/"))?;
-    Some(&url[slash_before_channel + 1..])
+    let last_channel_start = ["/release/", "/ci/"]
+        .into_iter()
+        .filter_map(|channel| url.rfind(channel))
+        .max()?;
+    url[last_channel_start..].strip_prefix('/')
 }
 
 #[cfg(test)]

@@ -94,6 +94,27 @@ impl ReleaseSource {
         Self::Label(format!("{channel}/{version}"))
     }
 
+    /// Decides by its form what kind of source a text names. The order of the checks is kinder's, so a text that looks
+    /// like a version is never taken for a folder.
+    fn classify(text: &str) -> Self {
+        if let Some(name) = text.strip_prefix(IMAGE_PREFIX) {
+            return Self::Image(name.to_owned());
+        }
+        if let Some(path) = text.strip_prefix("file://") {
+            return Self::Local(path.into());
+        }
+        if starts_with_channel(text) {
+            return Self::Label(text.to_owned());
+        }
+        if text.starts_with("http://") || text.starts_with("https://") {
+            return Self::from_url(text);
+        }
+        match Version::try_parse(text) {
+            Some(version) => Self::for_version(&version),
+            None => Self::Local(text.into()),
+        }
+    }
+
     /// Classifies a URL as a source. A URL on an official release server or on the mirror becomes the equivalent
     /// label. Any other URL is taken as a plain folder on a server.
     fn from_url(url: &str) -> Self {
@@ -117,8 +138,6 @@ pub(crate) enum ParseSourceError {
 impl FromStr for ReleaseSource {
     type Err = ParseSourceError;
 
-    /// Decides by its form what kind of source a text names. The order of the checks is kinder's, so a text that looks
-    /// like a version is never taken for a folder.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if text.trim().is_empty() {
             return Err(ParseSourceError::Empty);
@@ -127,20 +146,7 @@ impl FromStr for ReleaseSource {
             return Err(ParseSourceError::MissingImageName);
         }
 
-        let source = if let Some(name) = text.strip_prefix(IMAGE_PREFIX) {
-            Self::Image(name.to_owned())
-        } else if let Some(path) = text.strip_prefix("file://") {
-            Self::Local(path.into())
-        } else if starts_with_channel(text) {
-            Self::Label(text.to_owned())
-        } else if text.starts_with("http://") || text.starts_with("https://") {
-            Self::from_url(text)
-        } else if let Some(version) = Version::try_parse(text) {
-            Self::for_version(&version)
-        } else {
-            Self::Local(text.into())
-        };
-        Ok(source)
+        Ok(Self::classify(text))
     }
 }
 

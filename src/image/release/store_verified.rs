@@ -67,10 +67,8 @@ pub(super) struct FileStore<'a> {
 }
 
 impl FileStore<'_> {
-    /// Downloads or copies each of the located files, and returns the paths at which they are now.
-    ///
-    /// If the release's version is known, it is written to a file next to them, unless local files are only used in
-    /// place.
+    /// Downloads or copies each of the located files, and returns the paths at which they are now. If the release's
+    /// version is known, a version file is added to the copies.
     pub(super) async fn store_all(&self, located: &LocatedFiles) -> Result<FilePaths, ImageError> {
         let mut paths = FilePaths::new();
         for file in &located.files {
@@ -84,8 +82,8 @@ impl FileStore<'_> {
             paths.insert(name.clone(), path);
         }
 
-        if let Some(version) = &located.version
-            && self.local_files == LocalFiles::Copy
+        if self.local_files == LocalFiles::Copy
+            && let Some(version) = &located.version
         {
             let path = self.destination_dir.join(VERSION_FILE);
             write_atomic(&path, version.tagged().as_bytes(), 0o644).path_context("write", &path)?;
@@ -285,14 +283,7 @@ fn verify_and_copy(source: &Path, destination: &Path) -> Result<Verification, Re
     let mut file = open_regular(source).map_err(file_error(source))?;
 
     let verification = match checksum {
-        Some(checksum) => {
-            let digest = checksum
-                .algorithm
-                .hash_file(source)
-                .map_err(file_error(source))?;
-            checksum.verify(&source.display().to_string(), &digest)?;
-            Verification::Verified(checksum.algorithm)
-        }
+        Some(checksum) => verify_local_file(source, &checksum)?,
         None => Verification::NoChecksum,
     };
 
@@ -301,6 +292,15 @@ fn verify_and_copy(source: &Path, destination: &Path) -> Result<Verification, Re
         copy_atomically(&mut file, destination).map_err(file_error(destination))?;
     }
     Ok(verification)
+}
+
+fn verify_local_file(path: &Path, checksum: &Checksum) -> Result<Verification, ReleaseError> {
+    let digest = checksum
+        .algorithm
+        .hash_file(path)
+        .map_err(file_error(path))?;
+    checksum.verify(&path.display().to_string(), &digest)?;
+    Ok(Verification::Verified(checksum.algorithm))
 }
 
 /// Reads the checksum next to a local file, from `FILE.sha256` or `FILE.sha512`. `None` if neither exists.
