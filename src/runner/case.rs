@@ -51,7 +51,7 @@ pub async fn run_case(
         tasks_stop: &tasks_stop,
         retain,
     };
-    let has_nodes = sequence.run(&plan.tasks, context).await;
+    let has_nodes = sequence.run_all(&plan.tasks, context).await;
     heal_lasting_faults(context, stop, &case).await;
 
     let mut facts = case.facts.into_inner();
@@ -85,7 +85,7 @@ impl TaskSequence<'_> {
     /// only tasks with `force: true` still run.
     ///
     /// Returns whether the cluster's nodes may still exist afterwards.
-    async fn run(&self, tasks: &[Task], context: &mut CaseContext) -> bool {
+    async fn run_all(&self, tasks: &[Task], context: &mut CaseContext) -> bool {
         let mut first_failure: Option<String> = None;
         let mut has_nodes = false;
         for task in tasks {
@@ -122,11 +122,33 @@ impl TaskSequence<'_> {
         context: &mut CaseContext,
         earlier_failure: Option<&str>,
     ) -> TaskResult {
-        match reason_to_skip(task, context, self.tasks_stop, self.retain, earlier_failure) {
+        match self.reason_to_skip(task, context, earlier_failure) {
             Some(reason) => task::skip_task(task, context, &reason),
             // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
             None => Box::pin(task::run_task(task, context, self.tasks_stop, self.case)).await,
         }
+    }
+
+    /// Why a task must be skipped; `None` if it runs. A task with `force: true` also runs after an
+    /// earlier failure or a stop.
+    fn reason_to_skip(
+        &self,
+        task: &Task,
+        context: &CaseContext,
+        earlier_failure: Option<&str>,
+    ) -> Option<String> {
+        if !task.force {
+            if let Some(failure) = earlier_failure {
+                return Some(failure.to_owned());
+            }
+            if self.tasks_stop.soft.is_cancelled() {
+                return Some("the run was stopped".to_owned());
+            }
+        }
+        if self.retain && matches!(task.step, Step::Delete(_)) {
+            return Some("--retain keeps the cluster".to_owned());
+        }
+        task::unmet_condition(task, context)
     }
 }
 
@@ -181,36 +203,13 @@ fn is_aborted(stop: &Stop) -> bool {
     stop.abort.reason().is_some()
 }
 
-/// Why a task must be skipped; `None` if it runs. A task with `force: true` also runs after an
-/// earlier failure or a stop.
-fn reason_to_skip(
-    task: &Task,
-    context: &CaseContext,
-    stop: &Stop,
-    retain: bool,
-    earlier_failure: Option<&str>,
-) -> Option<String> {
-    if !task.force {
-        if let Some(failure) = earlier_failure {
-            return Some(failure.to_owned());
-        }
-        if stop.soft.is_cancelled() {
-            return Some("the run was stopped".to_owned());
-        }
-    }
-    if retain && matches!(task.step, Step::Delete(_)) {
-        return Some("--retain keeps the cluster".to_owned());
-    }
-    task::unmet_condition(task, context)
-}
-
 /// Whether nodes may exist after this task, so that the end of the case has to remove them.
 fn has_nodes_after(task: &Task, outcome: &Outcome, had_nodes: bool) -> bool {
-    match (&task.step, outcome) {
-        (Step::Delete(_), Outcome::Passed) => false,
-        (_, Outcome::Skipped { .. }) => had_nodes,
+    match outcome {
+        Outcome::Skipped { .. } => had_nodes,
+        Outcome::Passed if matches!(task.step, Step::Delete(_)) => false,
         // The tasks inside a group need not be checked: they never create the first nodes.
-        (step, _) => had_nodes || step.changes_nodes(),
+        _ => had_nodes || task.step.changes_nodes(),
     }
 }
 
@@ -243,23 +242,21 @@ async fn heal_lasting_faults(context: &CaseContext, stop: &Stop, case: &RunningC
         return;
     }
 
-    for TaskVerdict {
-        task_index,
-        task_name,
-        judgement,
-    } in healing.verdicts
-    {
-        let fault = LastingFault {
-            task_index,
-            judgement: judgement.clone(),
-        };
-        case.facts.borrow_mut().lasting_faults.push(fault);
-        context.events.publish(Event::Judged {
-            task_index,
-            task_name,
-            judgement,
-        });
+    for verdict in healing.verdicts {
+        record_fault_verdict(verdict, case, &context.events);
     }
+}
+
+fn record_fault_verdict(verdict: TaskVerdict, case: &RunningCase<'_>, events: &Bus) {
+    case.facts.borrow_mut().lasting_faults.push(LastingFault {
+        task_index: verdict.task_index,
+        judgement: verdict.judgement.clone(),
+    });
+    events.publish(Event::Judged {
+        task_index: verdict.task_index,
+        task_name: verdict.task_name,
+        judgement: verdict.judgement,
+    });
 }
 
 /// Reports broken containers and saves the nodes' logs, before cleanup removes the nodes.

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
@@ -12,7 +13,7 @@ use super::options::NodeOptions;
 use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
 use crate::cluster::node::FileOverrides;
-use crate::cluster::{self, ClusterImages};
+use crate::cluster::{self, ClusterImages, ExistingCluster};
 use crate::engine::label::Lifetime;
 use crate::engine::{ContainerEngine, EngineInfo};
 use crate::fault::FaultManager;
@@ -35,9 +36,33 @@ pub(crate) struct ConnectedEngine {
     pub(crate) runtime: Arc<dyn ContainerEngine>,
     pub(crate) info: EngineInfo,
     /// Held while a case gets its images, so that each is pulled or built once.
-    image_turn: Mutex<()>,
-    /// Each running case of this process holds a clone.
-    running_cases: Arc<()>,
+    image_lock: Mutex<()>,
+    /// The number of cases that this process is running.
+    running_cases: AtomicUsize,
+}
+
+/// Counts a case as running until it is dropped.
+struct RunningCaseGuard<'a> {
+    running_cases: &'a AtomicUsize,
+}
+
+impl<'a> RunningCaseGuard<'a> {
+    fn new(running_cases: &'a AtomicUsize) -> Self {
+        running_cases.fetch_add(1, Ordering::Relaxed);
+        Self { running_cases }
+    }
+}
+
+impl Drop for RunningCaseGuard<'_> {
+    fn drop(&mut self) {
+        self.running_cases.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The result of a case, and the number of other clusters that have shared the engine with it.
+pub(super) struct WithNeighbours<T> {
+    pub(super) result: T,
+    pub(super) neighbours: usize,
 }
 
 impl ConnectedEngine {
@@ -45,47 +70,54 @@ impl ConnectedEngine {
         Self {
             runtime,
             info,
-            image_turn: Mutex::new(()),
-            running_cases: Arc::new(()),
+            image_lock: Mutex::new(()),
+            running_cases: AtomicUsize::new(0),
         }
     }
 
-    /// Runs the `work` of a case, and returns its result with the number of other clusters (neighbours) that shared the
-    /// engine. They are counted before and after the work, and the higher count is returned.
+    /// Runs the `work` of a case, and counts the other clusters that use the engine before and after it. The higher
+    /// count is returned.
     pub(super) async fn count_neighbours_during<T>(
         &self,
         own_cluster: &str,
         work: impl Future<Output = T>,
-    ) -> (T, usize) {
-        // While this clone exists, `count_neighbours` counts the case as running.
-        let _running = self.running_cases.clone();
+    ) -> WithNeighbours<T> {
+        let _running = RunningCaseGuard::new(&self.running_cases);
+
         let at_start = self.count_neighbours(own_cluster).await;
         let result = work.await;
-        (
+        let at_end = self.count_neighbours(own_cluster).await;
+        WithNeighbours {
             result,
-            at_start.max(self.count_neighbours(own_cluster).await),
-        )
+            neighbours: at_start.max(at_end),
+        }
     }
 
-    /// Counts the clusters besides `own_cluster` that use the engine now: those with a running node, or the other
-    /// running cases of this process if there are more of them.
+    /// Counts the clusters that share the engine with `own_cluster`, which belongs to a running case.
     async fn count_neighbours(&self, own_cluster: &str) -> usize {
-        // The count only describes the circumstances of a result, so an engine that hangs must not delay the case.
-        let listed = timeout(
-            NEIGHBOUR_COUNT_TIMEOUT,
-            cluster::list_clusters(self.runtime.as_ref()),
-        )
-        .await;
-        let clusters = listed.ok().and_then(Result::ok).unwrap_or_default();
-        let in_engine = clusters.iter().filter(|cluster| {
-            cluster.name != own_cluster && cluster.nodes.iter().any(|node| node.state == "running")
-        });
-
-        // Another job may be running a case whose nodes do not exist at this moment. Each running case holds a
-        // reference to `running_cases`. The two that are subtracted belong to `self` and to the calling case.
-        let other_jobs = Arc::strong_count(&self.running_cases).saturating_sub(2);
-        in_engine.count().max(other_jobs)
+        let other_clusters = self.count_other_running_clusters(own_cluster).await;
+        // A case of another job counts too, even if its nodes do not exist at this moment.
+        let other_cases = self.running_cases.load(Ordering::Relaxed).saturating_sub(1);
+        other_clusters.max(other_cases)
     }
+
+    /// Counts the clusters besides `own_cluster` that have a running node. Returns 0 if the engine fails or hangs,
+    /// because the count is only informative and must not delay the case.
+    async fn count_other_running_clusters(&self, own_cluster: &str) -> usize {
+        let listing = cluster::list_clusters(self.runtime.as_ref());
+        let Ok(Ok(clusters)) = timeout(NEIGHBOUR_COUNT_TIMEOUT, listing).await else {
+            return 0;
+        };
+
+        clusters
+            .iter()
+            .filter(|cluster| cluster.name != own_cluster && has_running_node(cluster))
+            .count()
+    }
+}
+
+fn has_running_node(cluster: &ExistingCluster) -> bool {
+    cluster.nodes.iter().any(|node| node.state == "running")
 }
 
 /// Where a case writes its files; `None` for those that it does not write.
@@ -126,7 +158,8 @@ impl ContextBuilder<'_> {
     ) -> Result<CaseContext, SetupError> {
         let plan = &*case.plan;
         let images = if plan.creates_nodes() {
-            self.prepare_for_nodes(plan).await?
+            // Boxed, so that the nesting of futures stays below the compiler's limit.
+            Box::pin(self.prepare_for_nodes(plan)).await?
         } else {
             ClusterImages::default()
         };
@@ -165,7 +198,7 @@ impl ContextBuilder<'_> {
     /// Warns if this machine may be too small for the nodes of a case.
     pub(crate) fn warn_of_low_capacity(&self, context: &CaseContext) {
         let creates_kubernetes_nodes =
-            !context.images.node.is_empty() && context.topology.etcd_only.is_none();
+            !context.images.node.is_empty() && !context.topology.is_etcd_only();
         if !creates_kubernetes_nodes {
             return;
         }
@@ -189,22 +222,14 @@ impl ContextBuilder<'_> {
             .await
             .map_err(SetupError::Preflight)?;
 
-        let _turn = self.engine.image_turn.lock().await;
+        let _image_lock = self.engine.image_lock.lock().await;
         let show_progress = |text: &str| self.frontend.show_message(text);
         let provider = ImageProvider::new(runtime, self.stop, &show_progress)?;
         let mut images = provide_images(plan, self.nodes, &provider).await?;
+        check_images_support_plan(&images, plan)?;
 
-        if let Some(kubernetes) = &images.kubernetes
-            && let Err(reason) = plan.check_supported_by(kubernetes, images.etcd.as_deref())
-        {
-            return Err(SetupError::UnsupportedImage {
-                file: plan.file.clone(),
-                image: images.node,
-                reason: Box::new(reason),
-            });
-        }
-
-        // kinder's workflows build a new image for each cluster, so a copy would never be used again.
+        // Nodes start faster from an unpacked copy of their image. kinder's workflows build a new image for each
+        // cluster, so there the copy would never be used again.
         let is_for_kinder = plan.topology.kinder.add_kind_labels;
         if !plan.topology.is_etcd_only() && !is_for_kinder {
             images.unpacked_node = provider.unpacked_node_image(&images.node).await?;
@@ -213,11 +238,24 @@ impl ContextBuilder<'_> {
     }
 }
 
+/// Checks that the workflow can run with the versions of Kubernetes and etcd that the node image contains.
+fn check_images_support_plan(images: &ClusterImages, plan: &Plan) -> Result<(), SetupError> {
+    let Some(kubernetes) = &images.kubernetes else {
+        return Ok(());
+    };
+    plan.check_supported_by(kubernetes, images.etcd.as_deref())
+        .map_err(|reason| SetupError::UnsupportedImage {
+            file: plan.file.clone(),
+            image: images.node.clone(),
+            reason: Box::new(reason),
+        })
+}
+
 /// Checks the programs of `--kubeadm`, `--kubelet` and `--etcd`: the cluster must have a use for
 /// them, and they must be able to run in a Linux container.
 pub(crate) fn check_replaced_programs(plan: &Plan, nodes: &NodeOptions) -> Result<(), SetupError> {
-    let runs_only_etcd = plan.topology.etcd_only.is_some();
-    if runs_only_etcd && (nodes.kubeadm.is_some() || nodes.kubelet.is_some()) {
+    let replaces_kubernetes_program = nodes.kubeadm.is_some() || nodes.kubelet.is_some();
+    if plan.topology.is_etcd_only() && replaces_kubernetes_program {
         return Err(SetupError::KubernetesProgramForEtcd {
             file: plan.file.clone(),
         });

@@ -123,16 +123,9 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         .collect();
 
     // The case counts as stopped if a signal came before anything had failed.
-    let failed_fault_or_invariant = first_failed_fault_or_invariant(plan, facts);
-    let stopped = failed_fault_or_invariant.is_none()
+    let stopped = first_failed_fault_or_invariant(plan, facts).is_none()
         && signal_came_before_any_failed_task(plan, facts, &tasks);
-
-    let mut first_failure = first_failed_task(plan, &tasks).or(failed_fault_or_invariant);
-    // After a signal such as Ctrl-C, the invariants that are judged at the end of the case do not
-    // fail it, because the signal may have caused their violation.
-    if first_failure.is_none() && !facts.has_seen_signal() {
-        first_failure = first_failed_invariant(&invariants);
-    }
+    let mut first_failure = find_first_failure(plan, facts, &tasks, &invariants);
 
     // Only a case that ran to its end without any failure shows that a known bug did not occur.
     let mut absent_bugs = Vec::new();
@@ -153,6 +146,28 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         invariants,
         absent_bugs,
     }
+}
+
+/// The name of the task or the invariant whose failure makes the case fail, if there is one.
+fn find_first_failure(
+    plan: &Plan,
+    facts: &CaseFacts,
+    tasks: &[DecidedTask<'_, '_>],
+    final_invariants: &[InvariantVerdict],
+) -> Option<String> {
+    if let Some(task) = first_failed_task(plan, tasks) {
+        return Some(task);
+    }
+    if let Some(name) = first_failed_fault_or_invariant(plan, facts) {
+        return Some(name);
+    }
+
+    // The invariants that are judged at the end of the case do not fail it after a signal such as
+    // Ctrl-C, because the signal may have caused their violation.
+    if facts.has_seen_signal() {
+        return None;
+    }
+    first_failed_invariant(final_invariants)
 }
 
 /// Whether the evidence was insufficient for any verdict of the case: on a task, on a fault that
@@ -232,8 +247,8 @@ fn decide_failed_task(
 /// failed may have been meant to: by a known bug of the running versions, or because the workflow
 /// expects joins to fail.
 fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> bool {
-    let failure_reason = facts.step.outcome.reason();
-    if failure_reason.is_none() {
+    let step_has_failed = facts.step.outcome.reason().is_some();
+    if !step_has_failed {
         return !task.expect.is_empty() || !facts.fault_verdicts.is_empty();
     }
 
@@ -371,10 +386,12 @@ fn first_failed_fault_or_invariant(plan: &Plan, facts: &CaseFacts) -> Option<Str
         .iter()
         .find(|fault| fault.judgement.verdict == Verdict::Fail);
 
-    match failed_fault.and_then(|fault| find_task(plan, fault.task_index)) {
-        Some(task) => Some(task.name.clone()),
-        None => facts.first_violation.clone(),
+    if let Some(fault) = failed_fault
+        && let Some(task) = find_task(plan, fault.task_index)
+    {
+        return Some(task.name.clone());
     }
+    facts.first_violation.clone()
 }
 
 /// The name of the first violated invariant. `NothingLeft` is passed over, because objects that the

@@ -1,6 +1,6 @@
 //! Lets steps run on a cluster that another process has created.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -24,6 +24,7 @@ pub(crate) async fn read_topology(
     cluster: &Cluster,
 ) -> anyhow::Result<Topology> {
     let spec = containers.spec();
+    let first_node = &containers.nodes[0];
     Ok(Topology {
         subnet: Some(cluster.network.subnet),
         pod_subnets: read_pod_subnets(cluster)
@@ -31,7 +32,7 @@ pub(crate) async fn read_topology(
             .context("cannot read kubeadm's configuration from the cluster")?,
         discovery: spec.discovery,
         kinder: KinderOptions {
-            add_kind_labels: label::has_kind_labels(&containers.nodes[0].labels),
+            add_kind_labels: label::has_kind_labels(&first_node.labels),
             external_etcd_image: None,
         },
         kubeadm_settings: cluster.kubeadm_settings.clone(),
@@ -41,12 +42,13 @@ pub(crate) async fn read_topology(
 }
 
 async fn read_pod_subnets(cluster: &Cluster) -> anyhow::Result<PodSubnets> {
-    let config_map: Value = serde_json::from_str(&cluster.get_from_api(KUBEADM_CONFIG_MAP).await?)?;
-    let stored =
-        KubeadmOverrides::from_documents(config_map["data"][CLUSTER_CONFIGURATION].as_str())?;
-    Ok(stored
-        .pod_settings(cluster.network.options.ip_family)?
-        .subnets)
+    let json = cluster.get_from_api(KUBEADM_CONFIG_MAP).await?;
+    let config_map: Value = serde_json::from_str(&json)?;
+    let cluster_configuration = config_map["data"][CLUSTER_CONFIGURATION].as_str();
+
+    let configuration = KubeadmOverrides::from_documents(cluster_configuration)?;
+    let pod_settings = configuration.pod_settings(cluster.network.options.ip_family)?;
+    Ok(pod_settings.subnets)
 }
 
 /// Puts a cluster that another process has created into `context`, so that steps can run on it. Nodes that the steps
@@ -58,18 +60,21 @@ pub(crate) async fn adopt_cluster(
 ) -> anyhow::Result<()> {
     cluster.read_pod_ranges().await?;
 
+    let first_node = &containers.nodes[0];
     context.images = ClusterImages {
-        node: containers.nodes[0].image.clone(),
+        node: first_node.image.clone(),
         kubernetes: Some(cluster.kubernetes.clone()),
-        etcd: cluster
-            .etcd_tag
-            .as_deref()
-            .map(|tag| tag.trim_end_matches("-0").to_owned()),
+        etcd: cluster.etcd_tag.as_deref().map(etcd_version_of_tag),
         ..ClusterImages::default()
     };
     context.run_id.clone_from(&containers.run_id);
     context.cluster = Some(Arc::new(cluster));
     Ok(())
+}
+
+/// Turns the tag of an etcd image, such as `3.6.5-0`, into the version `3.6.5`.
+fn etcd_version_of_tag(tag: &str) -> String {
+    tag.trim_end_matches("-0").to_owned()
 }
 
 /// Makes new nodes use the same kubeadm, kubelet and etcd as the cluster's first node, where the user may have replaced
@@ -93,21 +98,25 @@ pub(crate) async fn adopt_programs(context: &mut CaseContext) -> anyhow::Result<
 /// Copies a node's kubeadm, its kubelet and any replacement for etcd into `folder`, and returns the copies as overrides
 /// for new nodes. A program that the node does not have is left out.
 async fn copy_programs(node: &Node, folder: &Path) -> anyhow::Result<FileOverrides> {
-    let copy = async |name: &str, program: &str| {
-        let file = folder.join(name);
-        match node.read_file_if_exists(program).await? {
-            Some(bytes) => tokio::fs::write(&file, bytes)
-                .await
-                .with_context(|| format!("cannot write {}", file.display()))?,
-            None => return Ok(None),
-        }
-        anyhow::Ok(Some(file))
-    };
-
     Ok(FileOverrides {
-        kubeadm: copy("kubeadm", path::KUBEADM).await?,
-        kubelet: copy("kubelet", path::KUBELET).await?,
-        etcd: copy("etcd", path::ETCD_OVERRIDE).await?,
+        kubeadm: copy_if_exists(node, path::KUBEADM, folder.join("kubeadm")).await?,
+        kubelet: copy_if_exists(node, path::KUBELET, folder.join("kubelet")).await?,
+        etcd: copy_if_exists(node, path::ETCD_OVERRIDE, folder.join("etcd")).await?,
         ..FileOverrides::default()
     })
+}
+
+/// Copies a file out of a node, and returns `destination`. Returns `None` if the node has no such file.
+async fn copy_if_exists(
+    node: &Node,
+    source: &str,
+    destination: PathBuf,
+) -> anyhow::Result<Option<PathBuf>> {
+    let Some(bytes) = node.read_file_if_exists(source).await? else {
+        return Ok(None);
+    };
+    tokio::fs::write(&destination, bytes)
+        .await
+        .with_context(|| format!("cannot write {}", destination.display()))?;
+    Ok(Some(destination))
 }

@@ -81,26 +81,33 @@ pub(crate) fn unpublished_needs<'a>(
     plans: impl IntoIterator<Item = &'a Plan>,
     published: &PublishedImages,
 ) -> Vec<String> {
-    let mut needs = BTreeSet::new();
-    for plan in plans {
-        for version in all_kubernetes_versions(plan) {
-            if let Ok(request) = VersionRequest::parse(version)
-                && !published.has_node_image(&request)
-            {
-                needs.insert(format!("release {request}"));
-            }
-        }
-        for version in all_etcd_versions(plan) {
-            needs.insert(format!("etcd {}", version.trim_start_matches('v')));
-        }
-        if let Some(name) = &plan.cluster.image {
-            needs.insert(format!("image {name}"));
-        }
-        if let Some(version) = step_images::cluster_api_version(plan) {
-            needs.insert(local_images::cluster_api_build_command(version));
+    let needs: BTreeSet<String> = plans
+        .into_iter()
+        .flat_map(|plan| unpublished_needs_of_plan(plan, published))
+        .collect();
+    needs.into_iter().collect()
+}
+
+/// Lists what a plan needs besides kind's published node images, as in `etcd 3.6.5` or `image my-node:dev`.
+fn unpublished_needs_of_plan(plan: &Plan, published: &PublishedImages) -> Vec<String> {
+    let mut needs = Vec::new();
+    for version in all_kubernetes_versions(plan) {
+        if let Ok(request) = VersionRequest::parse(version)
+            && !published.has_node_image(&request)
+        {
+            needs.push(format!("release {request}"));
         }
     }
-    needs.into_iter().collect()
+    for version in all_etcd_versions(plan) {
+        needs.push(format!("etcd {}", version.trim_start_matches('v')));
+    }
+    if let Some(name) = &plan.cluster.image {
+        needs.push(format!("image {name}"));
+    }
+    if let Some(version) = step_images::cluster_api_version(plan) {
+        needs.push(local_images::cluster_api_build_command(version));
+    }
+    needs
 }
 
 /// Reads the versions in a node image, and describes it for a run's record. `name` is the name by
@@ -157,7 +164,7 @@ async fn provide_initial_image(
     let name = requested_image_name(plan, options);
     let image = find_cluster_image(plan, options, provider).await?;
 
-    let mut images = if plan.topology.etcd_only.is_some() {
+    let mut images = if plan.topology.is_etcd_only() {
         inspect_etcd_image(&image)
     } else {
         inspect_node_image(&image, provider).await?
@@ -188,23 +195,29 @@ async fn find_cluster_image(
     options: &NodeOptions,
     provider: &ImageProvider<'_>,
 ) -> Result<Image, ImageError> {
-    let kubernetes = plan.cluster.kubernetes.as_deref();
-    let etcd = plan.cluster.etcd.version.as_deref();
-    let has_version_from_file = plan
-        .config
-        .as_ref()
-        .is_some_and(|config| config.has_chosen_version);
-
-    match (requested_image_name(plan, options), kubernetes) {
-        (Some(name), _) => provider.named_image(name).await,
-        _ if plan.topology.etcd_only.is_some() => provider.etcd_image(etcd).await,
-        // The version was taken from the user's configuration file, so another patch version will do if there is no
-        // image of that exact version.
-        (None, Some(version)) if has_version_from_file => {
-            provider.closest_node_image(version, etcd).await
-        }
-        (None, _) => provider.node_image(kubernetes, etcd).await,
+    if let Some(name) = requested_image_name(plan, options) {
+        return provider.named_image(name).await;
     }
+
+    let etcd = plan.cluster.etcd.version.as_deref();
+    if plan.topology.is_etcd_only() {
+        return provider.etcd_image(etcd).await;
+    }
+
+    let kubernetes = plan.cluster.kubernetes.as_deref();
+    // A version from the user's configuration file need not match exactly: another patch version will do.
+    if let Some(version) = kubernetes
+        && has_version_from_config_file(plan)
+    {
+        return provider.closest_node_image(version, etcd).await;
+    }
+    provider.node_image(kubernetes, etcd).await
+}
+
+fn has_version_from_config_file(plan: &Plan) -> bool {
+    plan.config
+        .as_ref()
+        .is_some_and(|config| config.has_chosen_version)
 }
 
 fn inspect_etcd_image(image: &Image) -> ClusterImages {
@@ -384,10 +397,12 @@ fn check_upgrade_image(
 /// Whether `version` begins with `prefix`, comparing only whole numbers: `v1.37.2` begins with `v1.37`, but not with
 /// `v1.3`. A leading `v` is ignored.
 fn version_begins_with(version: &str, prefix: &str) -> bool {
-    let rest = version
-        .trim_start_matches('v')
-        .strip_prefix(prefix.trim_start_matches('v'));
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '-', '+']))
+    let version = version.trim_start_matches('v');
+    let prefix = prefix.trim_start_matches('v');
+    match version.strip_prefix(prefix) {
+        Some(rest) => rest.is_empty() || rest.starts_with(['.', '-', '+']),
+        None => false,
+    }
 }
 
 /// The Kubernetes versions that single nodes are given in place of the cluster's.

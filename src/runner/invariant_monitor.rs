@@ -117,13 +117,15 @@ impl MonitorState {
 
         let mut events = Vec::new();
         for violation in violations {
-            // Whether a known bug explains a violation can only be decided at the end of the case.
+            // A violation that the workflow asks for has the verdict `Pass`.
+            let is_expected = violation.judgement.verdict == Verdict::Pass;
             let may_be_known_bug =
                 self.lists_known_bugs && violation.invariant.info().excused_by_known_join_failure;
-            let is_expected = violation.judgement.verdict == Verdict::Pass;
+
             if is_expected {
                 events.push(invariant_event(violation.judgement));
             } else if may_be_known_bug {
+                // Whether a known bug explains it can only be decided at the end of the case.
                 self.postponed.push(violation);
             } else {
                 self.record_violation(&violation);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::decision::{CaseResult, Conclusion};
+use super::decision::CaseResult;
 use super::merge::own_record_folder;
 use super::recording::Recording;
 use super::run::{EndedRun, Run, RunError, RunSummary};
@@ -34,35 +34,56 @@ pub(crate) struct ExtraJob {
 impl ExtraJob {
     /// Chooses the cases that this job can run. `own_cases` are the cases of the first job (`first_plans`) in the same
     /// order, planned again with this job's cluster name.
-    ///
-    /// A case is left to the first job if it would have the same cluster name or the same subnet in both jobs, because
-    /// two such clusters cannot exist at the same time.
     pub(crate) fn new(first_plans: &[&Plan], own_cases: Vec<SeededCase>) -> Self {
-        let unless_clashing = |(first, SeededCase { plan: own, .. }): (&&Plan, SeededCase)| {
-            // kinder's workflows name their clusters themselves.
-            let has_same_name = own.language != Language::V2;
-            let has_same_subnet =
-                own.topology.subnet.is_some() && own.topology.subnet == first.topology.subnet;
-            (!has_same_name && !has_same_subnet).then_some(own)
-        };
-        Self {
-            plans: first_plans
-                .iter()
-                .zip(own_cases)
-                .map(unless_clashing)
-                .collect(),
+        let mut plans = Vec::new();
+        for (first_plan, own_case) in first_plans.iter().zip(own_cases) {
+            if clusters_would_clash(first_plan, &own_case.plan) {
+                plans.push(None);
+            } else {
+                plans.push(Some(own_case.plan));
+            }
         }
+        Self { plans }
+    }
+
+    /// Takes the first case that this job can run out of `waiting`.
+    fn take_first_runnable(&self, waiting: &mut VecDeque<ScheduledCase>) -> Option<ScheduledCase> {
+        for (index, case) in waiting.iter().enumerate() {
+            if let Some(own_case) = self.with_own_plan(case) {
+                waiting.remove(index);
+                return Some(own_case);
+            }
+        }
+        None
     }
 
     /// Returns a copy of a scheduled case that has this job's plan, and so this job's cluster name. Returns `None` if
     /// only the first job can run the case.
-    fn adopt(&self, case: &ScheduledCase) -> Option<ScheduledCase> {
+    fn with_own_plan(&self, case: &ScheduledCase) -> Option<ScheduledCase> {
         let plan = self.plans.get(case.position)?.clone()?;
         Some(ScheduledCase {
             plan,
             ..case.clone()
         })
     }
+}
+
+/// Whether two plans of one case have the same cluster name or the same subnet, so that their clusters cannot exist at
+/// the same time.
+fn clusters_would_clash(first: &Plan, second: &Plan) -> bool {
+    // kinder's workflows name their clusters themselves.
+    let has_same_name = second.language != Language::V2;
+    let has_same_subnet =
+        second.topology.subnet.is_some() && second.topology.subnet == first.topology.subnet;
+    has_same_name || has_same_subnet
+}
+
+/// One of the jobs that run at the same time.
+#[derive(Clone, Copy)]
+enum Job<'a> {
+    /// Can run every case, with the plan in the schedule.
+    First,
+    Extra(&'a ExtraJob),
 }
 
 /// What all jobs of a run share.
@@ -115,13 +136,11 @@ impl Run<'_> {
                 ..Progress::default()
             }),
         };
-        let all_jobs = std::iter::once(None).chain(extra_jobs.iter().map(Some));
-        join_all(
-            all_jobs
-                .enumerate()
-                .map(|(index, job)| Box::pin(jobs.work(index, job))),
-        )
-        .await;
+        let all_jobs = std::iter::once(Job::First).chain(extra_jobs.iter().map(Job::Extra));
+        let running_jobs = all_jobs
+            .enumerate()
+            .map(|(index, job)| Box::pin(jobs.run_waiting_cases(index, job)));
+        join_all(running_jobs).await;
         // This only removes an empty folder, so the record of a case that could not be merged is kept.
         let _ = fs::remove_dir(folder.path().join(IN_PROGRESS_FOLDER));
 
@@ -136,42 +155,40 @@ impl Run<'_> {
 }
 
 impl Jobs<'_> {
-    /// Does the work of the job with this `index`: runs waiting cases one after the other, until `take_next_case` has
-    /// no more for it. `own_plans` is `None` for the first job, which uses the plans in the schedule.
-    async fn work(&self, index: usize, own_plans: Option<&ExtraJob>) {
-        while let Some(case) = self.take_next_case(own_plans) {
-            if let Err(error) = self.run_and_merge(&case, index).await {
+    /// Runs waiting cases one after the other, as long as there are any for this job. `job_index` selects the job's
+    /// line in the progress display.
+    async fn run_waiting_cases(&self, job_index: usize, job: Job<'_>) {
+        while let Some(case) = self.take_next_case(job) {
+            if let Err(error) = self.run_and_merge(&case, job_index).await {
                 self.progress.borrow_mut().first_error.get_or_insert(error);
             }
         }
-        self.activities.set(index, None);
+        self.activities.set(job_index, None);
     }
 
-    /// Takes the first waiting case that this job can run out of the queue. Returns `None` if there is no such case, or
-    /// if no more cases may start: after a setup error, a stop, or a failure with `--until-fail`. The cases that other
-    /// jobs are running are not interrupted by this.
-    fn take_next_case(&self, own_plans: Option<&ExtraJob>) -> Option<ScheduledCase> {
+    /// Takes the first waiting case that `job` can run out of the queue. Returns `None` if there is no such case, or if
+    /// no more cases may start.
+    fn take_next_case(&self, job: Job<'_>) -> Option<ScheduledCase> {
         let mut progress = self.progress.borrow_mut();
-        let has_enough =
-            self.run.options.rounds.until_fail && progress.summary.conclusion == Conclusion::Failed;
-        if has_enough || progress.first_error.is_some() || self.run.stop.soft.is_cancelled() {
+        if progress.first_error.is_some() || self.run.should_end_early(progress.summary) {
             return None;
         }
 
-        let Some(job) = own_plans else {
-            return progress.waiting.pop_front();
-        };
-        let mut waiting = progress.waiting.iter().enumerate();
-        let (place, case) = waiting.find_map(|(place, case)| Some((place, job.adopt(case)?)))?;
-        progress.waiting.remove(place);
-        Some(case)
+        match job {
+            Job::First => progress.waiting.pop_front(),
+            Job::Extra(job) => job.take_first_runnable(&mut progress.waiting),
+        }
     }
 
     /// Runs a case with a separate record of events, then appends that record to the run's record and deletes the
     /// separate copy. In a pod, the case's record and files are first sent to the user's machine.
-    async fn run_and_merge(&self, case: &ScheduledCase, job: usize) -> Result<(), SetupError> {
+    async fn run_and_merge(
+        &self,
+        case: &ScheduledCase,
+        job_index: usize,
+    ) -> Result<(), SetupError> {
         let own_record = own_record_folder(self.folder.path(), case);
-        let result = match self.run_apart(case, job, &own_record).await {
+        let result = match self.run_with_own_record(case, job_index, &own_record).await {
             Ok(result) => result,
             Err(error) => {
                 let _ = fs::remove_dir_all(&own_record);
@@ -180,40 +197,52 @@ impl Jobs<'_> {
         };
 
         // A case that was stopped, as when its pod is ended, is not sent, so that the next pod runs the case again.
-        if let Some(outbox) = self.outbox.filter(|_| !result.stopped) {
-            let mut artifacts = self.artifacts_of(case).map_err(SetupError::Artifacts)?;
-            artifacts.push(own_record.clone());
-            outbox
-                .send(&case.number.to_string(), Vec::new(), &artifacts)
+        if let Some(outbox) = self.outbox
+            && !result.stopped
+        {
+            self.send_case(case, &own_record, outbox)
                 .map_err(SetupError::Artifacts)?;
         }
 
         let summary = &mut self.progress.borrow_mut().summary;
         self.run
             .merge_case(case, self.folder, summary)
-            .and_then(|()| fs::remove_dir_all(&own_record))
-            .map_err(SetupError::Artifacts)
+            .map_err(SetupError::Artifacts)?;
+        fs::remove_dir_all(&own_record).map_err(SetupError::Artifacts)
+    }
+
+    /// Sends the files and the record of a case from this pod to the user's machine.
+    fn send_case(
+        &self,
+        case: &ScheduledCase,
+        own_record: &Path,
+        outbox: &Outbox,
+    ) -> io::Result<()> {
+        let mut artifacts = self.artifacts_of(case)?;
+        artifacts.push(own_record.to_owned());
+        let journal_lines = Vec::new();
+        outbox.send(&case.number.to_string(), journal_lines, &artifacts)
     }
 
     /// Runs a case with its own event bus, so that its events do not mix with those of other jobs, and records them in
     /// the folder `own_record`. The case's logs and JUnit file are written to their usual place.
-    async fn run_apart(
+    async fn run_with_own_record(
         &self,
         case: &ScheduledCase,
-        job: usize,
+        job_index: usize,
         own_record: &Path,
     ) -> Result<CaseResult, SetupError> {
         let events = Bus::new();
         let recording = self
             .start_own_recording(&events, own_record)
             .map_err(SetupError::Artifacts)?;
-        self.show_tasks(&events, case, job);
+        self.show_tasks(&events, case, job_index);
 
         // The cleanup removes everything that is labelled with the run ID. Each case therefore gets its own ID, so that
         // it does not remove the clusters of other jobs.
-        let label = random::run_id().map_err(SetupError::Artifacts)?;
+        let own_run_id = random::run_id().map_err(SetupError::Artifacts)?;
         let run = Run {
-            id: &label,
+            id: &own_run_id,
             events: &events,
             ..*self.run
         };
@@ -243,32 +272,40 @@ impl Jobs<'_> {
 
     /// Keeps the progress display of a job up to date with the name of its case and of the task that started last.
     /// Secrets in both names are masked.
-    fn show_tasks(&self, events: &Bus, case: &ScheduledCase, job: usize) {
+    fn show_tasks(&self, events: &Bus, case: &ScheduledCase, job_index: usize) {
         let activities = self.activities.clone();
         let case_name = mask(&case.name()).into_owned();
-        activities.set(job, Some(case_name.clone()));
+        activities.set(job_index, Some(case_name.clone()));
 
         events.add_watcher(Box::new(move |entry, _state| {
             if let Event::TaskStarted { name, .. } = &entry.event {
-                activities.set(job, Some(format!("{case_name}: {}", mask(name))));
+                activities.set(job_index, Some(format!("{case_name}: {}", mask(name))));
             }
-            Some(Vec::new())
+            let events_to_publish = Vec::new();
+            Some(events_to_publish)
         }));
     }
 
-    /// Lists the files and folders that a case has written, so that a pod can send them to the user's machine. The only
-    /// case of a run shares the run's folder, so the run's record, the records in progress and the ledger are left out.
+    /// Lists the files and folders that a case has written.
     fn artifacts_of(&self, case: &ScheduledCase) -> io::Result<Vec<PathBuf>> {
+        let case_folder = self.folder.path().join(case.folder_name());
+
         let mut paths = Vec::new();
-        for entry in fs::read_dir(self.folder.path().join(case.folder_name()))? {
+        for entry in fs::read_dir(case_folder)? {
             let path = entry?.path();
-            let is_of_run = [EVENTS_FILE, IN_PROGRESS_FOLDER]
-                .iter()
-                .any(|name| path == self.folder.path().join(name));
-            if !is_of_run && Some(path.as_path()) != self.ledger {
+            // If a run has only one case, the two share a folder.
+            if !self.belongs_to_whole_run(&path) {
                 paths.push(path);
             }
         }
         Ok(paths)
+    }
+
+    /// Whether `path` is the run's record, the folder with the records in progress, or the ledger.
+    fn belongs_to_whole_run(&self, path: &Path) -> bool {
+        let run_folder = self.folder.path();
+        path == run_folder.join(EVENTS_FILE)
+            || path == run_folder.join(IN_PROGRESS_FOLDER)
+            || Some(path) == self.ledger
     }
 }

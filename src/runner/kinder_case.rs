@@ -42,15 +42,7 @@ pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> C
         output_readers: JoinSet::new(),
     };
     for task in &plan.tasks {
-        if stop.soft.is_cancelled() {
-            case.record_interruption(Interruption::Canceled);
-        }
-        match case.skip_reason(task) {
-            Some(reason) => {
-                publish_task_end(task, &TaskResult::skipped(reason), Duration::ZERO, events);
-            }
-            None => case.run_task(task).await,
-        }
+        case.run_or_skip(task).await;
     }
 
     CaseResult {
@@ -94,6 +86,20 @@ struct KinderCase<'a> {
 }
 
 impl KinderCase<'_> {
+    async fn run_or_skip(&mut self, task: &Task) {
+        if self.stop.soft.is_cancelled() {
+            self.record_interruption(Interruption::Canceled);
+        }
+
+        match self.skip_reason(task) {
+            Some(reason) => {
+                let result = TaskResult::skipped(reason);
+                publish_task_end(task, &result, Duration::ZERO, self.events);
+            }
+            None => self.run_task(task).await,
+        }
+    }
+
     /// Remembers why the remaining tasks are skipped. Of several reasons, the most severe one is
     /// kept.
     fn record_interruption(&mut self, interruption: Interruption) {
@@ -183,7 +189,7 @@ impl KinderCase<'_> {
 
         Ok(TaskCommand {
             name: program.clone(),
-            // both output streams go to one file, as in kinder
+            // Both output streams go to one file, as in kinder.
             program: Program {
                 program: path,
                 args: args.clone(),
@@ -198,7 +204,7 @@ impl KinderCase<'_> {
     /// process gets SIGTERM, and after a grace period SIGKILL.
     async fn run_command(&mut self, task: &Task, command: &TaskCommand) -> Outcome {
         let events = self.events;
-        let timeout = task.timeout.0;
+        let timeout = task.timeout.duration();
         let program_stop = self.stop_for(task).child();
         let redactor = Redactor::default();
         let mut line_redactor = redactor.lines();

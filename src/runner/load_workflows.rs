@@ -65,17 +65,8 @@ pub(crate) fn load_workflows(
     options: &PlanOptions,
 ) -> Result<Vec<WorkflowFile>, LoadError> {
     let mut problems = Vec::new();
-    let mut file_paths = Vec::new();
-    for path in paths {
-        if path.is_dir() {
-            file_paths.extend(search_folder(path, &mut problems));
-        } else {
-            file_paths.push(path.clone());
-        }
-    }
-
     let mut files = Vec::new();
-    for path in file_paths {
+    for path in expand_folders(paths, &mut problems) {
         match kinder::plan_workflow_file(&path, options) {
             Ok(contents) => files.push(WorkflowFile { path, contents }),
             Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),
@@ -87,6 +78,19 @@ pub(crate) fn load_workflows(
 
     check_variables(options, &files)?;
     Ok(files)
+}
+
+/// Replaces each folder in `paths` by the workflow files below it.
+fn expand_folders(paths: &[PathBuf], problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for path in paths {
+        if path.is_dir() {
+            files.extend(search_folder(path, problems));
+        } else {
+            files.push(path.clone());
+        }
+    }
+    files
 }
 
 /// Checks that each `--var` of the command line is declared by at least one of the files.
@@ -122,42 +126,60 @@ pub(crate) fn suggest_name(unknown: &str, known: &BTreeSet<&str>) -> String {
     format!("; there are: {}", names.join(", "))
 }
 
-/// Finds all workflow files below `root`, sorted, except in hidden folders such as `.github`. Files of
-/// kubeadm and kind, which workflows may have next to them, are left out. An unreadable folder, or a `root` without any workflow, is added to `problems`.
+/// Finds all workflow files below `root`, sorted. An unreadable folder, or a `root` without any
+/// workflow, is added to `problems`.
 fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
-    let earlier_problems = problems.len();
     let mut files = Vec::new();
+    let mut is_all_readable = true;
     let mut pending_folders = vec![root.to_owned()];
     while let Some(folder) = pending_folders.pop() {
-        let entries = match std::fs::read_dir(&folder) {
-            Ok(entries) => entries,
-            Err(source) => {
-                problems.push(FileProblem::UnreadableFolder { folder, source });
-                continue;
+        match list_folder(&folder) {
+            Ok(listing) => {
+                files.extend(listing.workflow_files);
+                pending_folders.extend(listing.subfolders);
             }
-        };
-
-        for entry in entries.flatten() {
-            let name = entry.file_name().to_string_lossy().into_owned();
-            // Links to folders are not followed, because they may form a loop.
-            let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
-            if is_folder && !name.starts_with('.') {
-                pending_folders.push(entry.path());
-            } else if !is_folder
-                && is_workflow_name(&name)
-                && Format::of_file(&entry.path()).is_none()
-            {
-                files.push(entry.path());
+            Err(source) => {
+                is_all_readable = false;
+                problems.push(FileProblem::UnreadableFolder { folder, source });
             }
         }
     }
 
-    let was_readable = problems.len() == earlier_problems;
-    if files.is_empty() && was_readable {
+    if files.is_empty() && is_all_readable {
         problems.push(FileProblem::EmptyFolder(root.to_owned()));
     }
     files.sort();
     files
+}
+
+#[derive(Default)]
+struct FolderListing {
+    workflow_files: Vec<PathBuf>,
+    subfolders: Vec<PathBuf>,
+}
+
+/// Lists the workflow files and the subfolders in `folder`, except hidden subfolders such as `.github`.
+fn list_folder(folder: &Path) -> io::Result<FolderListing> {
+    let mut listing = FolderListing::default();
+    for entry in std::fs::read_dir(folder)?.flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let path = entry.path();
+        // Links to folders are not followed, because they may form a loop.
+        let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
+
+        if is_folder {
+            if !name.starts_with('.') {
+                listing.subfolders.push(path);
+            }
+        } else if is_workflow_name(&name) && !is_kubeadm_or_kind_config(&path) {
+            listing.workflow_files.push(path);
+        }
+    }
+    Ok(listing)
+}
+
+fn is_kubeadm_or_kind_config(file: &Path) -> bool {
+    Format::of_file(file).is_some()
 }
 
 /// Whether a file's name ends in `.yaml` or `.yml`, in any case, perhaps followed by `.gz`.

@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::decision::CaseResult;
-use super::recording::Recording;
+use super::recording::{Recording, recorded_result};
 use super::run::{Run, RunError, RunSummary};
 use super::run_folder::RunFolder;
 use super::schedule::ScheduledCase;
@@ -37,10 +37,10 @@ impl Run<'_> {
         let reporter = Reporter::new(Some(artifacts), self.options.verbose)
             .for_merged_cases(activities.clone());
 
-        let engine = self.engine.map_or_else(
-            || "engines of the pods".to_owned(),
-            |engine| engine.info.describe(),
-        );
+        let engine = match self.engine {
+            Some(engine) => engine.info.describe(),
+            None => "engines of the pods".to_owned(),
+        };
         let recording = Recording::start_with_engine_name(reporter, self.events, self.id, engine);
         self.events.publish(Event::MergingStarted);
         Ok(recording)
@@ -53,30 +53,16 @@ impl Run<'_> {
         folder: &RunFolder,
         summary: &mut RunSummary,
     ) -> io::Result<()> {
-        let mut events = Vec::new();
-        read_events(&own_record_folder(folder.path(), case), |entry| {
-            events.push(entry.clone());
-        })
-        .map_err(io::Error::other)?;
-
-        let start = events
-            .iter()
-            .position(|entry| matches!(entry.event, Event::CaseStarted { .. }));
-        let end = events
-            .iter()
-            .enumerate()
-            .find_map(|(index, entry)| Some((index, recorded_result(entry)?)));
-        let (Some(start), Some((end, result))) = (start, end) else {
+        let record = read_all_events(&own_record_folder(folder.path(), case))?;
+        let Some(RecordedCase { mut events, result }) = RecordedCase::cut_from(record) else {
             return Err(io::Error::other(format!(
                 "the record of {} is incomplete",
                 case.name()
             )));
         };
-        // Keep only the events from the start of the case to its end. The merged run has its own start and end.
-        events.truncate(end + 1);
-        events.drain(..start);
 
-        self.describe_as_planned_here(&mut events[0], case)?;
+        let case_started = &mut events[0];
+        self.describe_as_planned_here(case_started, case)?;
         for entry in &mut events {
             if let Event::Note { text } = &mut entry.event {
                 *text = with_local_paths(text, folder.path());
@@ -105,7 +91,7 @@ impl Run<'_> {
             ..
         } = &mut start.event
         {
-            if (*index, *case_count) != (case.number, case.schedule_length) {
+            if *index != case.number || *case_count != case.schedule_length {
                 return Err(io::Error::other(
                     "a pod has planned other cases; do the workflows depend on the environment?",
                 ));
@@ -117,22 +103,32 @@ impl Run<'_> {
     }
 }
 
-/// Reads the result of a case from its `CaseFinished` event. Returns `None` for any other event.
-fn recorded_result(entry: &EventRecord) -> Option<CaseResult> {
-    let Event::CaseFinished {
-        failed_task,
-        inconclusive,
-        has_leftovers,
-        stopped,
-        ..
-    } = &entry.event
-    else {
-        return None;
-    };
-    Some(CaseResult {
-        first_failure: failed_task.clone(),
-        inconclusive: *inconclusive,
-        has_leftovers: *has_leftovers,
-        stopped: *stopped,
-    })
+fn read_all_events(record_folder: &Path) -> io::Result<Vec<EventRecord>> {
+    let mut events = Vec::new();
+    read_events(record_folder, |entry| events.push(entry.clone())).map_err(io::Error::other)?;
+    Ok(events)
+}
+
+/// A case that has ended.
+struct RecordedCase {
+    /// From `CaseStarted` to `CaseFinished`.
+    events: Vec<EventRecord>,
+    result: CaseResult,
+}
+
+impl RecordedCase {
+    /// Drops the events before the start of a case and after its end. Returns `None` if either is missing.
+    fn cut_from(mut events: Vec<EventRecord>) -> Option<Self> {
+        let start = events
+            .iter()
+            .position(|entry| matches!(entry.event, Event::CaseStarted { .. }))?;
+        let end = events
+            .iter()
+            .position(|entry| matches!(entry.event, Event::CaseFinished { .. }))?;
+        let result = recorded_result(&events[end].event)?;
+
+        events.truncate(end + 1);
+        events.drain(..start);
+        Some(Self { events, result })
+    }
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::io;
 use std::ops::ControlFlow;
 
-use super::decision::Conclusion;
 use super::options::RunOptions;
 use super::run::{EndedRun, Run, RunError, RunSummary};
 use super::run_folder::RunFolder;
@@ -65,7 +64,7 @@ impl Run<'_> {
     }
 }
 
-/// The unit of a delivery is the number of a case in the schedule.
+/// Merges the cases that the pods deliver into the run.
 struct CaseMerger<'a> {
     run: &'a Run<'a>,
     schedule: &'a [ScheduledCase],
@@ -75,17 +74,19 @@ struct CaseMerger<'a> {
     summary: RunSummary,
 }
 
-impl CaseMerger<'_> {
-    /// Whether the remaining cases are no longer needed, because `--until-fail` has found its failure.
-    fn has_enough(&self) -> bool {
-        self.run.options.rounds.until_fail && self.summary.conclusion == Conclusion::Failed
+impl<'a> CaseMerger<'a> {
+    /// Finds the case that a pod has delivered. `unit` is the case's number, counted from 1, such as `"3"`.
+    fn find_case(&self, unit: &str) -> Option<&'a ScheduledCase> {
+        let number: usize = unit.parse().ok()?;
+        let index = number.checked_sub(1)?;
+        self.schedule.get(index)
     }
 
     /// Warns if some cases got no result from any pod, and keeps the run from passing. Cases are rightly missing if
     /// `--until-fail` or a stop has ended the run early.
     fn account_for_missing_cases(&mut self) {
         let missing = self.schedule.len() - self.merged_numbers.len();
-        if missing > 0 && !self.has_enough() && !self.run.stop.soft.is_cancelled() {
+        if missing > 0 && !self.run.should_end_early(self.summary) {
             self.warn(&format!(
                 "{missing} of {} cases have no result",
                 self.schedule.len()
@@ -105,26 +106,23 @@ impl Receiver for CaseMerger<'_> {
             .collect())
     }
 
-    /// Merges the case that a pod has delivered into the run. The delivery's `unit` is the number of the case, counted
-    /// from 1. Ends the Job early once `--until-fail` has found a failure.
+    /// Merges the case that a pod has delivered into the run. Ends the Job early once `--until-fail` has found a
+    /// failure.
     fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
-        let index = delivery
-            .unit
-            .parse::<usize>()
-            .ok()
-            .and_then(|number| number.checked_sub(1));
-        let case = index.and_then(|index| self.schedule.get(index));
-        let case = case.ok_or_else(|| {
-            io::Error::other("a pod has reported a case that this run does not have")
-        })?;
+        let Some(case) = self.find_case(&delivery.unit) else {
+            return Err(io::Error::other(
+                "a pod has reported a case that this run does not have",
+            ));
+        };
 
         self.run.merge_case(case, self.folder, &mut self.summary)?;
         self.merged_numbers.insert(case.number);
-        Ok(if self.has_enough() {
-            ControlFlow::Break(())
+
+        if self.run.has_found_wanted_failure(self.summary) {
+            Ok(ControlFlow::Break(()))
         } else {
-            ControlFlow::Continue(())
-        })
+            Ok(ControlFlow::Continue(()))
+        }
     }
 
     fn show(&self, text: &str) {

@@ -29,7 +29,10 @@ impl Recording {
         run_id: &str,
         engine: Option<&EngineInfo>,
     ) -> Self {
-        let engine = engine.map_or_else(|| "no engine used".to_owned(), EngineInfo::describe);
+        let engine = match engine {
+            Some(engine) => engine.describe(),
+            None => "no engine used".to_owned(),
+        };
         Self::start_with_engine_name(reporter, events, run_id, engine)
     }
 
@@ -69,9 +72,12 @@ impl Recording {
     pub(super) async fn close(self) -> Option<ArtifactsError> {
         self.events.close();
 
-        // The set has only one task, the reporter. It returns `None` if it writes no artifacts.
-        let artifacts_result = self.reporter.join_all().await.pop().flatten();
-        artifacts_result.and_then(Result::err)
+        // The set has only one task, the reporter.
+        let artifacts_result = self.reporter.join_all().await.pop()?;
+        match artifacts_result {
+            Some(Err(error)) => Some(error),
+            Some(Ok(_)) | None => None,
+        }
     }
 }
 
@@ -159,4 +165,24 @@ pub(super) fn case_finished_event(
         stopped: result.stopped,
         duration,
     }
+}
+
+/// Reads the result of a case from its `CaseFinished` event. Returns `None` for any other event.
+pub(super) fn recorded_result(event: &Event) -> Option<CaseResult> {
+    let Event::CaseFinished {
+        failed_task,
+        inconclusive,
+        has_leftovers,
+        stopped,
+        ..
+    } = event
+    else {
+        return None;
+    };
+    Some(CaseResult {
+        first_failure: failed_task.clone(),
+        inconclusive: *inconclusive,
+        has_leftovers: *has_leftovers,
+        stopped: *stopped,
+    })
 }

@@ -6,11 +6,12 @@ use std::path::Path;
 use super::case_facts::{CaseFacts, CustomPrograms, LastingFault, StepResult, TaskFacts};
 use super::decision::{CaseResult, decide_case, find_task};
 use super::invariant_monitor::INVARIANT_TASK_INDEX;
+use super::recording::recorded_result;
 use crate::event::{
     CasePlan, CheckId, Event, EventRecord, Evidence, ExpectationKey, Judgement, Outcome,
     StepFailure, Verdict,
 };
-use crate::expect::{Assessment, FailedPart, JudgeContext, RunningVersions};
+use crate::expect::{Assessment, FailedPart, Failure, JudgeContext, RunningVersions};
 use crate::invariant::InvariantChecker;
 use crate::plan::{Plan, PlanOptions, plan_text};
 use crate::state::{ClusterState, RunState};
@@ -46,39 +47,42 @@ impl Replay {
         self.state.apply(entry);
 
         if let Event::CaseStarted {
-            case: case_name,
-            plan: recorded_plan,
+            case: name,
+            plan,
             file,
             etcd,
             ..
         } = &entry.event
+            && let Err(problems) = self.start_case(name, plan, Path::new(file), etcd)
         {
-            self.case = None;
-            match plan_again(recorded_plan, Path::new(file)) {
-                Ok(Some(plan)) => {
-                    let case = ReplayedCase::new(
-                        case_name,
-                        plan,
-                        recorded_plan,
-                        etcd,
-                        self.compares_wording,
-                    );
-                    self.case = Some(case);
-                }
-                // Without a workflow, the case has nothing to judge.
-                Ok(None) => {}
-                Err(problems) => {
-                    return Some(format!(
-                        "case {case_name} cannot be judged again: {problems}"
-                    ));
-                }
-            }
+            return Some(format!("case {name} cannot be judged again: {problems}"));
         }
 
-        match &mut self.case {
-            Some(case) => case.apply(entry, &self.state.cluster),
-            None => None,
+        let case = self.case.as_mut()?;
+        case.apply(entry, &self.state.cluster)
+    }
+
+    /// Replaces the current case by the one that starts in the record. A case without a stored workflow has nothing to
+    /// judge, and is not followed.
+    fn start_case(
+        &mut self,
+        name: &str,
+        recorded_plan: &CasePlan,
+        file: &Path,
+        etcd_version: &str,
+    ) -> Result<(), Problems> {
+        self.case = None;
+        if let Some(plan) = plan_again(recorded_plan, file)? {
+            let case = ReplayedCase::new(
+                name,
+                plan,
+                recorded_plan,
+                etcd_version,
+                self.compares_wording,
+            );
+            self.case = Some(case);
         }
+        Ok(())
     }
 }
 
@@ -160,19 +164,8 @@ impl ReplayedCase {
                 judgement,
                 ..
             } => self.compare_task_verdict(*task_index, judgement, state),
-            Event::CaseFinished {
-                failed_task,
-                inconclusive,
-                has_leftovers,
-                stopped,
-                ..
-            } => {
-                let recorded = CaseResult {
-                    first_failure: failed_task.clone(),
-                    inconclusive: *inconclusive,
-                    has_leftovers: *has_leftovers,
-                    stopped: *stopped,
-                };
+            Event::CaseFinished { .. } => {
+                let recorded = recorded_result(&entry.event)?;
                 self.compare_result(&recorded, state)
             }
             _ => {
@@ -209,19 +202,25 @@ impl ReplayedCase {
         let task = self.running_tasks.entry(task_index).or_default();
         task.evidence.push(evidence.clone());
 
-        let has_expectations =
-            find_task(&self.plan, task_index).is_some_and(|planned| !planned.expect.is_empty());
-        let is_evidence_complete = match evidence {
+        if self.completes_evidence(task_index, evidence) {
+            self.assess_task(task_index, state);
+        }
+    }
+
+    /// Whether `evidence` is the last piece that the expectations of this task need.
+    fn completes_evidence(&self, task_index: usize, evidence: &Evidence) -> bool {
+        match evidence {
             // The run has stopped observing the cluster for this task. With `only_for`, that would
             // apply to just one of its expectations.
             Evidence::Window { only_for: None, .. } => true,
-            // A task without expectations may never get such a mark.
-            Evidence::StepEnded { .. } => !has_expectations,
+            // A task without expectations may never get a window.
+            Evidence::StepEnded { .. } => !self.has_expectations(task_index),
             _ => false,
-        };
-        if is_evidence_complete {
-            self.assess_task(task_index, state);
         }
+    }
+
+    fn has_expectations(&self, task_index: usize) -> bool {
+        find_task(&self.plan, task_index).is_some_and(|task| !task.expect.is_empty())
     }
 
     /// Judges the expectations of a recorded task again, by the evidence that was read so far, and
@@ -315,14 +314,9 @@ impl ReplayedCase {
         };
 
         // Known bugs are matched against the versions that ran when the step ended.
-        let initial_etcd = self.initial_etcd.as_deref();
-        let (kubernetes, etcd) = match task.step_evidence_unless_stopped(outcome) {
-            Some(Evidence::StepEnded {
-                kubernetes, etcd, ..
-            }) => (kubernetes.as_deref(), etcd.as_deref().or(initial_etcd)),
-            _ => (None, initial_etcd),
-        };
-        let builds = self.custom_programs.builds(kubernetes, etcd);
+        let versions = task.versions_at_step_end(outcome);
+        let etcd = versions.etcd.or(self.initial_etcd.as_deref());
+        let builds = self.custom_programs.builds(versions.kubernetes, etcd);
 
         self.facts.tasks.push(TaskFacts {
             index,
@@ -456,6 +450,19 @@ impl ReplayedTask {
         }
     }
 
+    /// The versions that ran in the nodes when the task's step ended, as far as the evidence tells.
+    fn versions_at_step_end(&self, outcome: &Outcome) -> RunningVersions<'_> {
+        match self.step_evidence_unless_stopped(outcome) {
+            Some(Evidence::StepEnded {
+                kubernetes, etcd, ..
+            }) => RunningVersions {
+                kubernetes: kubernetes.as_deref(),
+                etcd: etcd.as_deref(),
+            },
+            _ => RunningVersions::default(),
+        }
+    }
+
     /// The result of a recorded task's step: its `outcome`, and which nodes have failed, as far as
     /// the evidence about the step's end tells.
     fn step_result(&self, outcome: &Outcome) -> StepResult {
@@ -542,21 +549,24 @@ fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> A
         }
     }
 
-    // Keep only the failures of expectations that still have a failed verdict.
-    latest.failures.retain(|failure| {
-        matches!(failure.part, FailedPart::Expectation(key) if has_failed(&latest.judgements, key))
-    });
+    latest
+        .failures
+        .retain(|failure| is_of_failed_expectation(failure, &latest.judgements));
     latest
 }
 
-/// Whether an expectation has passed, and later evidence cannot change that. It can for
-/// `staleReads`, whose verdict depends on reads that are made for it afterwards.
+/// Whether an expectation has passed, and later evidence cannot change that. The verdict on
+/// `staleReads` is never final, because it depends on reads that are made afterwards.
 fn is_final_pass(judgement: &Judgement) -> bool {
     judgement.verdict == Verdict::Pass
         && judgement.name != CheckId::from(ExpectationKey::StaleReads)
 }
 
-fn has_failed(judgements: &[Judgement], key: ExpectationKey) -> bool {
+/// Whether `failure` belongs to an expectation that has a failed verdict among `judgements`.
+fn is_of_failed_expectation(failure: &Failure, judgements: &[Judgement]) -> bool {
+    let FailedPart::Expectation(key) = failure.part else {
+        return false;
+    };
     judgements
         .iter()
         .any(|judgement| judgement.name.is_expectation(key) && judgement.verdict == Verdict::Fail)

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
 use super::case::run_and_clean_up_after_abort;
-use super::case_setup::{CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT};
+use super::case_setup::{
+    CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, WithNeighbours,
+};
 use super::decision::{CaseResult, Conclusion, InconclusivePolicy};
 use super::frontend::Frontend;
 use super::kinder_case::run_kinder_case;
@@ -146,29 +148,38 @@ impl Run<'_> {
     }
 
     /// In a run with several cases, each case has its own subfolder. A workflow in kinder's
-    /// language (version 1) has that path expanded into its commands, so this plans each such
-    /// workflow again, with its subfolder.
+    /// language has that path expanded into its commands, so it is planned again with its subfolder.
     fn give_kinder_cases_their_folders(
         &self,
         schedule: &mut [ScheduledCase],
         folder: &RunFolder,
     ) -> Result<(), RunError> {
         for case in schedule {
-            if case.plan.language == Language::V2 || case.schedule_length == 1 {
-                continue;
+            let is_kinder_workflow = case.plan.language != Language::V2;
+            if is_kinder_workflow && !case.is_only_case() {
+                let case_folder = folder.path().join(case.folder_name());
+                self.replan_with_artifacts_in(case_folder, case)?;
             }
-            let case_folder = folder.path().join(case.folder_name());
-            let absolute_folder = absolute(&case_folder).unwrap_or(case_folder);
-            let plan_options = PlanOptions {
-                artifacts: ArtifactsLocation::Fixed(absolute_folder),
-                ..self.options.plan_options.clone()
-            };
+        }
+        Ok(())
+    }
 
-            let file = kinder::plan_workflow_file(Path::new(&case.plan.file), &plan_options)
-                .map_err(RunError::Replan)?;
-            if let Some(plan) = file.plans.into_iter().next() {
-                case.plan = Arc::new(plan);
-            }
+    /// Replaces the plan of a case in kinder's language by one whose tasks write into `folder`.
+    fn replan_with_artifacts_in(
+        &self,
+        folder: PathBuf,
+        case: &mut ScheduledCase,
+    ) -> Result<(), RunError> {
+        let absolute_folder = absolute(&folder).unwrap_or(folder);
+        let plan_options = PlanOptions {
+            artifacts: ArtifactsLocation::Fixed(absolute_folder),
+            ..self.options.plan_options.clone()
+        };
+
+        let file = kinder::plan_workflow_file(Path::new(&case.plan.file), &plan_options)
+            .map_err(RunError::Replan)?;
+        if let Some(plan) = file.plans.into_iter().next() {
+            case.plan = Arc::new(plan);
         }
         Ok(())
     }
@@ -229,13 +240,21 @@ impl Run<'_> {
             let result = self.run_one_case(case, folder).await?;
             summary.add(&result, self.options.inconclusive);
 
-            let stops_at_this_failure =
-                self.options.rounds.until_fail && summary.conclusion == Conclusion::Failed;
-            if stops_at_this_failure || self.stop.soft.is_cancelled() {
+            if self.should_end_early(*summary) {
                 break;
             }
         }
         Ok(())
+    }
+
+    /// Whether no more cases may start, because the run was stopped or `--until-fail` has found its failure.
+    pub(super) fn should_end_early(&self, summary: RunSummary) -> bool {
+        self.has_found_wanted_failure(summary) || self.stop.soft.is_cancelled()
+    }
+
+    /// Whether the run has `--until-fail`, and a case has failed.
+    pub(super) fn has_found_wanted_failure(&self, summary: RunSummary) -> bool {
+        self.options.rounds.until_fail && summary.conclusion == Conclusion::Failed
     }
 
     pub(super) async fn run_one_case(
@@ -284,11 +303,13 @@ impl Run<'_> {
             self.stop,
             retain,
         ));
-        let (result, clusters) = engine
+        let WithNeighbours { result, neighbours } = engine
             .count_neighbours_during(&case.plan.topology.name, work)
             .await;
 
-        self.events.publish(Event::NeighboursCounted { clusters });
+        self.events.publish(Event::NeighboursCounted {
+            clusters: neighbours,
+        });
         self.finish_case(case, &result, started);
         Ok(result)
     }

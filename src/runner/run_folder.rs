@@ -77,7 +77,8 @@ impl RunFolder {
         if rounds.ledger.is_some() {
             return rounds.ledger.clone();
         }
-        if rounds.repeat.is_none() && !rounds.until_fail && !rounds.is_part {
+        let needs_ledger = rounds.repeat.is_some() || rounds.until_fail || rounds.is_part;
+        if !needs_ledger {
             return None;
         }
 

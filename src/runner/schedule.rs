@@ -13,7 +13,7 @@ const UNTIL_FAIL_ROUNDS: u32 = 1_000;
 const MAX_FOLDER_NAME_LENGTH: usize = 100;
 const MIN_CASE_NUMBER_DIGITS: usize = 2;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SeededCase {
     pub(crate) plan: Arc<Plan>,
     /// The seed of its first round.
@@ -61,6 +61,10 @@ impl ScheduledCase {
         }
     }
 
+    pub(super) fn is_only_case(&self) -> bool {
+        self.schedule_length == 1
+    }
+
     /// The case's name, with the round if there are several.
     pub(super) fn name(&self) -> String {
         if self.rounds == 1 {
@@ -73,17 +77,14 @@ impl ScheduledCase {
     /// The name of the case's folder within that of the run, such as `03-parallel_round_2`. Empty
     /// for a run's only case, which uses the run's folder itself.
     pub(super) fn folder_name(&self) -> String {
-        if self.schedule_length == 1 {
+        if self.is_only_case() {
             return String::new();
         }
 
         let name = file_name_without_secrets(&self.name());
         // All numbers of a run have the same length, so that the folders are listed in order.
-        let digits = self
-            .schedule_length
-            .to_string()
-            .len()
-            .max(MIN_CASE_NUMBER_DIGITS);
+        let digits_of_last_number = self.schedule_length.to_string().len();
+        let digits = digits_of_last_number.max(MIN_CASE_NUMBER_DIGITS);
         format!("{:0digits$}-{name}", self.number)
     }
 }
@@ -160,7 +161,9 @@ pub(crate) fn renumber(schedule: &mut [ScheduledCase]) {
 /// The number of rounds that the options ask for. Fails if that many rounds of `cases` cases exceed
 /// the limit for one run.
 fn count_rounds(cases: usize, options: &RoundOptions) -> Result<u32, TooManyRounds> {
-    let max_rounds = u32::try_from(SCHEDULED_CASES_LIMIT.max / cases.max(1)).unwrap_or(u32::MAX);
+    let max_rounds = SCHEDULED_CASES_LIMIT.max / cases.max(1);
+    let max_rounds = u32::try_from(max_rounds).unwrap_or(u32::MAX);
+
     let rounds = match options.repeat {
         Some(rounds) => rounds.get(),
         None if options.until_fail => UNTIL_FAIL_ROUNDS.min(max_rounds),

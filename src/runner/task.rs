@@ -434,7 +434,7 @@ async fn run_with_timeout(
     run_step: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
 ) -> StepResult {
     // `--patience` multiplies all timeouts, for slow machines.
-    let timeout = extend_by_patience(task.timeout.0);
+    let timeout = extend_by_patience(task.timeout.duration());
     let timed_out = Cell::new(false);
     let step_stop = task_stop.child();
     // `delete` is not abandoned after a stop: it ends by itself, and reports what is left.
@@ -520,7 +520,7 @@ fn failed_step(error: &StepError) -> StepResult {
 fn task_context<'a>(task: &Task, stop: &'a Stop) -> TaskContext<'a> {
     TaskContext {
         index: task.index,
-        timeout: task.timeout.0,
+        timeout: task.timeout.duration(),
         stop,
     }
 }
