@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::args::WatchOutput;
 use super::connect::attach_cluster;
 use super::{CommandResult, EnvironmentError, Exit, Signals, stdout};
+use crate::cluster::Cluster;
 use crate::cluster::node::Role;
 use crate::cluster::observe::Observer;
 use crate::kubeadm::predict::{Advice, Answer};
@@ -26,9 +27,9 @@ const ANSWER_COLUMN_WIDTH: usize = 11;
 pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> CommandResult {
     let signals = Signals::listen();
     let result = sample_until_clear(name, &signals).await;
-    let Some(advice) = signals.apply_to_result(result)? else {
+    let Some(advice) = signals.override_error_if_stopped(result)? else {
         // A signal has ended the sampling.
-        return Ok(signals.apply_to_exit(Exit::Inconclusive));
+        return Ok(signals.override_exit_if_stopped(Exit::Inconclusive));
     };
 
     match output {
@@ -48,16 +49,12 @@ fn exit_code(answer: Answer) -> Exit {
     }
 }
 
-/// Samples etcd in the cluster `name` to find out whether another control plane can join now. Repeats that until the answer is a
-/// clear yes or no, or the time is up, and returns the last advice. Returns `None` if a signal has ended it first.
+/// Asks repeatedly whether another control plane can join the cluster `name`, until the answer is yes or no, or the
+/// time is up. Returns the last advice, or `None` after a signal.
 async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>> {
     let engine = signals.connect_engine().await?;
     let cluster = attach_cluster(&engine.runtime, name).await?;
-    if cluster.is_etcd_only() {
-        anyhow::bail!(EnvironmentError(format!(
-            "cluster {name:?} runs only etcd, so no control plane can join it; `joinder watch --name {name}` shows its members"
-        )));
-    }
+    check_has_kubernetes(&cluster, name)?;
 
     // Control planes whose containers do not run cannot be sampled, but they matter for the advice.
     let mut absent_control_planes = cluster.absent.clone();
@@ -71,15 +68,26 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
             () = stop.cancelled() => return Ok(None),
             advice = probe::advise_now(&cluster.nodes, &absent_control_planes, &observer) => advice,
         };
-        if advice.answer != Answer::CannotTell || Instant::now() >= deadline {
+        let is_clear = advice.answer != Answer::CannotTell;
+        if is_clear || Instant::now() >= deadline {
             return Ok(Some(advice));
         }
+
         let waits_for = "the next look";
         let was_interrupted = pause(waits_for, SAMPLE_INTERVAL, stop).await.is_err();
         if was_interrupted {
             return Ok(None);
         }
     }
+}
+
+fn check_has_kubernetes(cluster: &Cluster, name: &str) -> Result<(), EnvironmentError> {
+    if cluster.is_etcd_only() {
+        return Err(EnvironmentError(format!(
+            "cluster {name:?} runs only etcd, so no control plane can join it; `joinder watch --name {name}` shows its members"
+        )));
+    }
+    Ok(())
 }
 
 /// Formats the advice for the cluster `name`: the overall answer, then a line for each rule. If a rule's answer is

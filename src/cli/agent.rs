@@ -31,19 +31,26 @@ pub(super) struct AgentArgs {
     patience: Option<u32>,
 }
 
+impl AgentArgs {
+    fn health_check(&self) -> HealthCheck {
+        if self.tcp_checks {
+            HealthCheck::Tcp
+        } else {
+            HealthCheck::Readyz
+        }
+    }
+}
+
 /// Runs `joinder agent` in the role that the flags select: a load balancer, the holder of a virtual address, or an
 /// idle init process. Without these flags, it serves requests that arrive on standard input.
 pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
     set_patience_factor(args.patience);
 
     let result = if let Some(port) = args.balance {
-        let check = if args.tcp_checks {
-            HealthCheck::Tcp
-        } else {
-            HealthCheck::Readyz
-        };
-        agent::run_load_balancer(port, check).await
-    } else if let Some((address, node_address)) = args.virtual_address.zip(args.node_address) {
+        agent::run_load_balancer(port, args.health_check()).await
+    } else if let Some(address) = args.virtual_address
+        && let Some(node_address) = args.node_address
+    {
         agent::run_virtual_address(VirtualAddress {
             address,
             node_address,

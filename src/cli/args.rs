@@ -105,6 +105,7 @@ impl OutputFormat {
             Self::Name
         }
     }
+
     /// Whether the format is plain text. Unlike JSON and YAML, text cannot show that a list is empty.
     pub(super) fn is_text(self) -> bool {
         matches!(self, Self::Name | Self::Table)
@@ -335,9 +336,12 @@ pub(super) struct ClusterArgs {
 impl ClusterArgs {
     /// Converts the arguments into the planner's `ClusterFlags`, and reads the file that `--config` names.
     pub(super) fn load(&self) -> Result<ClusterFlags, LoadError> {
-        let config = self.config.as_deref().map(ConfigFile::read).transpose()?;
+        let config = match &self.config {
+            Some(path) => Some(Arc::new(ConfigFile::read(path)?)),
+            None => None,
+        };
         Ok(ClusterFlags {
-            config: config.map(Arc::new),
+            config,
             endpoint: self.endpoint,
             ip_family: self.ip_family,
         })

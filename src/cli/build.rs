@@ -113,7 +113,8 @@ pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
         &stderr::print,
     )
     .await;
-    Ok(report_built_image(&signals.apply_to_result(result)?))
+    let image = signals.override_error_if_stopped(result)?;
+    Ok(report_built_image(&image))
 }
 
 /// Runs `joinder build etcd-image`. `--source` is `go`, `debian`, or else a folder, which may be written as `path:FOLDER`.
@@ -143,7 +144,8 @@ pub(super) async fn build_etcd_image(args: EtcdImageArgs) -> CommandResult {
         &stderr::print,
     )
     .await;
-    Ok(report_built_image(&signals.apply_to_result(result)?))
+    let image = signals.override_error_if_stopped(result)?;
+    Ok(report_built_image(&image))
 }
 
 pub(super) async fn build_capi_managers(args: &CapiManagersArgs) -> CommandResult {
@@ -157,7 +159,8 @@ pub(super) async fn build_capi_managers(args: &CapiManagersArgs) -> CommandResul
         &stderr::print,
     )
     .await;
-    Ok(report_built_image(&signals.apply_to_result(result)?))
+    let image = signals.override_error_if_stopped(result)?;
+    Ok(report_built_image(&image))
 }
 
 /// Prints the result of a build. The exit code is only a failure if the build could not remove its temporary objects.

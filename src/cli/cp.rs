@@ -109,8 +109,9 @@ pub(super) async fn copy(cluster_name: &str, from: &str, to: &str) -> CommandRes
         Transfer::parse(from, to).map_err(|error| Exit::BadCommandLine.because(error))?;
 
     let signals = Signals::listen();
-    signals.apply_to_result(select_and_copy(cluster_name, &transfer, &signals).await)?;
-    Ok(signals.apply_to_exit(Exit::Passed))
+    let result = select_and_copy(cluster_name, &transfer, &signals).await;
+    signals.override_error_if_stopped(result)?;
+    Ok(signals.override_exit_if_stopped(Exit::Passed))
 }
 
 /// Does the work of `joinder cp`: finds the nodes or the container that the transfer names, and copies to or from them. The first
@@ -162,22 +163,8 @@ async fn copy_each(
     targets: &[Target],
     runtime: &dyn ContainerEngine,
 ) -> anyhow::Result<()> {
-    let local = Path::new(transfer.local);
-    let remote = transfer.remote.path;
-
     for target in targets {
-        let result = match (target, transfer.direction) {
-            (Target::Node(node), Direction::IntoNodes) => node.copy_in(local, remote).await,
-            (Target::Node(node), Direction::OutOfNode) => node.copy_out(remote, local).await,
-            (Target::Container(name), Direction::IntoNodes) => {
-                node::copy_into_container(runtime, name, local, remote).await
-            }
-            (Target::Container(name), Direction::OutOfNode) => {
-                node::copy_from_container(runtime, name, remote, local).await
-            }
-        };
-
-        let skipped = result.with_context(|| transfer.describe_failure(target.name()))?;
+        let skipped = copy_files(transfer, target, runtime).await?;
         if !skipped.is_empty() {
             let source = transfer.describe_source(target.name());
             stderr::warn(format!(
@@ -187,6 +174,28 @@ async fn copy_each(
         }
     }
     Ok(())
+}
+
+/// Copies into or out of one target. Returns a description of each file that was skipped.
+async fn copy_files(
+    transfer: &Transfer<'_>,
+    target: &Target,
+    runtime: &dyn ContainerEngine,
+) -> anyhow::Result<Vec<String>> {
+    let local = Path::new(transfer.local);
+    let remote = transfer.remote.path;
+
+    let result = match (target, transfer.direction) {
+        (Target::Node(node), Direction::IntoNodes) => node.copy_in(local, remote).await,
+        (Target::Node(node), Direction::OutOfNode) => node.copy_out(remote, local).await,
+        (Target::Container(name), Direction::IntoNodes) => {
+            node::copy_into_container(runtime, name, local, remote).await
+        }
+        (Target::Container(name), Direction::OutOfNode) => {
+            node::copy_from_container(runtime, name, remote, local).await
+        }
+    };
+    result.with_context(|| transfer.describe_failure(target.name()))
 }
 
 #[cfg(test)]

@@ -15,7 +15,6 @@ use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
     stdout,
 };
-use crate::cluster;
 use crate::engine::ContainerEngine;
 use crate::image::ImageProvider;
 use crate::image::version::{Version, VersionRequest};
@@ -131,21 +130,36 @@ impl CreateArgs {
             )));
         }
 
-        let flag_for_kubeadm = if self.nodes.fast {
+        if self.nodes_only
+            && let Some(flag) = self.first_flag_for_kubeadm()
+        {
+            return Err(Exit::BadCommandLine.because(anyhow!(
+                "{flag} changes how kubeadm is run, but this command only creates the nodes; leave it out"
+            )));
+        }
+        Ok(())
+    }
+
+    /// The name of a given flag that only has an effect if kubeadm runs.
+    fn first_flag_for_kubeadm(&self) -> Option<&'static str> {
+        if self.nodes.fast {
             Some("--fast")
         } else if self.cluster.config.is_some() {
             Some("--config")
         } else {
             None
-        };
-        if self.nodes_only
-            && let Some(flag) = flag_for_kubeadm
-        {
-            return Err(Exit::BadCommandLine.because(anyhow!(
-"{flag} changes how kubeadm is run, but this command only creates the nodes; leave it out"
-)));
         }
-        Ok(())
+    }
+
+    /// The entries of `cluster.nodes` that mount the folders of `--volume` into all nodes.
+    fn volume_settings(&self) -> Vec<NodeSettings> {
+        if self.volume.is_empty() {
+            return Vec::new();
+        }
+        vec![NodeSettings {
+            mounts: self.volume.clone(),
+            ..NodeSettings::for_nodes(Selector(vec![SelectorTerm::All]))
+        }]
     }
 
     /// Builds the `cluster` section that a workflow would have for these flags. A number of nodes that no flag sets
@@ -155,10 +169,6 @@ impl CreateArgs {
         let (control_planes_in_file, workers_in_file) = config_file
             .map(|file| file.size(self.cluster.endpoint))
             .unwrap_or_default();
-        let mounts = NodeSettings {
-            mounts: self.volume.clone(),
-            ..NodeSettings::for_nodes(Selector(vec![SelectorTerm::All]))
-        };
         let stacked_etcd_version = if self.external_etcd {
             None
         } else {
@@ -179,11 +189,7 @@ impl CreateArgs {
             },
             control_planes: Some(self.control_plane_nodes.unwrap_or(control_planes_in_file)),
             workers: self.worker_nodes.unwrap_or(workers_in_file),
-            nodes: if self.volume.is_empty() {
-                Vec::new()
-            } else {
-                vec![mounts]
-            },
+            nodes: self.volume_settings(),
             load_balancer,
             versions: self.node_version.clone(),
             ..ClusterSpec::default()
@@ -222,7 +228,7 @@ pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> C
         Ok(run) => create_and_hand_over(&run, &args, invoked_as).await,
         Err(failure) => Err(failure),
     };
-    signals.apply_to_result(result)
+    signals.override_error_if_stopped(result)
 }
 
 /// Turns the flags into a plan, as if they were a workflow that creates the cluster.
@@ -289,16 +295,12 @@ async fn create_and_hand_over(
     invoked_as: InvokedAs,
 ) -> CommandResult {
     let plan = &run.case.plan;
-    // kinder writes no events, logs or reports, and keeps the kubeconfig in a place of its own.
-    let folder = (!invoked_as.is_kinder())
-        .then(|| RunFolder::choose(args.artifacts.as_deref(), &run.run_id));
-    let paths = match &folder {
-        Some(folder) => CasePaths::in_folder(folder.path()),
-        None => CasePaths {
-            logs: None,
-            kubeconfig: kinder::kubeconfig_file(&plan.topology.name),
-        },
+    // kinder writes no events, logs or reports.
+    let folder = match invoked_as {
+        InvokedAs::Joinder => Some(RunFolder::choose(args.artifacts.as_deref(), &run.run_id)),
+        InvokedAs::Kinder => None,
     };
+    let paths = case_paths(folder.as_ref(), &plan.topology.name);
     let mut context = run
         .context_builder()
         .build(&run.case, paths.clone())
@@ -322,6 +324,18 @@ async fn create_and_hand_over(
         .await;
     }
     Ok(exit)
+}
+
+/// Chooses where the logs and the kubeconfig of a new cluster go. Without a `folder`, no logs are saved, and the
+/// kubeconfig goes where kinder keeps it.
+fn case_paths(folder: Option<&RunFolder>, cluster_name: &str) -> CasePaths {
+    match folder {
+        Some(folder) => CasePaths::in_folder(folder.path()),
+        None => CasePaths {
+            logs: None,
+            kubeconfig: kinder::kubeconfig_file(cluster_name),
+        },
+    }
 }
 
 /// Checks the machine, finds, pulls or builds the image for the external etcd, and returns the image's name.
@@ -382,11 +396,8 @@ enum CreatedCluster<'a> {
 
 /// The commands that the user is likely to want next: those to use the cluster, and the one to delete it.
 fn next_commands(name: &str, created: CreatedCluster<'_>, invoked_as: InvokedAs) -> String {
-    let (program, default_name) = match invoked_as {
-        InvokedAs::Joinder => ("joinder", cluster::DEFAULT_CLUSTER_NAME),
-        InvokedAs::Kinder => ("kinder", kinder::DEFAULT_CLUSTER_NAME),
-    };
-    let name_flag = if name == default_name {
+    let program = invoked_as.program_name();
+    let name_flag = if name == invoked_as.default_cluster_name() {
         String::new()
     } else {
         format!(" --name {name}")

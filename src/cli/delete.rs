@@ -37,7 +37,8 @@ async fn remove_cluster(
         &signals.stop.hard,
     )
     .await;
-    if removal.removed.is_empty() && removal.left.is_empty() {
+    let has_found_nothing = removal.removed.is_empty() && removal.left.is_empty();
+    if has_found_nothing {
         stderr::print(&format!("no cluster {name:?}"));
     } else {
         stderr::print(&format!("removed {}", removal.removed.join(", ")));
@@ -52,8 +53,8 @@ async fn remove_cluster(
         .await
         .context("the cluster was deleted, but not its entries in the kubeconfig")
         .map_err(|error| Exit::Leftovers.because(error));
-    signals.apply_to_result(result)?;
-    Ok(signals.apply_to_exit(Exit::Passed))
+    signals.override_error_if_stopped(result)?;
+    Ok(signals.override_exit_if_stopped(Exit::Passed))
 }
 
 /// Deletes one cluster after the other, also after a failure. The exit code is that of the first failure. After a signal, no
@@ -70,7 +71,7 @@ pub(super) async fn delete_clusters(
         if signals.stop.soft.is_cancelled() {
             let remaining = names[index..].join(", ");
             stderr::print(&format!("stopped before deleting {remaining}"));
-            return signals.apply_to_exit(overall_exit);
+            return signals.override_exit_if_stopped(overall_exit);
         }
 
         let result = remove_cluster(name, kubeconfig_file, invoked_as, &signals).await;

@@ -45,7 +45,7 @@ pub fn main() -> Exit {
 /// Starts the async runtime, and runs the command on it.
 fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
     if let Some(level) = &cli.loglevel {
-        check_log_level(level);
+        warn_of_invalid_log_level(level);
     }
     let runtime = build_runtime(&cli.command)
         .context("cannot start")
@@ -78,14 +78,16 @@ fn report_parse_error(error: &clap::Error) -> Exit {
         return Exit::BadCommandLine;
     }
 
-    match error.print() {
-        Ok(()) if is_help_or_version(error) => Exit::Passed,
-        _ => Exit::BadCommandLine,
+    let was_printed = error.print().is_ok();
+    if was_printed && is_help_or_version(error) {
+        Exit::Passed
+    } else {
+        Exit::BadCommandLine
     }
 }
 
 /// Warns if the value of `--loglevel` is invalid, as kinder does. The flag has no other effect.
-fn check_log_level(level: &str) {
+fn warn_of_invalid_log_level(level: &str) {
     if !LOG_LEVELS.contains(&level.to_ascii_lowercase().as_str()) {
         stderr::warn(format!(
             "invalid log level {level:?}; valid: {}",
@@ -127,10 +129,10 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
             rounds,
             compare,
         } => match dir {
-            // Without a run's folder, clap has required `--rounds`, which names files with the results of repeated cases.
-            None => report::print_ledger_table(&rounds),
             Some(dir) if issue => report::print_issue(&dir),
             Some(dir) => report::rebuild_report(&dir, compare.as_deref()),
+            // Without a run's folder, clap requires `--rounds`.
+            None => report::print_ledger_table(&rounds),
         },
         Command::Explain(args) => explain::explain(&args),
         Command::Watch(args) => watch::watch(&args).await,

@@ -51,19 +51,34 @@ fn title(plan: &Plan) -> String {
 
 /// Appends the lines about the cluster to `text`: versions, nodes, and the settings that differ from the defaults.
 fn write_cluster(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
-    let _ = writeln!(
-        text,
-        "  {}",
-        describe_versions(plan, nodes.image.as_deref())
-    );
+    write_software(plan, nodes, text);
+    let _ = writeln!(text, "  nodes: {}", container_names(&plan.topology));
+    write_cluster_settings(plan, text);
+    write_kubeadm_configuration(plan, text);
+    for settings in &plan.cluster.nodes {
+        write_node_settings(settings, text);
+    }
+    if let Some(load) = describe_load(&plan.load) {
+        let _ = writeln!(text, "  load: {load}");
+    }
+    write_disabled_invariants(plan, text);
+}
+
+/// Appends the planned versions to `text`, and the images and programs that the command line names.
+fn write_software(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
+    let versions = describe_versions(plan, nodes.image.as_deref());
+    let _ = writeln!(text, "  {versions}");
+
     if let Some(image) = &nodes.upgrade_image {
         let _ = writeln!(text, "  upgrade image: {image}");
     }
     for (program, path) in nodes.replaced_programs() {
         let _ = writeln!(text, "  {program}: {}", path.display());
     }
-    let _ = writeln!(text, "  nodes: {}", container_names(&plan.topology));
+}
 
+/// Appends the fast mode, etcd's flags and the network to `text`, if they differ from the defaults.
+fn write_cluster_settings(plan: &Plan, text: &mut String) {
     if plan.cluster.fast {
         let _ = writeln!(text, "  fast: {FAST_MODE_SUMMARY}");
     }
@@ -75,33 +90,33 @@ fn write_cluster(plan: &Plan, nodes: &NodeOptions, text: &mut String) {
     if let Some(network) = describe_network(&plan.topology) {
         let _ = writeln!(text, "  network: {network}");
     }
+}
+
+/// Appends to `text` how the user's configuration file is adapted, and what the workflow changes in kubeadm's
+/// configuration.
+fn write_kubeadm_configuration(plan: &Plan, text: &mut String) {
     if let Some(report) = &plan.config {
-        let _ = writeln!(
-            text,
-            "  {}",
-            describe_changes(report).trim_end().replace('\n', "\n  ")
-        );
+        let indented = describe_changes(report).trim_end().replace('\n', "\n  ");
+        let _ = writeln!(text, "  {indented}");
     }
     write_documents(
         "kubeadm's configuration",
         plan.cluster.kubeadm.as_deref(),
         text,
     );
-    for settings in &plan.cluster.nodes {
-        write_node_settings(settings, text);
+}
+
+fn write_disabled_invariants(plan: &Plan, text: &mut String) {
+    let disabled = &plan.invariants.off;
+    if disabled.is_empty() {
+        return;
     }
-    if let Some(load) = describe_load(&plan.load) {
-        let _ = writeln!(text, "  load: {load}");
-    }
-    if !plan.invariants.off.is_empty() {
-        let titles: Vec<String> = plan
-            .invariants
-            .off
-            .iter()
-            .map(|invariant| invariant.check_id().to_string())
-            .collect();
-        let _ = writeln!(text, "  not judged: {}", titles.join(", "));
-    }
+
+    let titles: Vec<String> = disabled
+        .iter()
+        .map(|invariant| invariant.check_id().to_string())
+        .collect();
+    let _ = writeln!(text, "  not judged: {}", titles.join(", "));
 }
 
 /// Describes the cluster's IP family, its endpoint, and whether the nodes have a second interface. Returns `None` if
@@ -139,15 +154,18 @@ fn write_documents(subject: &str, documents: Option<&str>, text: &mut String) {
 /// documents. The values of variables and the contents of files are left out, because they may be secret.
 fn write_node_settings(settings: &NodeSettings, text: &mut String) {
     let mut parts = Vec::new();
-    parts.extend(
-        settings
-            .hostname
-            .iter()
-            .map(|name| format!("host name {name}")),
-    );
-    parts.extend(settings.env.0.iter().map(|(name, _)| format!("${name}")));
-    parts.extend(settings.files.0.iter().map(|(path, _)| path.clone()));
-    parts.extend(settings.mounts.iter().map(|mount| format!("mount {mount}")));
+    if let Some(name) = &settings.hostname {
+        parts.push(format!("host name {name}"));
+    }
+    for (variable, _value) in &settings.env.0 {
+        parts.push(format!("${variable}"));
+    }
+    for (path, _contents) in &settings.files.0 {
+        parts.push(path.clone());
+    }
+    for mount in &settings.mounts {
+        parts.push(format!("mount {mount}"));
+    }
 
     let nodes = &settings.nodes;
     if !parts.is_empty() {
@@ -160,15 +178,15 @@ fn write_node_settings(settings: &NodeSettings, text: &mut String) {
     );
 }
 
-/// One line with the planned versions of Kubernetes and etcd, the image, and kubeadm's discovery mode. `image_flag` is the value of
-/// `--image`, which replaces the workflow's image.
+/// Describes what the cluster runs, as in `Kubernetes v1.37, etcd 3.6.5, discovery by token`. `image_flag` is the value
+/// of `--image`, which replaces the workflow's image.
 fn describe_versions(plan: &Plan, image_flag: Option<&str>) -> String {
     let spec = &plan.cluster;
     let image = match image_flag.or(spec.image.as_deref()) {
         Some(name) => format!(", image {name}"),
         None => String::new(),
     };
-    if plan.topology.etcd_only.is_some() {
+    if plan.topology.is_etcd_only() {
         let version = spec
             .etcd
             .version
@@ -267,7 +285,7 @@ fn write_task(task: &Task, indent: &str, text: &mut String) {
 }
 
 fn describe_task_options(task: &Task) -> String {
-    let mut text = format!("at most {}", human_duration(task.timeout.0));
+    let mut text = format!("at most {}", human_duration(task.timeout.duration()));
     if task.force {
         text += ", also after a failure";
     }

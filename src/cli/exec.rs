@@ -7,6 +7,7 @@ use anyhow::bail;
 
 use super::args::ExecArgs;
 use super::connect::attach_cluster;
+use super::exec_interactive::UNKNOWN_EXIT_CODE;
 use super::select_nodes::{SelectedNodes, select_container_without_agent, select_nodes};
 use super::{
     CommandResult, EnvironmentError, Exit, InvokedAs, OutputError, Signals, UsageError,
@@ -34,8 +35,8 @@ pub(super) async fn exec(args: &ExecArgs, invoked_as: InvokedAs) -> CommandResul
     if result.as_ref().is_err_and(is_broken_output_pipe) {
         return Ok(Exit::Unexpected);
     }
-    let exit = signals.apply_to_result(result)?;
-    Ok(signals.apply_to_exit(exit))
+    let exit = signals.override_error_if_stopped(result)?;
+    Ok(signals.override_exit_if_stopped(exit))
 }
 
 fn is_broken_output_pipe(error: &anyhow::Error) -> bool {
@@ -98,8 +99,8 @@ fn only_node<'a>(nodes: &'a SelectedNodes, selector: &str) -> anyhow::Result<&'a
     Ok(&nodes.running[0])
 }
 
-/// Runs the command in one running node after the other, and prints an error for each selected node that does not run. The result
-/// is the first exit code other than 0. Called as `kinder`, it stops at that node.
+/// Runs the command in one running node after the other, and prints an error for each selected node that does not run.
+/// Returns the first exit code other than 0. Under the name `kinder`, the nodes after that failure are skipped.
 async fn run_in_each_node(
     nodes: &SelectedNodes,
     command: &[String],
@@ -110,11 +111,13 @@ async fn run_in_each_node(
         stderr::print(&format!("error: {node}"));
     }
 
+    let has_several_nodes = nodes.running.len() > 1;
     let mut overall_code = 0;
     for node in &nodes.running {
-        if nodes.running.len() > 1 {
+        if has_several_nodes {
             stderr::print(&format!("# {}", node.name));
         }
+
         let code = run_in_node(node, command, stop).await?;
         if overall_code == 0 {
             overall_code = code;
@@ -163,14 +166,16 @@ async fn run_in_node(node: &Node, command: &[String], stop: &Stop) -> anyhow::Re
     Ok(KILLED_EXIT_CODE)
 }
 
-/// The exit code that a shell reports for a program that has exited with `code`, or was ended by `signal`. 1 if neither is known.
+/// The exit code that a shell reports for a program that has exited with `code`, or was ended by `signal`.
 fn shell_exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
-    let code = match (code, signal) {
-        (Some(code), _) => code,
-        (None, Some(signal)) => SIGNAL_EXIT_CODE_BASE + signal,
-        (None, None) => 1,
+    let code = if let Some(code) = code {
+        code
+    } else if let Some(signal) = signal {
+        SIGNAL_EXIT_CODE_BASE + signal
+    } else {
+        return UNKNOWN_EXIT_CODE;
     };
-    u8::try_from(code).unwrap_or(1)
+    u8::try_from(code).unwrap_or(UNKNOWN_EXIT_CODE)
 }
 
 #[cfg(test)]

@@ -16,11 +16,11 @@ use super::args::ExecArgs;
 use super::{OutputError, stdout};
 use crate::engine::docker::{DockerEngine, TerminalSize};
 use crate::engine::timeouts::{QUERY_TIMEOUT, call_with_timeout};
-use crate::engine::{ContainerEngine, Exec, ExecOutputStream, OutputChunk};
+use crate::engine::{ContainerEngine, EngineError, Exec, ExecOutputStream, OutputChunk};
 use crate::sys::stop::Stop;
 
-/// Stands in for the exit code of a command if the engine does not report a valid one.
-const UNKNOWN_EXIT_CODE: u8 = 1;
+/// Stands in for the exit code of a command if no valid one is reported.
+pub(super) const UNKNOWN_EXIT_CODE: u8 = 1;
 
 /// Makes the terminal pass every key on, such as Ctrl-C, until this is dropped.
 struct RawMode {
@@ -57,20 +57,12 @@ pub(super) async fn run_interactively(
     };
 
     let engine = Arc::new(DockerEngine::connect().await?);
-    let env_assignments = env
-        .into_iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect();
-    let starting = engine.start_exec(container, &args.command, env_assignments, args.tty);
-    let Exec { id, input, output } = call_with_timeout(
-        QUERY_TIMEOUT,
-        "run a command in container",
-        container,
-        starting,
-    )
-    .await?;
+    let Exec { id, input, output } = start_command(&engine, container, args, env).await?;
 
-    let _raw_mode = terminal_settings.map(RawMode::enable).transpose()?;
+    let _raw_mode = match terminal_settings {
+        Some(settings) => Some(RawMode::enable(settings)?),
+        None => None,
+    };
     let mut background_tasks = JoinSet::new();
     background_tasks.spawn(forward_input(input));
     if args.tty {
@@ -78,6 +70,26 @@ pub(super) async fn run_interactively(
         background_tasks.spawn(forward_terminal_size(engine.clone(), id.clone(), resizes));
     }
     forward_output(engine.as_ref(), &id, output, container, stop).await
+}
+
+async fn start_command(
+    engine: &DockerEngine,
+    container: &str,
+    args: &ExecArgs,
+    env: BTreeMap<String, String>,
+) -> Result<Exec, EngineError> {
+    let env_assignments = env
+        .into_iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    let starting = engine.start_exec(container, &args.command, env_assignments, args.tty);
+    call_with_timeout(
+        QUERY_TIMEOUT,
+        "run a command in container",
+        container,
+        starting,
+    )
+    .await
 }
 
 async fn forward_input(mut input: impl AsyncWrite + Unpin) {
@@ -116,8 +128,8 @@ pub(super) async fn forward_output(
         stdout::forward(pipe, &bytes).map_err(OutputError)?;
     }
 
-    let code = runtime.exec_exit_code(exec_id).await?;
-    Ok(code
-        .and_then(|code| u8::try_from(code).ok())
-        .unwrap_or(UNKNOWN_EXIT_CODE))
+    match runtime.exec_exit_code(exec_id).await? {
+        Some(code) => Ok(u8::try_from(code).unwrap_or(UNKNOWN_EXIT_CODE)),
+        None => Ok(UNKNOWN_EXIT_CODE),
+    }
 }

@@ -136,7 +136,8 @@ impl<E: Into<anyhow::Error>> From<E> for Failure {
 /// The error's message after `prefix`, followed by a `caused by:` line for each cause that the text does not contain already.
 pub(super) fn describe_error(prefix: &str, error: &anyhow::Error) -> String {
     let mut text = format!("{prefix}{error}");
-    for cause in error.chain().skip(1).map(ToString::to_string) {
+    let causes = error.chain().skip(1);
+    for cause in causes.map(ToString::to_string) {
         if !text.contains(&cause) {
             let _ = write!(text, "\n  caused by: {cause}");
         }
@@ -176,7 +177,6 @@ fn classify(error: &anyhow::Error) -> Exit {
     if let Some(qualify_error) = error.downcast_ref::<QualifyError>() {
         return classify_qualify_error(qualify_error);
     }
-
     if let Some(pods_error) = error.downcast_ref::<PodsError>() {
         return classify_pods_error(pods_error);
     }
@@ -228,12 +228,9 @@ fn classify_setup_error(error: &SetupError) -> Exit {
 
 fn classify_pods_error(error: &PodsError) -> Exit {
     match error {
-        PodsError::BadTemplate(_)
-        | PodsError::AbsolutePath(_)
-        | PodsError::FailedInPod { exit_code: 3, .. } => Exit::BadFile,
-        PodsError::OtherInputs(_) | PodsError::FailedInPod { exit_code: 2, .. } => {
-            Exit::BadCommandLine
-        }
+        PodsError::BadTemplate(_) | PodsError::AbsolutePath(_) => Exit::BadFile,
+        PodsError::OtherInputs(_) => Exit::BadCommandLine,
+        PodsError::FailedInPod { exit_code, .. } => classify_exit_code_of_pod(*exit_code),
         PodsError::NoKubectl(_)
         | PodsError::NoContext(_)
         | PodsError::Unreachable(_)
@@ -242,10 +239,20 @@ fn classify_pods_error(error: &PodsError) -> Exit {
         | PodsError::InboxInUse(_)
         | PodsError::CannotStart { .. }
         | PodsError::OtherVersion { .. }
-        | PodsError::FailedInPod { .. }
         | PodsError::ConnectionLost { .. }
         | PodsError::UnusableResult(_)
         | PodsError::File { .. } => Exit::BadEnvironment,
+    }
+}
+
+/// A pod runs the user's command line with the user's files, so a mistake in those is reported as it would be here.
+fn classify_exit_code_of_pod(exit_code: u8) -> Exit {
+    if exit_code == Exit::BadCommandLine.code() {
+        Exit::BadCommandLine
+    } else if exit_code == Exit::BadFile.code() {
+        Exit::BadFile
+    } else {
+        Exit::BadEnvironment
     }
 }
 

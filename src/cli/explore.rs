@@ -24,7 +24,7 @@ use crate::explore::{
 use crate::image::ImageProvider;
 use crate::image::version::VersionRequest;
 use crate::plan::{Plan, PlanOptions};
-use crate::pods::{RunIdentity, collect_into_folder};
+use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::runner::{
     ARTIFACTS_ROOT, ConnectedEngine, LoadError, NodeOptions, base_plan_options,
     check_replaced_programs, describe_node_image, load_workflows,
@@ -138,60 +138,86 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
         return explore_on_pods(args, &first_job, &nodes).await;
     }
     print_config_changes(&[&first_job.tested.plan]);
+    explore_here(args, &first_job, nodes, placement).await
+}
 
+/// Runs the search with the container engine of this machine, with `--jobs` in several clusters at a time.
+async fn explore_here(
+    args: &ExploreArgs,
+    first_job: &LoadedJob,
+    nodes: NodeOptions,
+    placement: Placement,
+) -> CommandResult {
     let signals = Signals::listen();
-    let engine = signals.apply_to_result(signals.connect_engine().await)?;
-    let fingerprint = fingerprint(
-        &first_job.tested.subjects[0],
-        &nodes,
-        Some(&engine),
-        &signals,
-    )
-    .await;
-    let fingerprint = signals.apply_to_result(fingerprint)?;
+    let engine = signals.override_error_if_stopped(signals.connect_engine().await)?;
+    let subject = first_job.tested.main_subject();
+    let fingerprint = compute_fingerprint(subject, &nodes, Some(&engine), &signals).await;
+    let fingerprint = signals.override_error_if_stopped(fingerprint)?;
 
-    // Each of the `--jobs` is planned separately, because it needs its own cluster name and subnet.
     let job_count = args
         .placement
         .job_count(&engine.info, [&first_job.tested.plan.topology]);
-    let mut jobs = Vec::new();
-    for _ in 0..job_count {
-        jobs.push(args.load_job(&placement, &jobs).await?);
-    }
+    let jobs = args.load_jobs(&placement, job_count).await?;
     let part = placement.part().unwrap_or(Part::WHOLE);
     let is_in_pod = placement.outbox().is_some();
     let folder = open_folder(args, &fingerprint, placement)?;
 
-    let runner_with = |nodes| LocalRunner {
-        engine: &engine,
+    let runner = local_runner(nodes, &engine, &folder, &signals);
+    // The version of `--against` runs as released, without the user's kubeadm or image.
+    let release_runner = local_runner(NodeOptions::default(), &engine, &folder, &signals);
+    let mut job_options = Vec::new();
+    for (index, job) in jobs.iter().enumerate() {
+        job_options.push(SearchOptions {
+            part: part.subdivide(index, job_count),
+            ..args.search_options(job, &runner, &release_runner, &signals)
+        });
+    }
+
+    let exit = list_or_search(args, &job_options, folder, is_in_pod, &signals).await?;
+    Ok(signals.override_exit_if_stopped(exit))
+}
+
+/// Creates a runner for trials on this machine, which appends their results to the ledger in `folder`.
+fn local_runner<'a>(
+    nodes: NodeOptions,
+    engine: &'a ConnectedEngine,
+    folder: &SearchFolder,
+    signals: &'a Signals,
+) -> LocalRunner<'a> {
+    LocalRunner {
+        engine,
         frontend: &CliFrontend,
         nodes,
         ledger: folder.path().join("rounds.jsonl"),
         stop: &signals.stop,
         exit_code: |conclusion| Exit::from(conclusion).code(),
-    };
-    let runner = runner_with(nodes);
-    // The version of `--against` runs as released, without the user's kubeadm or image.
-    let release_runner = runner_with(NodeOptions::default());
-    let options_of = |(index, job)| SearchOptions {
-        part: part.subdivide(index, jobs.len()),
-        ..args.search_options(job, &runner, &release_runner, &signals)
-    };
-    let job_options: Vec<SearchOptions<'_>> = jobs.iter().enumerate().map(options_of).collect();
-    let (first_job_options, other_job_options) = (&job_options[0], &job_options[1..]);
-    let mut search = Search::new(first_job_options, folder);
-    let exit = if args.list {
-        let points = signals.apply_to_result(search.list().await)?;
-        print_points(&points, args.output)?
-    } else {
-        // In a pod, the process that started the Job has already reopened the trials.
-        if !is_in_pod {
-            search.reopen_undecided_trials()?;
-        }
-        let result = search.run_with_jobs(other_job_options).await;
-        print_summary(&signals.apply_to_result(result)?)
-    };
-    Ok(signals.apply_to_exit(exit))
+    }
+}
+
+/// With `--list`, prints the points at which kubeadm can be disturbed. Otherwise runs the search, and prints its
+/// summary. `job_options` has one entry for each of the `--jobs`.
+async fn list_or_search<'a>(
+    args: &ExploreArgs,
+    job_options: &'a [SearchOptions<'a>],
+    folder: SearchFolder,
+    is_in_pod: bool,
+    signals: &Signals,
+) -> CommandResult {
+    let first_job = &job_options[0];
+    let other_jobs = &job_options[1..];
+
+    let mut search = Search::new(first_job, folder);
+    if args.list {
+        let points = signals.override_error_if_stopped(search.list().await)?;
+        return print_points(&points, args.output);
+    }
+
+    // In a pod, the process that started the Job has already reopened the trials.
+    if !is_in_pod {
+        search.reopen_undecided_trials()?;
+    }
+    let result = signals.override_error_if_stopped(search.run_with_jobs(other_jobs).await)?;
+    Ok(print_summary(&result))
 }
 
 /// Opens the folder that holds the journal and the results of the search with this fingerprint. In a pod, the folder
@@ -217,23 +243,18 @@ async fn explore_on_pods(
     job: &LoadedJob,
     nodes: &NodeOptions,
 ) -> CommandResult {
-    let options = args.plan_options(args.kubernetes.as_deref())?;
-    let workflows = load_workflows(&[args.workflow()?], &options)?;
-    let inputs = files_needed_by(&workflows, nodes, &options)?;
-    let identity = RunIdentity {
-        run_id: random::run_id()?,
-        // A search does not use this seed: all its trials run with a fixed one.
-        seed: 0,
-    };
-    let request = args.placement.pods_request(inputs, MAX_PARTS, identity)?;
+    let request = request_pods(args, nodes)?;
     if args.dry_run {
         return stdout::print_yaml(&request.to_manifest()?);
     }
 
     let signals = Signals::listen();
-    let fingerprint = fingerprint(&job.tested.subjects[0], nodes, None, &signals).await?;
+    let local_engine = None;
+    let fingerprint =
+        compute_fingerprint(job.tested.main_subject(), nodes, local_engine, &signals).await?;
     let path = args.folder(&fingerprint);
     args.placement.check_inputs_stay_unchanged(&path, None)?;
+
     let runner = RemoteRunner {
         nodes: nodes.clone(),
     };
@@ -247,19 +268,30 @@ async fn explore_on_pods(
     let mut search = Search::new(&search_options, SearchFolder::open(&path, &fingerprint)?);
     search.reopen_undecided_trials()?;
 
-    let collected = signals
-        .apply_to_result(collect_into_folder(request, &path, &mut search, &signals.stop).await)?;
+    let result = collect_into_folder(request, &path, &mut search, &signals.stop).await;
+    let collected = signals.override_error_if_stopped(result)?;
     let exit = print_summary(&search.conclude()?);
 
     // If a pod has reported a failure although there is no new finding, the task has failed there without any fault.
     let has_new_finding = exit == Exit::Failed;
     if !has_new_finding && let Some(output) = collected.output_of_failure {
-        return Err(Exit::Failed.because(anyhow!(
-            "the search has failed in a pod:
-{output}"
-        )));
+        let error = anyhow!("the search has failed in a pod:\n{output}");
+        return Err(Exit::Failed.because(error));
     }
-    Ok(signals.apply_to_exit(exit))
+    Ok(signals.override_exit_if_stopped(exit))
+}
+
+/// Describes the Kubernetes Job that runs the search, with the files that its pods need.
+fn request_pods(args: &ExploreArgs, nodes: &NodeOptions) -> Result<JobRequest, Failure> {
+    let options = args.plan_options(args.kubernetes.as_deref())?;
+    let workflows = load_workflows(&[args.workflow()?], &options)?;
+    let inputs = files_needed_by(&workflows, nodes, &options)?;
+    let identity = RunIdentity {
+        run_id: random::run_id()?,
+        // A search does not use this seed: all its trials run with a fixed one.
+        seed: 0,
+    };
+    args.placement.pods_request(inputs, MAX_PARTS, identity)
 }
 
 /// What one of `--jobs` explores, in clusters of its own name.
@@ -275,6 +307,13 @@ struct LoadedVersion {
     subjects: Vec<Subject>,
 }
 
+impl LoadedVersion {
+    /// The task that the user has asked for. The other subjects are variants of it.
+    fn main_subject(&self) -> &Subject {
+        &self.subjects[0]
+    }
+}
+
 impl ExploreArgs {
     /// Returns the name of the explored task: that of `--task`, or else the kubeadm command, whose example workflow
     /// has a task of the same name.
@@ -284,13 +323,14 @@ impl ExploreArgs {
 
     /// Refuses a version that is set twice, and an `--against` that would compare a release with itself.
     fn check_versions(&self) -> Result<(), UsageError> {
-        let sets_variable = self.vars.vars.iter().any(|(name, _)| name == VERSION_VAR);
-        if self.kubernetes.is_some() && sets_variable {
+        if self.kubernetes.is_some() && has_variable(&self.vars.vars, VERSION_VAR) {
             return Err(UsageError(format!(
                 "VERSION and --var {VERSION_VAR} both set the version; remove one"
             )));
         }
-        if self.against.is_some() && self.against == self.kubernetes && !self.has_own_build() {
+
+        let compares_with_same_version = self.against.is_some() && self.against == self.kubernetes;
+        if compares_with_same_version && !self.has_own_build() {
             let message = "--against names the explored version; name another one, or your own build with --kubeadm or --image";
             return Err(UsageError(message.to_owned()));
         }
@@ -301,8 +341,8 @@ impl ExploreArgs {
     fn check_placement_flags(&self) -> Result<(), UsageError> {
         if self.placement.part.is_some() || !self.placement.durations.is_empty() {
             return Err(UsageError(
-"--part and --durations are for `run` and `qualify`; share a search with --jobs or --on".to_owned(),
-));
+                "--part and --durations are for `run` and `qualify`; share a search with --jobs or --on".to_owned(),
+            ));
         }
         self.placement
             .check_image_is_pinned(self.image.as_deref())?;
@@ -350,48 +390,77 @@ impl ExploreArgs {
         release_runner: &'a dyn CaseRunner,
         signals: &'a Signals,
     ) -> SearchOptions<'a> {
-        let other_version = self.against.clone().zip(job.against.as_ref());
+        let mut other_version = None;
+        if let Some(version) = &self.against
+            && let Some(loaded) = &job.against
+        {
+            other_version = Some(OtherVersion {
+                version: version.clone(),
+                subjects: &loaded.subjects,
+                runner: release_runner,
+            });
+        }
+
         SearchOptions {
             subjects: &job.tested.subjects,
             is_deep: self.deep,
             is_own_build: self.has_own_build(),
-            budget: self.budget.0,
+            budget: self.budget.duration(),
             runner,
-            other_version: other_version.map(|(version, loaded)| OtherVersion {
-                version,
-                subjects: &loaded.subjects,
-                runner: release_runner,
-            }),
+            other_version,
             part: Part::WHOLE,
             stop: &signals.stop,
             show: &stderr::print,
         }
     }
 
-    /// Plans the workflow for one of the `--jobs`, with the explored version and with that of `--against`. The job's
-    /// cluster gets a name and a subnet that differ from those of `earlier_jobs`.
+    /// Plans the workflow once for each of the `--jobs`, because each job needs its own cluster name and subnet.
+    async fn load_jobs(
+        &self,
+        placement: &Placement,
+        job_count: usize,
+    ) -> Result<Vec<LoadedJob>, Failure> {
+        let mut jobs = Vec::new();
+        for _ in 0..job_count {
+            jobs.push(self.load_job(placement, &jobs).await?);
+        }
+        Ok(jobs)
+    }
+
+    /// Plans the workflow for one of the `--jobs`, with the explored version and with that of `--against`.
     async fn load_job(
         &self,
         placement: &Placement,
         earlier_jobs: &[LoadedJob],
     ) -> Result<LoadedJob, Failure> {
-        let options_for = |version| {
-            let mut options = self.plan_options(version)?;
-            let earlier_plans = earlier_jobs.iter().map(|job| &job.tested.plan);
-            let base_name = self.name.as_deref().unwrap_or(CLUSTER_NAME);
-            let job_index = earlier_jobs.len();
-            placement.adapt_to_job(&mut options, Some(base_name), job_index, earlier_plans);
-            Ok::<_, Failure>(options)
-        };
+        let options =
+            self.plan_options_for_job(self.kubernetes.as_deref(), placement, earlier_jobs)?;
+        let tested = self.load_version(options).await?;
 
-        let tested = self
-            .load_version(options_for(self.kubernetes.as_deref())?)
-            .await?;
         let against = match &self.against {
-            Some(version) => Some(self.load_version(options_for(Some(version))?).await?),
+            Some(version) => {
+                let options = self.plan_options_for_job(Some(version), placement, earlier_jobs)?;
+                Some(self.load_version(options).await?)
+            }
             None => None,
         };
         Ok(LoadedJob { tested, against })
+    }
+
+    /// Like [`Self::plan_options`], but the cluster gets a name and a subnet that differ from those of `earlier_jobs`.
+    fn plan_options_for_job(
+        &self,
+        version: Option<&str>,
+        placement: &Placement,
+        earlier_jobs: &[LoadedJob],
+    ) -> Result<PlanOptions, Failure> {
+        let base_name = self.name.as_deref().unwrap_or(CLUSTER_NAME);
+        let job_index = earlier_jobs.len();
+        let earlier_plans = earlier_jobs.iter().map(|job| &job.tested.plan);
+
+        let mut options = self.plan_options(version)?;
+        placement.adapt_to_job(&mut options, Some(base_name), job_index, earlier_plans);
+        Ok(options)
     }
 
     /// Plans the workflow with these options, and picks out the task to explore. A deep search of `join` also
@@ -413,31 +482,33 @@ impl ExploreArgs {
         Ok(LoadedVersion { plan, subjects })
     }
 
-    /// Builds the options for planning the workflow. A given `version` becomes the workflow's variable for the
-    /// version of Kubernetes. An upgrade then starts from the previous minor version, unless the user has chosen
-    /// where it starts.
+    /// Builds the options for planning the workflow with this `version` of Kubernetes, or else with its own.
     fn plan_options(&self, version: Option<&str>) -> Result<PlanOptions, Failure> {
-        let mut vars = self.vars.vars.clone();
-        if let Some(version) = version {
-            vars.retain(|(name, _)| name != VERSION_VAR);
-            vars.push((VERSION_VAR.to_owned(), version.to_owned()));
-
-            let needs_old_version =
-                self.target == "upgrade" && !vars.iter().any(|(name, _)| name == OLD_VERSION_VAR);
-            if needs_old_version && let Some(minor) = kubernetes_minor(version) {
-                vars.push((
-                    OLD_VERSION_VAR.to_owned(),
-                    format!("v1.{}", minor.saturating_sub(1)),
-                ));
-            }
-        }
-
+        let vars = match version {
+            Some(version) => self.variables_with_version(version),
+            None => self.vars.vars.clone(),
+        };
         Ok(PlanOptions {
             cluster_name: self.name.clone(),
             cluster: self.cluster.load()?,
             cases: self.case.iter().cloned().collect(),
             ..base_plan_options(&vars)
         })
+    }
+
+    /// Returns the variables of `--var`, with the version of Kubernetes set to `version`.
+    fn variables_with_version(&self, version: &str) -> Vec<(String, String)> {
+        let mut vars = self.vars.vars.clone();
+        vars.retain(|(name, _value)| name != VERSION_VAR);
+        vars.push((VERSION_VAR.to_owned(), version.to_owned()));
+
+        // By default, an upgrade to v1.37 starts from v1.36.
+        let needs_old_version = self.target == "upgrade" && !has_variable(&vars, OLD_VERSION_VAR);
+        if needs_old_version && let Some(minor) = kubernetes_minor(version) {
+            let old_version = format!("v1.{}", minor.saturating_sub(1));
+            vars.push((OLD_VERSION_VAR.to_owned(), old_version));
+        }
+        vars
     }
 
     /// Plans the one case of the workflow that is explored. Fails if the workflow has several cases, and `--case`
@@ -447,27 +518,28 @@ impl ExploreArgs {
             cases: options.cases.clone(),
             partition: None,
         };
-        let plans = load_selected_cases(&[workflow.to_owned()], options, &selection)
+        let mut plans = load_selected_cases(&[workflow.to_owned()], options, &selection)
             .map_err(|error| self.explain_missing_version_variable(error))?;
-        match <[Plan; 1]>::try_from(plans) {
-            Ok([plan]) => Ok(plan),
-            Err(plans) => Err(UsageError(format!(
+
+        if plans.len() != 1 {
+            let message = format!(
                 "{0} has {1} cases; select one with --case, as `joinder run {0} --list` shows them",
                 self.target,
                 plans.len()
-            ))
-            .into()),
+            );
+            return Err(UsageError(message).into());
         }
+        Ok(plans.remove(0))
     }
 
     /// If loading has failed because the workflow lacks the variable that `VERSION` or `--against` sets, replaces the error
     /// by one that says how to add it. Other errors are returned unchanged.
     fn explain_missing_version_variable(&self, error: anyhow::Error) -> anyhow::Error {
         let sets_version = self.kubernetes.is_some() || self.against.is_some();
-        let lacks_variable = matches!(
-        error.downcast_ref(),
-        Some(LoadError::UnknownVariable { name, .. }) if name == VERSION_VAR
-        );
+        let lacks_variable = match error.downcast_ref() {
+            Some(LoadError::UnknownVariable { name, .. }) => name == VERSION_VAR,
+            _ => false,
+        };
         if !sets_version || !lacks_variable {
             return error;
         }
@@ -486,7 +558,7 @@ impl ExploreArgs {
             kubeadm: self.kubeadm.clone(),
             ..NodeOptions::default()
         };
-        if tested.subjects[0].is_upgrade() {
+        if tested.main_subject().is_upgrade() {
             if self.kubeadm.is_some() {
                 let message = "an upgrade runs the kubeadm of the new node image, not that of --kubeadm; build an image with it, and name that with --image";
                 return Err(UsageError(message.to_owned()).into());
@@ -503,20 +575,26 @@ impl ExploreArgs {
     /// Returns the folder of the search: that of `--artifacts`, or else one that is named after the task and the
     /// start of the fingerprint, so that the same search finds its folder again.
     fn folder(&self, fingerprint: &str) -> PathBuf {
-        self.artifacts.clone().unwrap_or_else(|| {
-            let task = self
-                .task_name()
-                .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
-            Path::new(ARTIFACTS_ROOT).join(format!("explore-{task:.40}-{fingerprint:.8}"))
-        })
+        if let Some(folder) = &self.artifacts {
+            return folder.clone();
+        }
+
+        let task = self
+            .task_name()
+            .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+        Path::new(ARTIFACTS_ROOT).join(format!("explore-{task:.40}-{fingerprint:.8}"))
     }
+}
+
+fn has_variable(vars: &[(String, String)], wanted: &str) -> bool {
+    vars.iter().any(|(name, _value)| name == wanted)
 }
 
 /// Computes a hash that identifies a search, from the explored task and the user's kubeadm and node image. It uses
 /// their contents, so it also changes if one of them is rebuilt under the same name.
 ///
 /// `engine` is `None` if the search runs in pods.
-async fn fingerprint(
+async fn compute_fingerprint(
     subject: &Subject,
     nodes: &NodeOptions,
     engine: Option<&ConnectedEngine>,
@@ -528,17 +606,26 @@ async fn fingerprint(
         hasher.update(program.with_context(|| format!("cannot read {}", path.display()))?);
     }
     if let Some(name) = nodes.image.as_ref().or(nodes.upgrade_image.as_ref()) {
-        let Some(engine) = engine else {
-            // Only the pods can inspect the image. Its name is enough, because `--on` requires a name with a digest.
-            hasher.update(name);
-            return Ok(format!("{:x}", hasher.finalize()));
-        };
-        let provider = ImageProvider::new(engine.runtime.as_ref(), &signals.stop, &stderr::print)?;
-        let image = provider.named_image(name).await?;
-        let description = describe_node_image(&image, name, &provider).await?;
-        hasher.update(json!(description).to_string());
+        hasher.update(identify_image(name, engine, signals).await?);
     }
     Ok(format!("{:x}", hasher.finalize()))
+}
+
+/// Returns a text that changes if the node image `name` is rebuilt. `engine` is `None` if the search runs in pods.
+async fn identify_image(
+    name: &str,
+    engine: Option<&ConnectedEngine>,
+    signals: &Signals,
+) -> anyhow::Result<String> {
+    let Some(engine) = engine else {
+        // Only the pods can inspect the image. Its name is enough, because `--on` requires a name with a digest.
+        return Ok(name.to_owned());
+    };
+
+    let provider = ImageProvider::new(engine.runtime.as_ref(), &signals.stop, &stderr::print)?;
+    let image = provider.named_image(name).await?;
+    let description = describe_node_image(&image, name, &provider).await?;
+    Ok(json!(description).to_string())
 }
 
 fn print_points(points: &[ListedPoint], format: Option<OutputFormat>) -> CommandResult {

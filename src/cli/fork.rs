@@ -73,7 +73,7 @@ pub(super) async fn save(args: &SaveArgs) -> CommandResult {
     let result = saved
         .write(&cluster, runtime.as_ref(), unfinished.path(), &signals.stop)
         .await;
-    signals.apply_to_result(result)?;
+    signals.override_error_if_stopped(result)?;
     std::fs::rename(&unfinished, &args.dir).with_context(|| format!("cannot create {dir}"))?;
 
     stderr::print(&format!(
@@ -130,7 +130,8 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
         events: &Bus::new(),
         stop: &signals.stop,
     };
-    let api_ready_at = signals.apply_to_result(start_or_remove_fork(&saved, &options).await)?;
+    let result = start_or_remove_fork(&saved, &options).await;
+    let api_ready_at = signals.override_error_if_stopped(result)?;
 
     stderr::print(&format!(
         "the fork is ready after {}; its API answered after {}",

@@ -10,7 +10,7 @@ pub(super) async fn collect_garbage() -> CommandResult {
     let runtime = signals.connect_runtime().await?;
     let result =
         cluster::collect_garbage(runtime.as_ref(), REMOVAL_TIMEOUT, &signals.stop.hard).await;
-    let report = signals.apply_to_result(result)?;
+    let report = signals.override_error_if_stopped(result)?;
 
     stderr::print(&describe_report(&report));
     Ok(stderr::report_leftovers(&report.left))

@@ -160,21 +160,26 @@ pub(super) fn print_examples(format: OutputFormat) -> CommandResult {
 /// Plans each example workflow, to find out which images it needs that are not published.
 fn load_examples() -> anyhow::Result<Vec<Example>> {
     let published = PublishedImages::load()?;
-    let request = base_plan_options(&[]);
+    let options = base_plan_options(&[]);
 
-    let mut loaded = Vec::new();
+    let mut examples = Vec::new();
     for PackedFile { name, text } in list_examples() {
-        let summary = text.lines().find_map(|line| line.strip_prefix("summary: "));
-        let files = load_workflows(&[name.clone().into()], &request)?;
+        let files = load_workflows(&[name.clone().into()], &options)?;
         let plans = files.iter().flat_map(|file| &file.contents.plans);
 
-        loaded.push(Example {
+        examples.push(Example {
             name,
-            summary: summary.unwrap_or_default().to_owned(),
+            summary: find_summary(&text).unwrap_or_default().to_owned(),
             needs: unpublished_needs(plans, &published),
         });
     }
-    Ok(loaded)
+    Ok(examples)
+}
+
+fn find_summary(workflow: &str) -> Option<&str> {
+    workflow
+        .lines()
+        .find_map(|line| line.strip_prefix("summary: "))
 }
 
 /// Groups the examples by what they need in addition to the published images, and returns one line for each group.

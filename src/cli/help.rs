@@ -1,5 +1,6 @@
 //! The command line as text: grouped help, completions, man pages, and `docs/reference/cli.md`.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
@@ -11,25 +12,39 @@ use super::commands::Cli;
 use super::{CommandResult, Exit, InvokedAs, stderr, stdout};
 
 /// Commands by purpose. A test checks that none is missing.
-const GROUPS: &[(&str, &[&str])] = &[
-    (
-        "Runs",
-        &[
+const GROUPS: &[CommandGroup] = &[
+    CommandGroup {
+        heading: "Runs",
+        commands: &[
             "run", "explore", "qualify", "lint", "schema", "report", "explain", "watch", "advise",
             "test",
         ],
-    ),
-    (
-        "Clusters",
-        &[
+    },
+    CommandGroup {
+        heading: "Clusters",
+        commands: &[
             "create", "scale", "load", "save", "fork", "get", "exec", "cp", "export", "delete",
             "do",
         ],
-    ),
-    ("Images", &["build"]),
-    ("Machine", &["doctor", "gc"]),
-    ("joinder itself", &["version", "completion", "man", "help"]),
+    },
+    CommandGroup {
+        heading: "Images",
+        commands: &["build"],
+    },
+    CommandGroup {
+        heading: "Machine",
+        commands: &["doctor", "gc"],
+    },
+    CommandGroup {
+        heading: "joinder itself",
+        commands: &["version", "completion", "man", "help"],
+    },
 ];
+
+struct CommandGroup {
+    heading: &'static str,
+    commands: &'static [&'static str],
+}
 
 /// clap's definition of the whole command line, with a help text that lists the commands in groups.
 pub(super) fn grammar(invoked_as: InvokedAs) -> Command {
@@ -64,22 +79,19 @@ pub(super) fn with_compact_help(command: Command) -> Command {
 
 /// The part of the help that lists the visible commands below the headings of `GROUPS`, each with its summary.
 fn list_commands_by_group(root: &Command) -> String {
-    let visible: Vec<&Command> = root
+    let summaries: BTreeMap<&str, String> = root
         .get_subcommands()
         .filter(|command| !command.is_hide_set())
+        .map(|command| (command.get_name(), summary(command)))
         .collect();
-    let width = visible
-        .iter()
-        .map(|command| command.get_name().len())
-        .max()
-        .unwrap_or(0);
+    let name_width = summaries.keys().map(|name| name.len()).max().unwrap_or(0);
 
     let mut text = String::new();
-    for (group, names) in GROUPS {
-        let _ = writeln!(text, "{group}:");
-        for name in *names {
-            if let Some(command) = visible.iter().find(|command| command.get_name() == *name) {
-                let _ = writeln!(text, "  {name:width$}  {}", summary(command));
+    for group in GROUPS {
+        let _ = writeln!(text, "{}:", group.heading);
+        for name in group.commands {
+            if let Some(summary) = summaries.get(name) {
+                let _ = writeln!(text, "  {name:name_width$}  {summary}");
             }
         }
         text.push('\n');

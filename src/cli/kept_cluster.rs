@@ -61,11 +61,12 @@ pub(super) fn plan_kept_cluster(spec: ClusterSpec, options: &PlanOptions) -> Res
     } = plan_cluster(spec, &inputs).map_err(cluster_error_to_failure)?;
     set_pod_subnets(&mut topology).map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?;
 
+    let line_warnings = match &config {
+        Some(report) => report.warnings.clone(),
+        None => Vec::new(),
+    };
     Ok(Plan {
-        line_warnings: config
-            .iter()
-            .flat_map(|report| report.warnings.clone())
-            .collect(),
+        line_warnings,
         changes_by_flags: options.cluster.describe(),
         config,
         ..plan_without_tasks(topology)
@@ -162,7 +163,11 @@ impl KeptClusterRun<'_> {
         folder: Option<&RunFolder>,
         images: &ClusterImages,
     ) -> anyhow::Result<Recording> {
-        let reporter = Reporter::new(folder.map(create_artifacts).transpose()?, self.verbose);
+        let artifacts = match folder {
+            Some(folder) => Some(create_artifacts(folder)?),
+            None => None,
+        };
+        let reporter = Reporter::new(artifacts, self.verbose);
         let recording = Recording::start(
             reporter,
             &self.events,
@@ -189,7 +194,8 @@ impl KeptClusterRun<'_> {
         result: &CaseResult,
         started: Stamp,
     ) -> Exit {
-        let exit = self.signals.apply_to_exit(Exit::of_case(result, None));
+        let exit_without_signal = Exit::of_case(result, None);
+        let exit = self.signals.override_exit_if_stopped(exit_without_signal);
         recording
             .finish(exit.code(), Stamp::now().since(started))
             .await;

@@ -23,12 +23,28 @@ const MAX_BYTES: u64 = 256 << 20;
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The lists of named entries, and the key inside each entry.
-const ENTRY_LISTS: [(&str, &str); 3] = [
-    ("clusters", "cluster"),
-    ("users", "user"),
-    ("contexts", "context"),
-];
+/// A kubeconfig has credentials, so only its owner may read it.
+const FILE_MODE: u32 = 0o600;
+
+/// A list of named entries in a kubeconfig, as in `clusters: [{name: NAME, cluster: BODY}]`.
+struct EntryList {
+    key: &'static str,
+    /// The key of the body within each entry.
+    body_key: &'static str,
+}
+
+const CLUSTERS: EntryList = EntryList {
+    key: "clusters",
+    body_key: "cluster",
+};
+const USERS: EntryList = EntryList {
+    key: "users",
+    body_key: "user",
+};
+const CONTEXTS: EntryList = EntryList {
+    key: "contexts",
+    body_key: "context",
+};
 
 /// Adds a cluster to the user's kubeconfig, or to `file`, and makes it the current context. With `internal`, the entry has the
 /// address inside the cluster's network instead of the port on this machine.
@@ -79,13 +95,17 @@ pub(super) async fn remove_entries(context_name: &str, file: Option<&Path>) -> a
     };
 
     for path in paths.iter().filter(|path| path.is_file()) {
-        // Checked without the lock first: usually nothing has to change, and the user may not be allowed to lock.
-        let text = input::read_to_string(path, MAX_BYTES).unwrap_or_default();
-        if text.contains(context_name) {
+        // This is checked without the lock: usually nothing has to change, and the user may not be allowed to lock.
+        if file_contains(path, context_name) {
             edit_file(path, |config| Ok(without_entries(config, context_name))).await?;
         }
     }
     Ok(())
+}
+
+fn file_contains(path: &Path, text: &str) -> bool {
+    let contents = input::read_to_string(path, MAX_BYTES).unwrap_or_default();
+    contents.contains(text)
 }
 
 /// The files that kubectl reads.
@@ -107,24 +127,32 @@ fn choose_files(
     path_list: Option<&str>,
     home: Option<&str>,
 ) -> Option<Vec<PathBuf>> {
-    // `--kubeconfig ""` means not set, as with Go's flags
+    // As with Go's flags, `--kubeconfig ""` counts as not set.
     if let Some(path) = explicit
         && !path.as_os_str().is_empty()
     {
         return Some(vec![path.to_owned()]);
     }
 
-    let mut files = Vec::new();
-    for entry in path_list.unwrap_or_default().split(':') {
+    let listed_files = split_path_list(path_list.unwrap_or_default());
+    if !listed_files.is_empty() {
+        return Some(listed_files);
+    }
+
+    let default_file = Path::new(home?).join(".kube/config");
+    Some(vec![default_file])
+}
+
+/// Splits a list such as `a.conf:b.conf` into its paths, without empty and repeated ones.
+fn split_path_list(path_list: &str) -> Vec<PathBuf> {
+    let mut paths = Vec::new();
+    for entry in path_list.split(':') {
         let path = PathBuf::from(entry);
-        if !entry.is_empty() && !files.contains(&path) {
-            files.push(path);
+        if !entry.is_empty() && !paths.contains(&path) {
+            paths.push(path);
         }
     }
-    if files.is_empty() {
-        files.push(Path::new(home?).join(".kube/config"));
-    }
-    Some(files)
+    paths
 }
 
 /// The file to which kubectl would add entries: the first that exists, or else the last.
@@ -213,7 +241,7 @@ fn write_config(path: &Path, config: &Value) -> anyhow::Result<()> {
     let text = serde_saphyr::to_string(config).context("cannot write YAML")?;
     // Renaming over a link would replace the link.
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    write_atomic(&target, text.as_bytes(), 0o600)
+    write_atomic(&target, text.as_bytes(), FILE_MODE)
         .with_context(|| format!("cannot write {}", target.display()))
 }
 
@@ -232,19 +260,16 @@ fn parse_config(text: &str) -> anyhow::Result<Value> {
 /// Copies the one cluster, user and context of kubeadm's `admin_config` into the user's `config`, all three renamed to `name`,
 /// and makes that context the current one.
 fn merge(mut config: Value, admin_config: &Value, name: &str) -> anyhow::Result<Value> {
-    // An entry of the list `clusters` has the form `{name: …, cluster: BODY}`, and likewise for `users` and `contexts`.
-    for (list, key) in ENTRY_LISTS {
-        let admin_entry = match admin_config[list].as_array() {
-            Some(entries) if entries.len() == 1 => &entries[0],
-            _ => bail!("kubeadm's kubeconfig does not have exactly one entry in {list}"),
-        };
-        let mut body = admin_entry[key].clone();
-        if list == "contexts" {
-            body["cluster"] = name.into();
-            body["user"] = name.into();
-        }
-        put_entry(&mut config, list, json!({"name": name, key: body}))?;
-    }
+    let cluster = body_of_only_entry(admin_config, &CLUSTERS)?;
+    put_entry(&mut config, &CLUSTERS, name, &cluster)?;
+
+    let user = body_of_only_entry(admin_config, &USERS)?;
+    put_entry(&mut config, &USERS, name, &user)?;
+
+    let mut context = body_of_only_entry(admin_config, &CONTEXTS)?;
+    context["cluster"] = name.into();
+    context["user"] = name.into();
+    put_entry(&mut config, &CONTEXTS, name, &context)?;
 
     config["current-context"] = name.into();
     for key in ["apiVersion", "kind"] {
@@ -255,22 +280,31 @@ fn merge(mut config: Value, admin_config: &Value, name: &str) -> anyhow::Result<
     Ok(config)
 }
 
-/// Adds an entry to a list, or replaces the one with the same name.
-fn put_entry(config: &mut Value, list: &str, entry: Value) -> anyhow::Result<()> {
-    // kubectl writes `null` for an empty list
-    if config[list].is_null() {
-        config[list] = json!([]);
+/// Returns the body of the single entry that kubeadm's kubeconfig has in `list`.
+fn body_of_only_entry(admin_config: &Value, list: &EntryList) -> anyhow::Result<Value> {
+    match admin_config[list.key].as_array() {
+        Some(entries) if entries.len() == 1 => Ok(entries[0][list.body_key].clone()),
+        _ => bail!(
+            "kubeadm's kubeconfig does not have exactly one entry in {}",
+            list.key
+        ),
     }
-    let Some(entries) = config[list].as_array_mut() else {
-        bail!("{list} is not a list")
+}
+
+/// Adds an entry to a list of the kubeconfig, or replaces the entry with the same name.
+fn put_entry(config: &mut Value, list: &EntryList, name: &str, body: &Value) -> anyhow::Result<()> {
+    // kubectl writes `null` for an empty list.
+    if config[list.key].is_null() {
+        config[list.key] = json!([]);
+    }
+    let Some(entries) = config[list.key].as_array_mut() else {
+        bail!("{} is not a list", list.key)
     };
 
-    match entries
-        .iter_mut()
-        .find(|existing| existing["name"] == entry["name"])
-    {
-        Some(existing) => *existing = entry,
-        None => entries.push(entry),
+    let new_entry = json!({"name": name, list.body_key: body});
+    match entries.iter_mut().find(|entry| entry["name"] == name) {
+        Some(existing) => *existing = new_entry,
+        None => entries.push(new_entry),
     }
     Ok(())
 }
@@ -278,8 +312,8 @@ fn put_entry(config: &mut Value, list: &str, entry: Value) -> anyhow::Result<()>
 /// Returns the kubeconfig without the cluster, user and context of this name, or `None` if there is nothing to remove.
 fn without_entries(mut config: Value, name: &str) -> Option<Value> {
     let original = config.clone();
-    for (list, _key) in ENTRY_LISTS {
-        if let Some(entries) = config.get_mut(list).and_then(Value::as_array_mut) {
+    for list in [CLUSTERS, USERS, CONTEXTS] {
+        if let Some(Value::Array(entries)) = config.get_mut(list.key) {
             entries.retain(|entry| entry["name"] != name);
         }
     }

@@ -33,14 +33,18 @@ pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
     let summaries: String = files.iter().map(summarize_file).collect();
     let print_result = stdout::print_text(&summaries);
     if files.len() > 1 {
-        let cases = files.iter().map(|file| file.contents.plans.len()).sum();
-        stderr::print(&format!(
-            "{} files, {}: no mistakes",
-            files.len(),
-            pluralize(cases, "case")
-        ));
+        stderr::print(&summarize_all_files(&files));
     }
     print_result
+}
+
+fn summarize_all_files(files: &[WorkflowFile]) -> String {
+    let cases = files.iter().map(|file| file.contents.plans.len()).sum();
+    format!(
+        "{} files, {}: no mistakes",
+        files.len(),
+        pluralize(cases, "case")
+    )
 }
 
 /// Checks a file of kubeadm or kind by planning a cluster from it, and says how to use it.

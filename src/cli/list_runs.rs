@@ -44,6 +44,7 @@ impl RecordedRun {
     }
 }
 
+/// Turns `2026-05-01T10:00:00.123Z` into `2026-05-01T10:00:00Z`.
 fn without_fraction_of_second(time: &str) -> String {
     match time.split_once('.') {
         Some((seconds, _fraction)) => format!("{seconds}Z"),
@@ -71,25 +72,29 @@ fn find_runs(dir: &Path) -> anyhow::Result<Vec<RecordedRun>> {
     if let Some(run) = read_run_folder(dir, dir.display().to_string())? {
         return Ok(vec![run]);
     }
-    if let Ok(false) = dir.try_exists() {
+    let is_missing = dir.try_exists().is_ok_and(|exists| !exists);
+    if is_missing {
         return Ok(Vec::new());
     }
 
-    let mut runs = Vec::new();
+    let mut runs = read_runs_in_subfolders(dir)?;
+    runs.sort_by_key(|run| (run.began.clone(), run.name.clone()));
+    Ok(runs)
+}
+
+fn read_runs_in_subfolders(dir: &Path) -> anyhow::Result<Vec<RecordedRun>> {
     let entries =
         fs::read_dir(dir).with_context(|| format!("cannot read folder {}", dir.display()))?;
+
+    let mut runs = Vec::new();
     for entry in entries.flatten() {
-        // Links are skipped too, so that `latest` does not list a run twice.
-        if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            continue;
-        }
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if let Some(run) = read_run_folder(&entry.path(), name)? {
-            runs.push(run);
+        // A link does not count as a folder here, so `latest` does not list a run twice.
+        let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
+        if is_folder {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            runs.extend(read_run_folder(&entry.path(), name)?);
         }
     }
-
-    runs.sort_by_key(|run| (run.began.clone(), run.name.clone()));
     Ok(runs)
 }
 
@@ -114,6 +119,13 @@ fn read_run(events: &Path, name: String) -> io::Result<RecordedRun> {
         ..RecordedRun::default()
     };
 
+    read_first_events(events, &mut run)?;
+    run.exit = read_exit_code(events)?;
+    Ok(run)
+}
+
+/// Fills in the ID, the start time and the first workflow of `run` from the first lines of its events file.
+fn read_first_events(events: &Path, run: &mut RecordedRun) -> io::Result<()> {
     let max_head_bytes = MAX_LINES_BEFORE_FIRST_CASE * MAX_LINE_BYTES;
     let mut head = input::open(events)?.take(max_head_bytes);
     for _ in 0..MAX_LINES_BEFORE_FIRST_CASE {
@@ -133,9 +145,7 @@ fn read_run(events: &Path, name: String) -> io::Result<RecordedRun> {
             break;
         }
     }
-
-    run.exit = read_exit_code(events)?;
-    Ok(run)
+    Ok(())
 }
 
 fn string_field(event: &Value, key: &str) -> Option<String> {

@@ -62,12 +62,11 @@ pub(super) async fn load_images(args: &LoadArgs) -> CommandResult {
         result = load_each(args, &runtime) => result,
         () = signals.stop.soft.cancelled() => Err(anyhow!("stopped; some nodes may lack an image")),
     };
-    signals.apply_to_result(result)?;
+    signals.override_error_if_stopped(result)?;
     Ok(Exit::Passed)
 }
 
-/// Loads each image into all selected nodes, after checking that all images exist. An image is either an archive
-/// file, or the name of an image in the container engine, which is first saved to a temporary archive.
+/// Loads each image into all selected nodes, after checking that all images exist.
 async fn load_each(args: &LoadArgs, runtime: &Arc<dyn ContainerEngine>) -> anyhow::Result<()> {
     let nodes = find_nodes(args, runtime).await?;
     for image in args.images() {
@@ -76,17 +75,26 @@ async fn load_each(args: &LoadArgs, runtime: &Arc<dyn ContainerEngine>) -> anyho
 
     let node_names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
     for image in args.images() {
-        if Path::new(image).is_file() {
-            import_into_each(&nodes, Path::new(image), image).await?;
-        } else {
-            let mut archive =
-                tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
-            runtime.save_image(image, archive.as_file_mut()).await?;
-            import_into_each(&nodes, archive.path(), image).await?;
-        }
+        load_image(image, &nodes, runtime.as_ref()).await?;
         stderr::print(&format!("loaded {image} into {}", node_names.join(", ")));
     }
     Ok(())
+}
+
+/// Loads an image into `nodes`. `image` is the path of an archive, or the name of an image in the container engine.
+async fn load_image(
+    image: &str,
+    nodes: &[Arc<Node>],
+    runtime: &dyn ContainerEngine,
+) -> anyhow::Result<()> {
+    let path = Path::new(image);
+    if path.is_file() {
+        return import_into_each(nodes, path, image).await;
+    }
+
+    let mut archive = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
+    runtime.save_image(image, archive.as_file_mut()).await?;
+    import_into_each(nodes, archive.path(), image).await
 }
 
 /// Checks that `image` is the path of a file, or the name of an image in the container engine.
@@ -135,16 +143,19 @@ async fn find_nodes(
 /// Copies an image archive into all `nodes` at the same time, and imports it into their containerd. `image` is the
 /// name that the user has given, and is only used in errors.
 async fn import_into_each(nodes: &[Arc<Node>], archive: &Path, image: &str) -> anyhow::Result<()> {
-    let path_in_node = &format!("/var/tmp/image-{}.tar", random::word(ARCHIVE_NAME_LENGTH)?);
-    let imports = nodes.iter().map(|node| async move {
-        let describe_failure = || format!("cannot load {image} into {}", node.name);
-        node.copy_in(archive, path_in_node)
+    let path_in_node = format!("/var/tmp/image-{}.tar", random::word(ARCHIVE_NAME_LENGTH)?);
+    let imports = nodes.iter().map(async |node| {
+        copy_and_import(node, archive, &path_in_node)
             .await
-            .with_context(describe_failure)?;
-        node.run_script(IMPORT_SCRIPT, &[path_in_node], IMPORT_TIMEOUT)
-            .await
-            .with_context(describe_failure)
+            .with_context(|| format!("cannot load {image} into {}", node.name))
     });
     try_join_all(imports).await?;
+    Ok(())
+}
+
+async fn copy_and_import(node: &Node, archive: &Path, path_in_node: &str) -> anyhow::Result<()> {
+    node.copy_in(archive, path_in_node).await?;
+    node.run_script(IMPORT_SCRIPT, &[path_in_node], IMPORT_TIMEOUT)
+        .await?;
     Ok(())
 }

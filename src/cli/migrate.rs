@@ -21,16 +21,23 @@ pub(super) struct MigrateArgs {
     output: Option<PathBuf>,
 }
 
+impl MigrateArgs {
+    /// The file to write; `None` for standard output, which can also be named as `-`.
+    fn output_file(&self) -> Option<&Path> {
+        self.output
+            .as_deref()
+            .filter(|path| path.as_os_str() != "-")
+    }
+}
+
 /// Converts a workflow in kinder's language (version 1) to version 2, and writes it to a new file or to standard output.
 pub(super) fn migrate(args: &MigrateArgs) -> CommandResult {
     let file = args.file.display();
-    let migration =
-        kinder::migrate_workflow(&args.file, &base_plan_options(&[])).map_err(|problems| {
-            Failure {
-                exit: Exit::BadFile,
-                message: problems.to_string(),
-            }
-        })?;
+    let migration = kinder::migrate_workflow(&args.file, &base_plan_options(&[]));
+    let migration = migration.map_err(|problems| Failure {
+        exit: Exit::BadFile,
+        message: problems.to_string(),
+    })?;
     let Some(Migration { text, notes }) = migration else {
         stderr::print(&format!(
             "{file} is of version 2 already: there is nothing to migrate"
@@ -41,9 +48,8 @@ pub(super) fn migrate(args: &MigrateArgs) -> CommandResult {
         stderr::print(&format!("note: {note}"));
     }
 
-    let output = match &args.output {
-        Some(path) if path.as_os_str() != "-" => path,
-        _ => return stdout::print_verbatim(&text),
+    let Some(output) = args.output_file() else {
+        return stdout::print_verbatim(&text);
     };
     write_new_file(output, &text)
         .with_context(|| format!("cannot write {} as a new file", output.display()))?;

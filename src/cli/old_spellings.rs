@@ -27,7 +27,7 @@ const CLUSTER_NAME: &str = "cluster_name";
 ///
 /// Two old forms are handled even if they are valid today, because they would mean something else: `get artifacts FOLDER`, and a
 /// version as the value of `build node-image --etcd`.
-pub(super) fn fall_back(
+pub(super) fn retry_with_old_spellings(
     todays_result: Result<Cli, clap::Error>,
     words: &[OsString],
     invoked_as: InvokedAs,
@@ -36,8 +36,8 @@ pub(super) fn fall_back(
         return todays_result;
     }
 
-    // `get artifacts` is the old name of `get runs`, but today, and always in kinder, it downloads a release. It keeps its old
-    // meaning if it is invalid in the new one, or names a folder of runs.
+    // `get artifacts` is the old name of `get runs`. Today, and always in kinder, it downloads a release. The old
+    // meaning applies if the command line is invalid today, or names a folder of runs.
     if !invoked_as.is_kinder()
         && let Some(get_runs) = parse_as_get_runs(words)
         && (todays_result.is_err() || names_folder_of_runs(&get_runs))
@@ -164,15 +164,18 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
 fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Error> {
     let mut grammar = add_old_spellings(help::grammar(invoked_as));
     // `--version` only prints the version if it is the last word: `create cluster --version v1.36` must fail, not silently do nothing.
-    if words
-        .last()
-        .is_some_and(|word| word == "--version" || word == "-V")
-    {
+    if ends_with_version_flag(words) {
         grammar = grammar.mut_subcommands(add_version_flag);
     }
 
     let matches = parse_matches(grammar, words)?;
     cli_from_old_matches(&matches)
+}
+
+fn ends_with_version_flag(words: &[OsString]) -> bool {
+    words
+        .last()
+        .is_some_and(|word| word == "--version" || word == "-V")
 }
 
 /// Builds the parsed command line from clap's matches. The command `migrate` and the flags of earlier releases are not part of
@@ -187,7 +190,7 @@ fn cli_from_old_matches(matches: &ArgMatches) -> Result<Cli, clap::Error> {
     }
 
     let mut cli = Cli::from_arg_matches(matches)?;
-    if let Some((_, arguments)) = matches.subcommand() {
+    if let Some((_name, arguments)) = matches.subcommand() {
         apply_old_arguments(&mut cli.command, arguments);
     }
     Ok(cli)
@@ -212,8 +215,9 @@ fn parse_as_get_runs(words: &[OsString]) -> Option<Cli> {
     let get_index = words
         .windows(2)
         .position(|pair| pair == ["get", "artifacts"])?;
+    let artifacts_index = get_index + 1;
     let mut renamed = words.to_vec();
-    renamed[get_index + 1] = "runs".into();
+    renamed[artifacts_index] = "runs".into();
 
     let cli = parse_old(&renamed, InvokedAs::Joinder).ok()?;
     match cli.command {

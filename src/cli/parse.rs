@@ -15,7 +15,7 @@ pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let program = words.first().map(OsString::as_os_str).unwrap_or_default();
     let invoked_as = InvokedAs::from_program(program);
 
-    let current = pflag::parse_matches(help::grammar(invoked_as), words)
+    let todays_result = pflag::parse_matches(help::grammar(invoked_as), words)
         .and_then(|matches| Cli::from_arg_matches(&matches));
-    old_spellings::fall_back(current, words, invoked_as)
+    old_spellings::retry_with_old_spellings(todays_result, words, invoked_as)
 }

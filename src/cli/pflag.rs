@@ -49,30 +49,35 @@ fn move_action_before_flags(grammar: &Command, mut words: Vec<OsString>) -> Vec<
     };
 
     let after_do = do_index + 1;
-    let action_offset = words[after_do..]
-        .iter()
-        .position(|word| do_command.find_subcommand(word).is_some());
-    if let Some(offset) = action_offset {
-        let action = words.remove(after_do + offset);
+    let action_index =
+        (after_do..words.len()).find(|index| do_command.find_subcommand(&words[*index]).is_some());
+    if let Some(action_index) = action_index {
+        let action = words.remove(action_index);
         words.insert(after_do, action);
     }
     words
 }
 
-/// The index of the word `do`, if that is the command and not an argument of another one. It is the command if only `--loglevel`
-/// stands between it and the program's name, which is the first word.
+/// The index of the word `do` if that is the command, as in `kinder --loglevel debug do kubeadm-init`. Returns `None`
+/// if it is missing, or is an argument of another command.
 fn find_do_command(words: &[OsString]) -> Option<usize> {
-    let do_index = (1..words.len()).find(|index| words[*index] == "do")?;
+    let after_program_name = 1;
+    let do_index = (after_program_name..words.len()).find(|index| words[*index] == "do")?;
 
-    let before_do = &words[1..do_index];
-    let is_flag_and_level = before_do.len() == 2 && before_do[0] == "--loglevel";
-    let has_only_level_assignments = before_do
-        .iter()
-        .all(|word| word.to_string_lossy().starts_with("--loglevel="));
-    if is_flag_and_level || has_only_level_assignments {
+    if has_only_log_level_flags(&words[after_program_name..do_index]) {
         Some(do_index)
     } else {
         None
+    }
+}
+
+/// Whether `words` are either `--loglevel LEVEL`, or any number of `--loglevel=LEVEL`.
+fn has_only_log_level_flags(words: &[OsString]) -> bool {
+    match words {
+        [flag, _level] if flag == "--loglevel" => true,
+        _ => words
+            .iter()
+            .all(|word| word.to_string_lossy().starts_with("--loglevel=")),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The flags that say where the work of `run`, `qualify` and `explore` is done: `--jobs`, `--part` and `--on`.
 
+use std::fmt::Write as _;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -69,9 +70,11 @@ pub(super) enum JobCount {
 }
 
 fn parse_jobs(text: &str) -> anyhow::Result<JobCount> {
+    if text == "auto" {
+        return Ok(JobCount::Auto);
+    }
     match text.parse::<NonZeroUsize>() {
         Ok(count) if count.get() <= MAX_JOBS => Ok(JobCount::Exactly(count)),
-        _ if text == "auto" => Ok(JobCount::Auto),
         _ => bail!("write a number from 1 to {MAX_JOBS}, or auto"),
     }
 }
@@ -135,15 +138,19 @@ impl Placement {
         }
 
         // The planner avoids the subnets of `options.networks`, so each earlier plan is added as if its network existed.
-        let planned_networks = earlier_plans.into_iter().filter_map(|plan| {
-            Some(Network {
-                name: plan.topology.name.clone(),
-                labels: Labels::new(),
-                subnet: Some(plan.topology.subnet?.ipv4_range().to_string()),
-            })
-        });
+        let planned_networks = earlier_plans.into_iter().filter_map(planned_network);
         options.networks.extend(planned_networks);
     }
+}
+
+/// The network that the plan's cluster will have; `None` if its subnet is only chosen when the cluster is created.
+fn planned_network(plan: &Plan) -> Option<Network> {
+    let subnet = plan.topology.subnet?;
+    Some(Network {
+        name: plan.topology.name.clone(),
+        labels: Labels::new(),
+        subnet: Some(subnet.ipv4_range().to_string()),
+    })
 }
 
 /// Appends the numbers of a pod's part and of a job to a cluster's name, as in `joinder-p2-j3`. The first job gets no
@@ -153,26 +160,26 @@ fn name_with_suffixes(
     part_number: Option<usize>,
     job_index: usize,
 ) -> Option<String> {
-    let part_suffix = part_number.map(|number| format!("-p{number}"));
-    let job_suffix = (job_index > 0).then(|| format!("-j{}", job_index + 1));
-    let suffix: String = part_suffix.into_iter().chain(job_suffix).collect();
-    (!suffix.is_empty()).then(|| format!("{base_name}{suffix}"))
+    let mut suffix = String::new();
+    if let Some(number) = part_number {
+        let _ = write!(suffix, "-p{number}");
+    }
+    if job_index > 0 {
+        let _ = write!(suffix, "-j{}", job_index + 1);
+    }
+
+    if suffix.is_empty() {
+        None
+    } else {
+        Some(format!("{base_name}{suffix}"))
+    }
 }
 
 impl PlacementArgs {
     /// Checks that the flags fit together, and decides where this process does its work: here, by starting pods, or
     /// as one of those pods.
     pub(super) fn resolve(&self) -> Result<Placement, Failure> {
-        if !self.durations.is_empty() && self.part.is_none() && self.on.is_none() {
-            return Err(UsageError(
-                "--durations only has an effect with --part or --on".to_owned(),
-            )
-            .into());
-        }
-        if self.on.is_some() && self.jobs == Some(JobCount::Auto) {
-            return Err(UsageError("in a pod, --jobs auto would count the whole machine; write a number that fits the pod".to_owned()).into());
-        }
-
+        self.check_flags_fit_together()?;
         if self.on.is_none() {
             return Ok(Placement::Here(self.part));
         }
@@ -184,23 +191,37 @@ impl PlacementArgs {
         }
     }
 
+    fn check_flags_fit_together(&self) -> Result<(), UsageError> {
+        let is_divided_into_parts = self.part.is_some() || self.on.is_some();
+        if !self.durations.is_empty() && !is_divided_into_parts {
+            let message = "--durations only has an effect with --part or --on";
+            return Err(UsageError(message.to_owned()));
+        }
+        if self.on.is_some() && self.jobs == Some(JobCount::Auto) {
+            let message = "in a pod, --jobs auto would count the whole machine; write a number that fits the pod";
+            return Err(UsageError(message.to_owned()));
+        }
+        Ok(())
+    }
+
     /// With `--jobs` or `--on`, input files are read once for each cluster. This fails if one of `files`, or a file
     /// of `--durations`, can only be read once, such as standard input (`-`) or a pipe.
     pub(super) fn check_files_can_be_read_again<'a>(
         &'a self,
         files: impl IntoIterator<Item = &'a PathBuf>,
     ) -> Result<(), UsageError> {
-        let is_stream = |path: &&PathBuf| {
-            *path == Path::new("-") || (path.exists() && !path.is_file() && !path.is_dir())
-        };
-
         let reads_files_repeatedly = self.asks_for_jobs() || self.on.is_some();
-        let first_stream = files.into_iter().chain(&self.durations).find(is_stream);
-        if reads_files_repeatedly && let Some(stream) = first_stream {
-            return Err(UsageError(format!(
-                "{} can be read only once, but --jobs and --on read it for each cluster; save it as a file",
-                stream.display()
-            )));
+        if !reads_files_repeatedly {
+            return Ok(());
+        }
+
+        for path in files.into_iter().chain(&self.durations) {
+            if is_stream(path) {
+                return Err(UsageError(format!(
+                    "{} can be read only once, but --jobs and --on read it for each cluster; save it as a file",
+                    path.display()
+                )));
+            }
         }
         Ok(())
     }
@@ -222,28 +243,16 @@ impl PlacementArgs {
         artifacts: &Path,
         ledger: Option<&Path>,
     ) -> Result<(), UsageError> {
-        let resolve = |path: &Path| {
-            path.canonicalize()
-                .or_else(|_| std::path::absolute(path))
-                .unwrap_or_default()
-        };
-        let outputs: Vec<PathBuf> = std::iter::once(artifacts)
-            .chain(ledger)
-            .map(resolve)
-            .collect();
-        let contains_output = |input: &&PathBuf| {
-            outputs
-                .iter()
-                .any(|output| output.starts_with(resolve(input)))
-        };
+        let mut outputs = vec![resolve_path(artifacts)];
+        outputs.extend(ledger.map(resolve_path));
 
-        if let Some(path) = self.durations.iter().find(contains_output) {
+        if let Some(path) = find_input_with_output(&self.durations, &outputs) {
             return Err(UsageError(format!(
                 "--durations {}: this command appends to that ledger, so its parts would be divided differently; name a copy",
                 path.display()
             )));
         }
-        if let Some(path) = self.send.iter().find(contains_output) {
+        if let Some(path) = find_input_with_output(&self.send, &outputs) {
             return Err(UsageError(format!(
                 "--send {}: the artifacts of this command go into that folder; name the files that the pods need",
                 path.display()
@@ -272,8 +281,11 @@ impl PlacementArgs {
 
     /// Whether more than one cluster may run at a time.
     pub(super) fn asks_for_jobs(&self) -> bool {
-        self.jobs
-            .is_some_and(|jobs| jobs != JobCount::Exactly(NonZeroUsize::MIN))
+        match self.jobs {
+            None => false,
+            Some(JobCount::Exactly(count)) => count.get() > 1,
+            Some(JobCount::Auto) => true,
+        }
     }
 
     /// Returns how many clusters run at the same time on this machine. With `--jobs auto`, that is estimated from the
@@ -300,31 +312,66 @@ impl PlacementArgs {
         unit_count: usize,
         identity: RunIdentity,
     ) -> Result<JobRequest, Failure> {
-        if let Some(missing) = self
-            .send
-            .iter()
-            .find(|path| !path.is_file() && !path.is_dir())
-        {
-            return Err(UsageError(format!(
-                "--send {}: there is no such file or folder",
-                missing.display()
-            ))
-            .into());
-        }
-        inputs.extend(self.send.iter().chain(&self.durations).cloned());
+        self.check_sent_paths_exist()?;
+        inputs.extend_from_slice(&self.send);
+        inputs.extend_from_slice(&self.durations);
+
+        let requested_parts = self.parts.unwrap_or(1);
+        let max_parts = unit_count.max(1);
+        let scheduling_limit = match self.pod_timeout {
+            Some(limit) => limit.duration(),
+            None => DEFAULT_POD_TIMEOUT,
+        };
 
         Ok(JobRequest {
             arguments: arguments_for_pods()?,
             current_dir: std::env::current_dir().context("cannot find the current folder")?,
             inputs,
-            part_count: self.parts.unwrap_or(1).min(unit_count.max(1)),
+            part_count: requested_parts.min(max_parts),
             template: PodTemplate::load(self.pod_template.as_deref(), self.pod_image.as_deref())
                 .map_err(PodsError::from)?,
-            scheduling_limit: self
-                .pod_timeout
-                .map_or(DEFAULT_POD_TIMEOUT, |limit| limit.0),
+            scheduling_limit,
             identity,
         })
+    }
+
+    fn check_sent_paths_exist(&self) -> Result<(), UsageError> {
+        for path in &self.send {
+            if !path.is_file() && !path.is_dir() {
+                return Err(UsageError(format!(
+                    "--send {}: there is no such file or folder",
+                    path.display()
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether `path` is standard input (`-`), or something like a pipe that is neither a file nor a folder.
+fn is_stream(path: &Path) -> bool {
+    path == Path::new("-") || (path.exists() && !path.is_file() && !path.is_dir())
+}
+
+/// Finds the first of `inputs` that is one of the `outputs`, or a folder above one. The `outputs` must be resolved.
+fn find_input_with_output<'a>(inputs: &'a [PathBuf], outputs: &[PathBuf]) -> Option<&'a PathBuf> {
+    for input in inputs {
+        let resolved_input = resolve_path(input);
+        if outputs
+            .iter()
+            .any(|output| output.starts_with(&resolved_input))
+        {
+            return Some(input);
+        }
+    }
+    None
+}
+
+/// Makes a path absolute. If it exists, its links are resolved too.
+fn resolve_path(path: &Path) -> PathBuf {
+    match path.canonicalize() {
+        Ok(resolved) => resolved,
+        Err(_) => std::path::absolute(path).unwrap_or_default(),
     }
 }
 
@@ -356,37 +403,41 @@ pub(super) fn files_needed_by(
     nodes: &NodeOptions,
     options: &PlanOptions,
 ) -> Result<Vec<PathBuf>, PodsError> {
-    let mut paths: Vec<PathBuf> = nodes
-        .replaced_programs()
-        .map(|(_, path)| path.to_owned())
-        .collect();
-    paths.extend(
-        options
-            .cluster
-            .config
-            .iter()
-            .map(|config| config.path.clone()),
-    );
-
+    let mut paths = Vec::new();
+    for (_name, program) in nodes.replaced_programs() {
+        paths.push(program.to_owned());
+    }
+    if let Some(config) = &options.cluster.config {
+        paths.push(config.path.clone());
+    }
     for workflow in workflows {
         paths.extend_from_slice(&workflow.contents.source_files);
         for plan in &workflow.contents.plans {
-            paths.extend(plan.config.iter().map(|report| report.file.clone()));
-            for task in plan.all_tasks() {
-                if let Step::Cmd(cmd) = &task.step {
-                    paths.extend(files_named_by_command(cmd));
-                }
-                if let Step::Copy(copy) = &task.step
-                    && let Location::Local(source) = &copy.from
-                {
-                    check_pod_can_find(source, options)?;
-                    paths.push(source.clone());
-                }
-            }
+            paths.extend(files_named_by_plan(plan, options)?);
         }
     }
 
     paths.retain(|path| path.exists());
+    Ok(paths)
+}
+
+/// Lists the configuration file of a plan, and the local files that its `cmd` and `copy` steps name.
+fn files_named_by_plan(plan: &Plan, options: &PlanOptions) -> Result<Vec<PathBuf>, PodsError> {
+    let mut paths = Vec::new();
+    if let Some(config) = &plan.config {
+        paths.push(config.file.clone());
+    }
+    for task in plan.all_tasks() {
+        if let Step::Cmd(cmd) = &task.step {
+            paths.extend(files_named_by_command(cmd));
+        }
+        if let Step::Copy(copy) = &task.step
+            && let Location::Local(source) = &copy.from
+        {
+            check_pod_can_find(source, options)?;
+            paths.push(source.clone());
+        }
+    }
     Ok(paths)
 }
 
@@ -406,7 +457,7 @@ fn check_pod_can_find(source: &Path, options: &PlanOptions) -> Result<(), PodsEr
     let is_from_command_line = options
         .vars
         .iter()
-        .any(|(_, value)| Path::new(value) == source);
+        .any(|(_name, value)| Path::new(value) == source);
     if source.is_absolute() && source.exists() && !is_from_command_line {
         return Err(PodsError::AbsolutePath(source.to_owned()));
     }

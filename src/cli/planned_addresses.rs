@@ -1,5 +1,6 @@
 //! What `run` and `create cluster` do before they create a cluster whose addresses are planned, as with `--config`.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use super::connect::connect_runtime;
@@ -32,10 +33,11 @@ pub(super) async fn find_networks_in_the_way(plans: &[&Plan]) -> Option<Vec<Netw
 
 /// Prints what was changed in the configuration files of these plans, once for each file.
 pub(super) fn print_config_changes(plans: &[&Plan]) {
-    let mut printed_files = Vec::new();
-    for report in plans.iter().filter_map(|plan| plan.config.as_ref()) {
-        if !printed_files.contains(&&report.file) {
-            printed_files.push(&report.file);
+    let mut printed_files = BTreeSet::new();
+    for plan in plans {
+        if let Some(report) = &plan.config
+            && printed_files.insert(&report.file)
+        {
             stderr::print(&make_printable(&describe_changes(report)));
         }
     }
@@ -49,10 +51,13 @@ pub(super) fn describe_changes(report: &ConfigReport) -> String {
         return format!("{file} has no address that needs to be replaced\n");
     }
 
-    let rows = report
-        .changes
-        .iter()
-        .map(|change| [&change.subject, &change.in_file, &change.in_cluster].map(String::clone));
+    let rows = report.changes.iter().map(|change| {
+        [
+            change.subject.clone(),
+            change.in_file.clone(),
+            change.in_cluster.clone(),
+        ]
+    });
     let table = stdout::format_table(
         ["WHAT", "IN THE FILE", "IN THE TEST CLUSTER"],
         rows.collect(),

@@ -14,9 +14,11 @@ use super::arg_parsers::{Partition, parse_duration};
 use super::args::CountAs;
 use super::placement::{Placement, PlacementArgs};
 use super::stdout::Printout;
-use super::{CommandResult, Exit, Failure, OutputFormat, Signals, doctor, stderr, stdout};
+use super::{
+    CommandResult, Exit, Failure, OutputFormat, Signals, UsageError, doctor, stderr, stdout,
+};
 use crate::image::ImageProvider;
-use crate::pods::{RunIdentity, collect_into_folder};
+use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::qualify::{
     self, Candidate, Comparison, ComparisonFolder, Finding, ImagePair, Page, RoundReceiver,
     RoundRunner, Side, Test, VersionPair, next_round,
@@ -105,6 +107,13 @@ impl QualifyArgs {
         self.image.is_some() || self.against_image.is_some()
     }
 
+    fn check_images_are_pinned(&self) -> Result<(), UsageError> {
+        self.placement
+            .check_image_is_pinned(self.image.as_deref())?;
+        self.placement
+            .check_image_is_pinned(self.against_image.as_deref())
+    }
+
     fn list_format(&self) -> OutputFormat {
         self.output.unwrap_or_else(OutputFormat::default_for_stdout)
     }
@@ -113,10 +122,10 @@ impl QualifyArgs {
     fn load_tests(&self, placement: &Placement) -> Result<Vec<Test>, Failure> {
         let mut tests = qualify::load_tests(self.versions(), &self.placement.load_durations()?)?;
 
-        let is_whole_and_alone = matches!(placement, Placement::Here(None))
-            && self.partition.is_none()
-            && !self.placement.asks_for_jobs();
-        if !is_whole_and_alone {
+        let is_work_divided = !matches!(placement, Placement::Here(None))
+            || self.partition.is_some()
+            || self.placement.asks_for_jobs();
+        if is_work_divided {
             qualify::limit_timed_rounds(&mut tests);
         }
         if let Some(partition) = self.partition {
@@ -144,18 +153,13 @@ impl QualifyArgs {
 /// (`--dry-run`).
 pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     let placement = args.placement.resolve()?;
-    args.placement
-        .check_image_is_pinned(args.image.as_deref())?;
-    args.placement
-        .check_image_is_pinned(args.against_image.as_deref())?;
+    args.check_images_are_pinned()?;
     let tests = args.load_tests(&placement)?;
     // clap requires the two versions, except with `--list`.
-    let Some(versions) = args.versions() else {
-        return list_tests(&tests, args.list_format());
+    let versions = match args.versions() {
+        Some(versions) if !args.list => versions,
+        _ => return list_tests(&tests, args.list_format()),
     };
-    if args.list {
-        return list_tests(&tests, args.list_format());
-    }
 
     let mut comparison = new_comparison(args, versions, tests)?;
     if !args.merge.is_empty() {
@@ -252,7 +256,8 @@ async fn run_missing_tests(
     };
 
     // Read the results again under the lock: another call may have added some in the meantime.
-    let _lock = signals.apply_to_result(folder.lock(&signals.stop, stderr::print).await)?;
+    let _lock =
+        signals.override_error_if_stopped(folder.lock(&signals.stop, stderr::print).await)?;
     let warnings = folder.read_rounds(&mut comparison)?;
     stderr::warn_each(&warnings);
 
@@ -267,43 +272,46 @@ async fn run_missing_tests(
             started,
         };
         runner
-            .run_missing_rounds(&mut comparison, args.budget.0)
+            .run_missing_rounds(&mut comparison, args.budget.duration())
             .await?;
     }
 
-    let finding = folder.write_page(&comparison)?;
+    let finding = write_and_announce_page(&comparison, folder)?;
+    let is_finished_part = placement.part().is_some() && !has_missing_rounds(&comparison);
+    let exit = exit_code_of_local_run(finding, args.inconclusive, is_finished_part);
+    Ok(signals.override_exit_if_stopped(exit))
+}
+
+/// Writes the page with all results, tells the user where it is, and returns what the comparison has found.
+fn write_and_announce_page(
+    comparison: &Comparison,
+    folder: &ComparisonFolder,
+) -> Result<Finding, Failure> {
+    let finding = folder.write_page(comparison)?;
     stderr::print(&format!(
         "the result is in {}",
         folder.page_path().display()
     ));
-    // An incomplete comparison passes, because the user has limited the tests with the budget.
-    let if_incomplete = Exit::Passed;
-    // A part may lack the other version's results even so. Only the merge can tell.
-    let is_finished_part = placement.part().is_some() && !has_missing_rounds(&comparison);
-    let exit = match finding {
-        Finding::Unknown | Finding::Incomplete if is_finished_part => Exit::Passed,
-        finding => exit_code(finding, args.inconclusive, if_incomplete),
-    };
-    Ok(signals.apply_to_exit(exit))
+    Ok(finding)
 }
 
-/// One name for each of `--jobs`.
+/// Returns a cluster name for each of the `--jobs`.
 async fn name_clusters(
     args: &QualifyArgs,
     placement: &Placement,
     signals: &Signals,
 ) -> Result<Vec<String>, Failure> {
-    let engine = signals.apply_to_result(signals.connect_engine().await)?;
+    let engine = signals.override_error_if_stopped(signals.connect_engine().await)?;
     let job_count = args
         .placement
         .job_count(&engine.info, &qualify::largest_cluster()?);
 
-    let name_of = |job| {
-        placement
-            .cluster_name(CLUSTER_NAME, job)
-            .unwrap_or_else(|| CLUSTER_NAME.to_owned())
-    };
-    Ok((0..job_count).map(name_of).collect())
+    let mut names = Vec::new();
+    for job_index in 0..job_count {
+        let name = placement.cluster_name(CLUSTER_NAME, job_index);
+        names.push(name.unwrap_or_else(|| CLUSTER_NAME.to_owned()));
+    }
+    Ok(names)
 }
 
 /// Lets the pods of a Job run the tests that have no result in `folder` yet.
@@ -312,46 +320,38 @@ async fn compare_on_pods(
     mut comparison: Comparison,
     folder: &ComparisonFolder,
 ) -> CommandResult {
-    let identity = RunIdentity {
-        run_id: random::run_id()?,
-        seed: 0,
-    };
-    let unit_count = comparison.tests().len() * Side::BOTH.len();
-    let request = args
-        .placement
-        .pods_request(Vec::new(), unit_count, identity)?;
+    let request = request_pods(args, &comparison)?;
     if args.dry_run {
         return stdout::print_yaml(&request.to_manifest()?);
     }
 
     let signals = Signals::listen();
-    let _lock = signals.apply_to_result(folder.lock(&signals.stop, stderr::print).await)?;
+    let _lock =
+        signals.override_error_if_stopped(folder.lock(&signals.stop, stderr::print).await)?;
     let mut receiver = RoundReceiver {
         comparison: &mut comparison,
         folder,
         show_message: &stderr::print,
     };
     let result = collect_into_folder(request, folder.path(), &mut receiver, &signals.stop).await;
-    let collected = signals.apply_to_result(result)?;
+    let collected = signals.override_error_if_stopped(result)?;
 
     stderr::warn_each(&folder.read_rounds(&mut comparison)?);
-    let finding = folder.write_page(&comparison)?;
-    stderr::print(&format!(
-        "the result is in {}",
-        folder.page_path().display()
-    ));
+    let finding = write_and_announce_page(&comparison, folder)?;
+    let exit = exit_code_of_pods(finding, args.inconclusive, collected.is_complete);
+    Ok(signals.override_exit_if_stopped(exit))
+}
 
-    let exit = match finding {
-        Finding::Worse => Exit::Failed,
-        // `--inconclusive pass` is for tests that have run, and does not excuse a lost part.
-        _ if !collected.is_complete => match args.inconclusive {
-            Some(CountAs::Fail) => Exit::Failed,
-            Some(CountAs::Pass) | None => Exit::Inconclusive,
-        },
-        // All parts have ended, so only the budget has left tests out.
-        finding => exit_code(finding, args.inconclusive, Exit::Passed),
+/// Describes the Kubernetes Job that runs the comparison. Each test runs with both versions, and needs no local files.
+fn request_pods(args: &QualifyArgs, comparison: &Comparison) -> Result<JobRequest, Failure> {
+    let identity = RunIdentity {
+        run_id: random::run_id()?,
+        seed: 0,
     };
-    Ok(signals.apply_to_exit(exit))
+    let input_files = Vec::new();
+    let unit_count = comparison.tests().len() * Side::BOTH.len();
+    args.placement
+        .pods_request(input_files, unit_count, identity)
 }
 
 /// Checks the machine, and finds, pulls or builds the node images of both versions. Tells `comparison` about them, so that it
@@ -366,7 +366,8 @@ async fn provide_images(
     }
 
     let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::print)?;
-    let images = signals.apply_to_result(ImagePair::provide(comparison, &provider).await)?;
+    let images =
+        signals.override_error_if_stopped(ImagePair::provide(comparison, &provider).await)?;
     for side in Side::BOTH {
         comparison.use_image(side, images.get(side));
     }
@@ -379,22 +380,16 @@ fn describe_remaining_work(
     folder: &ComparisonFolder,
     budget: DurationSpec,
 ) -> String {
+    let new = describe_candidate(comparison, Side::New);
+    let old = describe_candidate(comparison, Side::Old);
+    let expected_time = qualify::expected_time(comparison.tests());
+    let minutes = expected_time.as_secs().div_ceil(60);
+
     let mut text = String::new();
-    let _ = writeln!(
-        text,
-        "new:    {}",
-        describe_candidate(comparison, Side::New)
-    );
-    let _ = writeln!(
-        text,
-        "old:    {}",
-        describe_candidate(comparison, Side::Old)
-    );
+    let _ = writeln!(text, "new:    {new}");
+    let _ = writeln!(text, "old:    {old}");
     let _ = writeln!(text, "folder: {}", folder.path().display());
     let _ = writeln!(text, "budget: {budget}");
-    let minutes = qualify::expected_time(comparison.tests())
-        .as_secs()
-        .div_ceil(60);
     let _ = writeln!(
         text,
         "time:   about {minutes} min for all of these tests, by their recorded times"
@@ -413,10 +408,12 @@ fn describe_remaining_work(
 
 fn describe_candidate(comparison: &Comparison, side: Side) -> String {
     let Candidate { version, image } = comparison.candidate(side);
-    match (image, comparison.etcd_version(side)) {
-        (Some(image), _) => format!("{version} in the image {image}"),
-        (None, Some(etcd)) => format!("{version} with etcd {etcd}, as in the ledger"),
-        (None, None) => format!("{version} with the etcd that its kubeadm installs"),
+    if let Some(image) = image {
+        return format!("{version} in the image {image}");
+    }
+    match comparison.etcd_version(side) {
+        Some(etcd) => format!("{version} with etcd {etcd}, as in the ledger"),
+        None => format!("{version} with the etcd that its kubeadm installs"),
     }
 }
 
@@ -440,9 +437,45 @@ fn has_missing_rounds(comparison: &Comparison) -> bool {
     next_round(comparison, &excluded_rounds).is_some()
 }
 
-/// The exit code for what a comparison of two versions has found. If it has no clear result, the user can say with `--inconclusive`
-/// (`inconclusive_flag`) whether that counts as passed or failed. `if_incomplete` is the code without that flag if the only problem
-/// is that some tests have not run.
+/// The exit code of a comparison that has run on this machine. `is_finished_part` is set if this process was given only
+/// a part of the tests, and has run them all.
+fn exit_code_of_local_run(
+    finding: Finding,
+    inconclusive_flag: Option<CountAs>,
+    is_finished_part: bool,
+) -> Exit {
+    // The other version's results may be in another part, so only the merge can tell whether they are missing.
+    if is_finished_part && matches!(finding, Finding::Unknown | Finding::Incomplete) {
+        return Exit::Passed;
+    }
+
+    // The user has limited the tests with the budget.
+    let if_incomplete = Exit::Passed;
+    exit_code(finding, inconclusive_flag, if_incomplete)
+}
+
+/// The exit code of a comparison that has run in pods.
+fn exit_code_of_pods(
+    finding: Finding,
+    inconclusive_flag: Option<CountAs>,
+    have_all_parts_ended: bool,
+) -> Exit {
+    if have_all_parts_ended {
+        // Only the budget can have left tests out.
+        let if_incomplete = Exit::Passed;
+        return exit_code(finding, inconclusive_flag, if_incomplete);
+    }
+
+    // `--inconclusive pass` is for tests that have run, and does not excuse a lost part.
+    if finding == Finding::Worse || inconclusive_flag == Some(CountAs::Fail) {
+        Exit::Failed
+    } else {
+        Exit::Inconclusive
+    }
+}
+
+/// The exit code for what a comparison of two versions has found. `--inconclusive` decides about a finding that is not
+/// clear. Without that flag, a comparison whose only problem is that some tests have not run gets `if_incomplete`.
 fn exit_code(finding: Finding, inconclusive_flag: Option<CountAs>, if_incomplete: Exit) -> Exit {
     match finding {
         Finding::Worse => Exit::Failed,

@@ -35,13 +35,15 @@ pub(super) fn rebuild_report(run: &Path, other_run: Option<&Path>) -> CommandRes
     stderr::warn_each(&rebuilt.warnings);
     warn_of_changed_verdicts(folder)?;
 
-    let mut page = rebuilt.page;
-    if let Some(other_run) = other_run {
-        let comparison = report::compare_runs(folder, other_run)
-            .map_err(|error| Exit::BadEnvironment.because(error))?;
-        stderr::warn_each(&comparison.warnings);
-        page = comparison.page;
-    }
+    let page = match other_run {
+        Some(other_run) => {
+            let comparison = report::compare_runs(folder, other_run)
+                .map_err(|error| Exit::BadEnvironment.because(error))?;
+            stderr::warn_each(&comparison.warnings);
+            comparison.page
+        }
+        None => rebuilt.page,
+    };
     stdout::print_text(&format!("{}\n", page.display()))
 }
 

@@ -20,14 +20,7 @@ pub(super) fn plan_failed_cases(
     plan_options: &PlanOptions,
     args: &RunArgs,
 ) -> Result<Vec<SeededCase>, Failure> {
-    let FailedCases {
-        cases: failed_cases,
-        warnings,
-    } = record::read_failed_cases(dir)
-        .map_err(|error| Exit::BadFile.because(anyhow!("--rerun-failed: {error}")))?;
-    for warning in warnings {
-        stderr::warn(format!("--rerun-failed {}: {warning}", dir.display()));
-    }
+    let failed_cases = read_failed_cases(dir)?;
     // All cases of a run have the same flags, so the first one is enough.
     if let Some(case) = failed_cases.first() {
         warn_of_missing_flags(&case.repeat_command, args);
@@ -43,8 +36,18 @@ pub(super) fn plan_failed_cases(
     Ok(cases)
 }
 
-/// Whether planning one of `earlier_cases` has planned this case too. That happens if they only differ in a secret matrix value:
-/// the record has a mask in its place, so planning one of them gives all cases that fit.
+/// Reads the failed and inconclusive cases of the run in `dir`, and prints the warnings about its record.
+fn read_failed_cases(dir: &Path) -> Result<Vec<FailedCase>, Failure> {
+    let FailedCases { cases, warnings } = record::read_failed_cases(dir)
+        .map_err(|error| Exit::BadFile.because(anyhow!("--rerun-failed: {error}")))?;
+    for warning in warnings {
+        stderr::warn(format!("--rerun-failed {}: {warning}", dir.display()));
+    }
+    Ok(cases)
+}
+
+/// Whether `case` was already planned along with one of `earlier_cases`. Cases that differ only in a secret matrix
+/// value look the same in the record, where the secret is masked, so planning the first of them gives them all.
 fn is_planned_with_earlier_case(case: &FailedCase, earlier_cases: &[FailedCase]) -> bool {
     has_masked_matrix_value(case)
         && earlier_cases
@@ -56,9 +59,10 @@ fn is_planned_with_earlier_case(case: &FailedCase, earlier_cases: &[FailedCase])
 ///
 /// The record has the flags only as part of that command, so its text is searched.
 fn warn_of_missing_flags(earlier_command: &str, args: &RunArgs) {
+    let earlier_words: Vec<&str> = earlier_command.split(' ').collect();
     let mut missing = Vec::new();
     for flag in args.node_flags() {
-        if !flag.is_given && earlier_command.split(' ').any(|word| word == flag.name) {
+        if !flag.is_given && earlier_words.contains(&flag.name) {
             missing.push(flag.name);
         }
     }
@@ -92,18 +96,7 @@ fn plan_again(
     dir: &Path,
     plan_options: &PlanOptions,
 ) -> Result<Vec<SeededCase>, Failure> {
-    if case.file.is_empty() {
-        return Err(cannot_plan(case, dir, "it did not come from a file"));
-    }
-    let path = Path::new(&case.file);
-    if !path.is_file() && find_example(path).is_err() {
-        return Err(cannot_plan(
-            case,
-            dir,
-            &format!("{} is not a file", case.file),
-        ));
-    }
-
+    let path = find_workflow_file(case, dir)?;
     let case_options = PlanOptions {
         vars: merge_variables(case, dir, &plan_options.vars)?,
         cases: filter_by_unmasked_values(case),
@@ -117,13 +110,24 @@ fn plan_again(
         .map(|plan| SeededCase::new(plan, case.seed))
         .collect();
     if cases.is_empty() {
-        return Err(cannot_plan(
-            case,
-            dir,
-            &format!("{} no longer has this case", case.file),
-        ));
+        let reason = format!("{} no longer has this case", case.file);
+        return Err(cannot_plan(case, dir, &reason));
     }
     Ok(cases)
+}
+
+/// Returns the path of the recorded case's workflow. Fails unless that is still a file, or the name of an example.
+fn find_workflow_file<'a>(case: &'a FailedCase, dir: &Path) -> Result<&'a Path, Failure> {
+    if case.file.is_empty() {
+        return Err(cannot_plan(case, dir, "it did not come from a file"));
+    }
+
+    let path = Path::new(&case.file);
+    if !path.is_file() && find_example(path).is_err() {
+        let reason = format!("{} is not a file", case.file);
+        return Err(cannot_plan(case, dir, &reason));
+    }
+    Ok(path)
 }
 
 fn cannot_plan(case: &FailedCase, dir: &Path, reason: &str) -> Failure {
@@ -140,7 +144,8 @@ fn merge_variables(
 ) -> Result<Vec<(String, String)>, Failure> {
     let mut variables = Vec::new();
     for (name, value) in &case.vars {
-        if given.iter().any(|(given_name, _)| given_name == name) {
+        let is_overridden = given.iter().any(|(given_name, _value)| given_name == name);
+        if is_overridden {
             continue;
         }
         if value.contains(MASK) {

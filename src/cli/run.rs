@@ -17,7 +17,7 @@ use super::{
     list_cases, rerun, stderr, stdout,
 };
 use crate::plan::{ArtifactsLocation, Language, Plan, PlanOptions};
-use crate::pods::{JobRequest, PodJob, RunIdentity};
+use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
 use crate::report::ArtifactsError;
 use crate::runner::{
     ConnectedEngine, EndedRun, ExtraJob, FolderLayout, InconclusivePolicy, LATEST_LINK, LoadError,
@@ -51,27 +51,14 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     check_retain(args)?;
     args.placement
         .check_files_can_be_read_again(args.files.iter().chain(&args.cluster.config))?;
+
     let identity = identify_run(args, &placement)?;
     let mut options = run_options(args, style, &identity.run_id, &placement)?;
+    check_outputs_leave_inputs_alone(args, &options, &identity.run_id)?;
 
-    let folder = RunFolder::choose(options.artifacts.as_deref(), &identity.run_id);
-    args.placement.check_inputs_stay_unchanged(
-        folder.path(),
-        folder.ledger_path(&options.rounds).as_deref(),
-    )?;
-
-    let mut cases = load_cases(args, &options.plan_options, identity.seed)?;
-    // If a planned subnet is already in use, plan again and avoid the engine's networks.
-    let creates_clusters_here =
-        !args.list && !args.dry_run && !matches!(placement, Placement::OnPods);
-    if creates_clusters_here
-        && let Some(networks) = find_networks_in_the_way(&plans_of(&cases)).await
-    {
-        options.plan_options.networks = networks;
-        cases = load_cases(args, &options.plan_options, identity.seed)?;
-    }
-
-    let schedule = select_part(schedule_rounds(&cases, &options.rounds)?, args, &placement)?;
+    let cases = plan_cases(args, &mut options.plan_options, identity.seed, &placement).await?;
+    let all_rounds = schedule_rounds(&cases, &options.rounds)?;
+    let schedule = select_part(all_rounds, args, &placement)?;
     let plans = scheduled_plans(&cases, &schedule);
     if args.list {
         let format = args.output.unwrap_or_else(OutputFormat::default_for_stdout);
@@ -108,7 +95,40 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         Some(request) => command.execute_on_pods(request).await,
         None => command.execute_here(schedule, &identity).await,
     };
-    command.signals.apply_to_result(result)
+    command.signals.override_error_if_stopped(result)
+}
+
+/// Fails if the run would write its artifacts or its ledger into a path of `--durations` or `--send`.
+fn check_outputs_leave_inputs_alone(
+    args: &RunArgs,
+    options: &RunOptions,
+    run_id: &str,
+) -> Result<(), UsageError> {
+    let folder = RunFolder::choose(options.artifacts.as_deref(), run_id);
+    let ledger = folder.ledger_path(&options.rounds);
+    args.placement
+        .check_inputs_stay_unchanged(folder.path(), ledger.as_deref())
+}
+
+/// Plans the cases to run. If they would get a subnet that is already in use on this machine, adds the engine's
+/// networks to `plan_options`, and plans them again.
+async fn plan_cases(
+    args: &RunArgs,
+    plan_options: &mut PlanOptions,
+    seed: u64,
+    placement: &Placement,
+) -> Result<Vec<SeededCase>, Failure> {
+    let cases = load_cases(args, plan_options, seed)?;
+
+    let creates_clusters_here =
+        !args.list && !args.dry_run && !matches!(placement, Placement::OnPods);
+    if creates_clusters_here
+        && let Some(networks) = find_networks_in_the_way(&plans_of(&cases)).await
+    {
+        plan_options.networks = networks;
+        return load_cases(args, plan_options, seed);
+    }
+    Ok(cases)
 }
 
 fn check_retain(args: &RunArgs) -> Result<(), UsageError> {
@@ -125,10 +145,13 @@ fn identify_run(args: &RunArgs, placement: &Placement) -> std::io::Result<RunIde
     if let Some(outbox) = placement.outbox() {
         return Ok(outbox.assignment.identity.clone());
     }
-    Ok(RunIdentity {
-        run_id: random::run_id()?,
-        seed: args.rounds.seed.map_or_else(random::seed, Ok)?,
-    })
+
+    let run_id = random::run_id()?;
+    let seed = match args.rounds.seed {
+        Some(seed) => seed,
+        None => random::seed()?,
+    };
+    Ok(RunIdentity { run_id, seed })
 }
 
 /// Returns the cases of `schedule` that this process has to run. That is all of them, unless the work is divided by
@@ -197,13 +220,15 @@ fn plans_of(cases: &[SeededCase]) -> Vec<&Plan> {
 /// Returns the plans of those `cases` that occur in `schedule`, each once however many rounds it has.
 fn scheduled_plans<'a>(cases: &'a [SeededCase], schedule: &[ScheduledCase]) -> Vec<&'a Plan> {
     let mut plans = plans_of(cases);
-    // A scheduled case shares the plan of the case that it was made from, so comparing addresses is enough.
-    plans.retain(|plan| {
-        schedule
-            .iter()
-            .any(|case| std::ptr::eq(case.plan.as_ref(), *plan))
-    });
+    plans.retain(|plan| is_scheduled(plan, schedule));
     plans
+}
+
+fn is_scheduled(plan: &Plan, schedule: &[ScheduledCase]) -> bool {
+    // A scheduled case shares the plan of the case that it was made from, so comparing addresses is enough.
+    schedule
+        .iter()
+        .any(|case| std::ptr::eq(case.plan.as_ref(), plan))
 }
 
 /// Converts the command line into the options of a run. In a pod, the artifacts and the ledger go into the pod's outbox
@@ -224,17 +249,8 @@ fn run_options(
             ..base_plan_options(&args.vars.vars)
         },
         nodes: args.node_options(),
-        rounds: RoundOptions {
-            repeat: args.rounds.repeat,
-            until_fail: args.rounds.until_fail,
-            is_part: args.placement.part.is_some(),
-            ledger: args.rounds.ledger.clone(),
-        },
-        inconclusive: match args.inconclusive {
-            None => InconclusivePolicy::Report,
-            Some(CountAs::Pass) => InconclusivePolicy::CountAsPassed,
-            Some(CountAs::Fail) => InconclusivePolicy::CountAsFailed,
-        },
+        rounds: round_options(args),
+        inconclusive: inconclusive_policy(args.inconclusive),
         artifacts: args.artifacts.clone(),
         layout: match style {
             OutputStyle::Joinder => FolderLayout::Joinder,
@@ -246,15 +262,42 @@ fn run_options(
     };
 
     if let Some(outbox) = placement.outbox() {
-        options.artifacts = Some(outbox.artifacts());
-        options.plan_options.artifacts = ArtifactsLocation::Fixed(outbox.artifacts());
-        options.rounds.ledger = Some(outbox.ledger());
+        redirect_outputs_to_outbox(&mut options, outbox);
 
         let base_name = args.nodes.name.as_deref();
         let job_index = 0;
-        placement.adapt_to_job(&mut options.plan_options, base_name, job_index, []);
+        let earlier_plans = [];
+        placement.adapt_to_job(
+            &mut options.plan_options,
+            base_name,
+            job_index,
+            earlier_plans,
+        );
     }
     Ok(options)
+}
+
+fn round_options(args: &RunArgs) -> RoundOptions {
+    RoundOptions {
+        repeat: args.rounds.repeat,
+        until_fail: args.rounds.until_fail,
+        is_part: args.placement.part.is_some(),
+        ledger: args.rounds.ledger.clone(),
+    }
+}
+
+fn inconclusive_policy(flag: Option<CountAs>) -> InconclusivePolicy {
+    match flag {
+        None => InconclusivePolicy::Report,
+        Some(CountAs::Pass) => InconclusivePolicy::CountAsPassed,
+        Some(CountAs::Fail) => InconclusivePolicy::CountAsFailed,
+    }
+}
+
+fn redirect_outputs_to_outbox(options: &mut RunOptions, outbox: &Outbox) {
+    options.artifacts = Some(outbox.artifacts());
+    options.plan_options.artifacts = ArtifactsLocation::Fixed(outbox.artifacts());
+    options.rounds.ledger = Some(outbox.ledger());
 }
 
 /// The folder that a workflow in kinder's language sees as `ARTIFACTS`. A folder from the command line is `Fixed`. Any other is
@@ -296,34 +339,41 @@ fn load_cases(
         .collect())
 }
 
-/// Warns, once for each file, about flags that its workflow ignores. That concerns workflows in kinder's language,
-/// and those whose cluster consists of etcd alone.
+/// Warns, once for each file, about flags that its workflow ignores.
 fn warn_of_flags_without_effect(args: &RunArgs, plans: &[&Plan]) {
-    const KUBERNETES_ONLY_FLAGS: [&str; 3] = ["--config", "--endpoint", "--fast"];
-
-    let mut warned_files = BTreeSet::new();
-    for plan in plans.iter().filter(|plan| warned_files.insert(&plan.file)) {
-        let is_kinder_workflow = plan.language != Language::V2;
-        let reason = if is_kinder_workflow {
-            "it is in kinder's language, and only runs commands"
-        } else if plan.topology.is_etcd_only() {
-            "its cluster is etcd alone"
-        } else {
+    let mut seen_files = BTreeSet::new();
+    for plan in plans {
+        let is_new_file = seen_files.insert(&plan.file);
+        if !is_new_file {
             continue;
-        };
-
-        if is_kinder_workflow && args.placement.asks_for_jobs() {
-            stderr::warn(format!(
-                "{} runs one round at a time in spite of --jobs: it is in kinder's language, and names its clusters itself",
-                plan.file
-            ));
         }
-        for NodeFlag { name, is_given, .. } in args.node_flags() {
-            let is_ignored = KUBERNETES_ONLY_FLAGS.contains(&name)
-                || (is_kinder_workflow && name == "--ip-family");
-            if is_given && is_ignored {
-                stderr::warn(format!("{name} changes nothing in {}: {reason}", plan.file));
-            }
+
+        if plan.language != Language::V2 {
+            warn_of_flags_ignored_by_kinder_workflow(args, &plan.file);
+        } else if plan.topology.is_etcd_only() {
+            let ignored = ["--config", "--endpoint", "--fast"];
+            warn_if_given(args, &ignored, &plan.file, "its cluster is etcd alone");
+        }
+    }
+}
+
+fn warn_of_flags_ignored_by_kinder_workflow(args: &RunArgs, file: &str) {
+    if args.placement.asks_for_jobs() {
+        stderr::warn(format!(
+            "{file} runs one round at a time in spite of --jobs: it is in kinder's language, and names its clusters itself"
+        ));
+    }
+
+    let ignored = ["--config", "--endpoint", "--ip-family", "--fast"];
+    let reason = "it is in kinder's language, and only runs commands";
+    warn_if_given(args, &ignored, file, reason);
+}
+
+/// Warns of each of `ignored_flags` that is on the command line. `reason` says why the workflow `file` ignores them.
+fn warn_if_given(args: &RunArgs, ignored_flags: &[&str], file: &str, reason: &str) {
+    for NodeFlag { name, is_given, .. } in args.node_flags() {
+        if is_given && ignored_flags.contains(&name) {
+            stderr::warn(format!("{name} changes nothing in {file}: {reason}"));
         }
     }
 }
@@ -391,11 +441,12 @@ impl RunCommand<'_> {
         let outbox = self.placement.outbox();
 
         let cluster_names = cluster_names(&schedule);
-        self.execute(
+        self.execute_and_report(
             &identity.run_id,
             engine.as_ref(),
             &cluster_names,
             async |run| {
+                // A pod needs a separate record of each case to send, even if it has only one job.
                 if extra_jobs.is_empty() && outbox.is_none() {
                     run.execute(schedule).await
                 } else {
@@ -407,42 +458,50 @@ impl RunCommand<'_> {
     }
 
     /// Plans the cases again for each of the `--jobs` after the first, so that each job has its own cluster name and
-    /// subnets. The first job uses `self.cases`. There are never more jobs than the `case_count` cases to run.
+    /// subnets. The first job uses `self.cases`.
     async fn plan_extra_jobs(
         &self,
         engine: &ConnectedEngine,
         case_count: usize,
         seed: u64,
     ) -> Result<Vec<ExtraJob>, Failure> {
-        let first_plans = plans_of(&self.cases);
-        let topologies = first_plans.iter().map(|plan| &plan.topology);
-        let job_count = self
-            .args
-            .placement
-            .job_count(&engine.info, topologies)
-            .min(case_count);
-        if self.args.placement.jobs == Some(JobCount::Auto) {
-            stderr::print(&format!("--jobs auto: {job_count} at a time"));
-        }
+        let job_count = self.choose_job_count(engine, case_count);
         if job_count == 1 {
             return Ok(Vec::new());
         }
 
+        let first_plans = plans_of(&self.cases);
+        let base_name = self.args.nodes.name.as_deref();
         let mut options = self.options.plan_options.clone();
         options.networks = engine.runtime.list_networks(&[]).await?;
-        let base_name = self.args.nodes.name.as_deref();
-        // The options always describe the next job to plan, and avoid the subnets of all jobs before it.
-        self.placement
-            .adapt_to_job(&mut options, base_name, 1, first_plans.iter().copied());
 
         let mut jobs = Vec::new();
+        let mut previous_cases = self.cases.clone();
         for job_index in 1..job_count {
+            // `options` accumulates the subnets of all earlier jobs.
+            self.placement.adapt_to_job(
+                &mut options,
+                base_name,
+                job_index,
+                plans_of(&previous_cases),
+            );
             let cases = load_cases(self.args, &options, seed)?;
-            self.placement
-                .adapt_to_job(&mut options, base_name, job_index + 1, plans_of(&cases));
-            jobs.push(ExtraJob::new(&first_plans, cases));
+            jobs.push(ExtraJob::new(&first_plans, cases.clone()));
+            previous_cases = cases;
         }
         Ok(jobs)
+    }
+
+    /// Decides how many cases run at the same time, which is at most `case_count`. With `--jobs auto`, tells the user.
+    fn choose_job_count(&self, engine: &ConnectedEngine, case_count: usize) -> usize {
+        let topologies = self.cases.iter().map(|case| &case.plan.topology);
+        let max_jobs = self.args.placement.job_count(&engine.info, topologies);
+        let job_count = max_jobs.min(case_count);
+
+        if self.args.placement.jobs == Some(JobCount::Auto) {
+            stderr::print(&format!("--jobs auto: {job_count} at a time"));
+        }
+        job_count
     }
 
     /// Starts the Kubernetes Job, or attaches to it if it is already running, and collects the results of its pods
@@ -452,19 +511,15 @@ impl RunCommand<'_> {
         let job = PodJob::start(request).await?;
         // The schedule is made again with the Job's seed, which differs from ours if the Job was already running.
         let RunIdentity { run_id, seed } = job.identity();
-        let cases: Vec<SeededCase> = self
-            .cases
-            .iter()
-            .map(|case| SeededCase {
-                plan: case.plan.clone(),
-                seed: *seed,
-            })
-            .collect();
+        let mut cases = self.cases.clone();
+        for case in &mut cases {
+            case.seed = *seed;
+        }
         let schedule = schedule_rounds(&cases, &self.options.rounds)?;
 
         let local_engine = None;
         let local_clusters = BTreeSet::new();
-        self.execute(run_id, local_engine, &local_clusters, async |run| {
+        self.execute_and_report(run_id, local_engine, &local_clusters, async |run| {
             let ended_run = run.collect_from_pods(&schedule, &job).await;
             if ended_run.is_err() {
                 job.abandon().await;
@@ -479,7 +534,7 @@ impl RunCommand<'_> {
     ///
     /// `engine` is `None` if no case needs this machine's container engine. `cluster_names` are the clusters to
     /// mention if `--retain` keeps them.
-    async fn execute(
+    async fn execute_and_report(
         &self,
         run_id: &str,
         engine: Option<&ConnectedEngine>,
@@ -518,13 +573,15 @@ impl RunCommand<'_> {
         if let Some(failure) = setup_failure {
             return Err(failure);
         }
-        if exit == Exit::Passed {
-            check_artifacts_are_complete(artifacts_error)?;
-            if is_first_run && !ended_run.summary.has_inconclusive_case {
-                print_first_steps();
-            }
+        if exit != Exit::Passed {
+            return Ok(exit);
         }
-        Ok(exit)
+
+        check_artifacts_are_complete(artifacts_error)?;
+        if is_first_run && !ended_run.summary.has_inconclusive_case {
+            print_first_steps();
+        }
+        Ok(Exit::Passed)
     }
 
     /// Starts to print the events as kinder would; `None` if the output has joinder's own style.
@@ -560,10 +617,10 @@ impl RunCommand<'_> {
         &self,
         schedule: &[ScheduledCase],
     ) -> anyhow::Result<Option<ConnectedEngine>> {
-        if schedule
+        let needs_engine = schedule
             .iter()
-            .any(|case| case.plan.language == Language::V2)
-        {
+            .any(|case| case.plan.language == Language::V2);
+        if needs_engine {
             Ok(Some(self.signals.connect_engine().await?))
         } else {
             Ok(None)
@@ -576,7 +633,7 @@ impl RunCommand<'_> {
             Some(failure) => failure.exit,
             None => summary.conclusion.into(),
         };
-        let exit = self.signals.apply_to_exit(exit_without_signal);
+        let exit = self.signals.override_exit_if_stopped(exit_without_signal);
 
         match self.style {
             OutputStyle::Joinder => exit,

@@ -66,7 +66,7 @@ pub(super) async fn scale(args: &ScaleArgs) -> CommandResult {
     set_patience_factor(args.patience);
     let signals = Signals::listen();
     let result = plan_and_run(args, &signals).await;
-    signals.apply_to_result(result)
+    signals.override_error_if_stopped(result)
 }
 
 /// Does the work of `joinder scale`: reads the cluster's current size, plans the change, and carries it out. If that
@@ -103,32 +103,33 @@ async fn plan_and_run(args: &ScaleArgs, signals: &Signals) -> CommandResult {
     Ok(exit)
 }
 
-/// Fails if the cluster cannot be scaled: it belongs to a run, consists of etcd alone, has a node that is not
-/// running, or has no control plane that is ready.
 async fn check_can_scale(
     containers: &ExistingCluster,
     cluster: &Cluster,
 ) -> Result<(), EnvironmentError> {
-    let refuse = |reason: &str| {
-        Err(EnvironmentError(format!(
+    match reason_not_to_scale(containers, cluster).await {
+        Some(reason) => Err(EnvironmentError(format!(
             "cannot scale cluster {:?}: {reason}",
             cluster.name
-        )))
-    };
+        ))),
+        None => Ok(()),
+    }
+}
 
+async fn reason_not_to_scale(containers: &ExistingCluster, cluster: &Cluster) -> Option<String> {
     if containers.owner.is_some() {
-        return refuse("it belongs to a run, which removes it at its end");
+        return Some("it belongs to a run, which removes it at its end".to_owned());
     }
     if cluster.is_etcd_only() {
-        return refuse("it is etcd alone");
+        return Some("it is etcd alone".to_owned());
     }
     if let Some(node) = cluster.absent.first() {
-        return refuse(&format!("{node}; start its container first"));
+        return Some(format!("{node}; start its container first"));
     }
     if let Err(error) = cluster.first_ready_control_plane().await {
-        return refuse(&error.to_string());
+        return Some(error.to_string());
     }
-    Ok(())
+    None
 }
 
 /// Returns the flags of `joinder scale` that ask for the size of this topology.

@@ -7,6 +7,7 @@ use super::UsageError;
 use super::args::SelectArgs;
 use crate::plan::{Plan, PlanOptions};
 use crate::runner::{WorkflowFile, load_workflows, suggest_name};
+use crate::workflow::CaseFilter;
 
 /// Plans the cases of the workflows that `--case` selects, and keeps those of `--partition`. Fails if a `--case` names an axis or
 /// a value that no matrix has, or if no case matches.
@@ -16,13 +17,7 @@ pub(super) fn load_selected_cases(
     selection: &SelectArgs,
 ) -> anyhow::Result<Vec<Plan>> {
     let files = load_workflows(paths, plan_options)?;
-
-    let known_values = matrix_values(&files);
-    for filter in &selection.cases {
-        for (axis, value) in filter.split_pairs(&known_values) {
-            check_matrix_value(axis, value, &files)?;
-        }
-    }
+    check_filters(&selection.cases, &files)?;
 
     let plans: Vec<Plan> = files
         .into_iter()
@@ -40,6 +35,17 @@ pub(super) fn load_selected_cases(
     }
 }
 
+/// Checks that each `AXIS=VALUE` in the filters of `--case` occurs in the matrix of some file.
+fn check_filters(filters: &[CaseFilter], files: &[WorkflowFile]) -> Result<(), UsageError> {
+    let known_values = matrix_values(files);
+    for filter in filters {
+        for (axis, value) in filter.split_pairs(&known_values) {
+            check_matrix_value(axis, value, files)?;
+        }
+    }
+    Ok(())
+}
+
 /// All pairs of an axis and one of its values, from the matrices of all files.
 fn matrix_values(files: &[WorkflowFile]) -> Vec<(&str, &str)> {
     let mut pairs = Vec::new();
@@ -53,12 +59,7 @@ fn matrix_values(files: &[WorkflowFile]) -> Vec<(&str, &str)> {
 
 /// Checks that the matrix of some file has this axis with this value. Otherwise the error says what is possible.
 fn check_matrix_value(axis: &str, value: &str, files: &[WorkflowFile]) -> Result<(), UsageError> {
-    let known_values: BTreeSet<&str> = files
-        .iter()
-        .filter_map(|file| file.contents.axes.get(axis))
-        .flatten()
-        .map(String::as_str)
-        .collect();
+    let known_values = values_of_axis(axis, files);
     if known_values.contains(value) {
         return Ok(());
     }
@@ -76,6 +77,15 @@ fn check_matrix_value(axis: &str, value: &str, files: &[WorkflowFile]) -> Result
         format!("--case {axis}={value}: no matrix has the axis {axis:?}{hint}")
     };
     Err(UsageError(message))
+}
+
+fn values_of_axis<'a>(axis: &str, files: &'a [WorkflowFile]) -> BTreeSet<&'a str> {
+    files
+        .iter()
+        .filter_map(|file| file.contents.axes.get(axis))
+        .flatten()
+        .map(String::as_str)
+        .collect()
 }
 
 fn axis_names(files: &[WorkflowFile]) -> BTreeSet<&str> {

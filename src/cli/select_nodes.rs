@@ -55,10 +55,7 @@ pub(super) async fn select_nodes(
 
     let mut running = cluster.nodes.clone();
     running.retain(|node| {
-        matcher.matches(&node.name, node.role, node.index)
-            || selected_by_etcd
-                .iter()
-                .any(|selected| selected.name == node.name)
+        matcher.matches(&node.name, node.role, node.index) || selected_by_etcd.contains(&node.name)
     });
     let mut absent = cluster.absent.clone();
     absent.retain(|node| matcher.matches(&node.name, node.role, node.index));
@@ -69,18 +66,20 @@ pub(super) async fn select_nodes(
     Ok(SelectedNodes { running, absent })
 }
 
-/// Asks etcd which nodes the terms `leader`, `followers` and `learner` mean now. Other terms are ignored.
+/// Asks etcd which nodes the terms `leader`, `followers` and `learner` mean now, and returns their names. Other terms
+/// are ignored.
 async fn select_by_etcd_role(
     cluster: &Cluster,
     terms: &[SelectorTerm],
-) -> anyhow::Result<Vec<Arc<Node>>> {
+) -> anyhow::Result<Vec<String>> {
     let etcd_terms = terms
         .iter()
         .filter(|term| term.depends_on_etcd())
         .cloned()
         .collect();
     let allow_empty = true;
-    Ok(cluster::select_nodes(cluster, &Selector(etcd_terms), allow_empty).await?)
+    let nodes = cluster::select_nodes(cluster, &Selector(etcd_terms), allow_empty).await?;
+    Ok(nodes.iter().map(|node| node.name.clone()).collect())
 }
 
 fn nothing_selected_error(cluster: &Cluster, selector: &str) -> EnvironmentError {

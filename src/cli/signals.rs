@@ -54,32 +54,33 @@ impl Signals {
 
     /// Connects to the engine, and returns its client. If a signal arrives first, fails with the signal's exit code.
     pub(super) async fn connect_runtime(&self) -> Result<Arc<dyn ContainerEngine>, Failure> {
-        let engine = self.apply_to_result(self.connect_engine().await)?;
+        let engine = self.override_error_if_stopped(self.connect_engine().await)?;
         Ok(engine.runtime)
     }
 
-    /// Converts the result of a command's work, and takes interruptions into account. After a signal, a failure gets the signal's
-    /// exit code. If the work was aborted because the environment is unusable, the reason for that replaces the result, even a
-    /// successful one.
-    pub(super) fn apply_to_result<T, E: Into<Failure>>(
+    /// Passes on the result of a command's work, but lets a stop decide how the command fails. After a signal, an error
+    /// gets the signal's exit code. After an abort, which means that the environment is unusable, the command fails
+    /// with the reason for the abort, even if its work has succeeded.
+    pub(super) fn override_error_if_stopped<T, E: Into<Failure>>(
         &self,
         result: Result<T, E>,
     ) -> Result<T, Failure> {
-        let mut failure: Failure = if let Some(abort_reason) = self.stop.abort.reason() {
-            EnvironmentError(abort_reason.to_owned()).into()
-        } else {
-            match result {
-                Ok(value) => return Ok(value),
-                Err(error) => error.into(),
-            }
-        };
+        if let Some(abort_reason) = self.stop.abort.reason() {
+            let error = EnvironmentError(abort_reason.to_owned());
+            return Err(self.override_failure_exit(error.into()));
+        }
+        result.map_err(|error| self.override_failure_exit(error.into()))
+    }
 
-        failure.exit = self.apply_to_exit(failure.exit);
-        Err(failure)
+    fn override_failure_exit(&self, failure: Failure) -> Failure {
+        Failure {
+            exit: self.override_exit_if_stopped(failure.exit),
+            message: failure.message,
+        }
     }
 
     /// Returns `exit`, unless the command was interrupted: then the exit code of the signal, or that for an unusable environment.
-    pub(super) fn apply_to_exit(&self, exit: Exit) -> Exit {
+    pub(super) fn override_exit_if_stopped(&self, exit: Exit) -> Exit {
         let signal = *self.first_signal.borrow();
         match signal {
             Some(signal) => Exit::Signal(signal),

@@ -53,13 +53,7 @@ pub(super) fn format_table<const N: usize>(
     mut rows: Vec<[String; N]>,
 ) -> String {
     rows.insert(0, header.map(str::to_owned));
-
-    let mut widths = [0; N];
-    for row in &rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = cell.len().max(*width);
-        }
-    }
+    let widths = column_widths(&rows);
 
     let mut table = String::new();
     for row in &rows {
@@ -70,6 +64,16 @@ pub(super) fn format_table<const N: usize>(
         let _ = writeln!(table, "{}", line.trim_end());
     }
     table
+}
+
+fn column_widths<const N: usize>(rows: &[[String; N]]) -> [usize; N] {
+    let mut widths = [0; N];
+    for row in rows {
+        for (column, cell) in row.iter().enumerate() {
+            widths[column] = widths[column].max(cell.len());
+        }
+    }
+    widths
 }
 
 fn print_lines(lines: &[String]) -> CommandResult {

@@ -45,10 +45,14 @@ async fn ask_engine() -> Option<EngineInfo> {
 }
 
 fn versions_text(engine: Option<&EngineInfo>) -> String {
-    let commit = COMMIT
-        .map(|commit| format!(", commit {commit}"))
-        .unwrap_or_default();
-    let engine = engine.map_or_else(|| "not reached".to_owned(), EngineInfo::describe);
+    let commit = match COMMIT {
+        Some(commit) => format!(", commit {commit}"),
+        None => String::new(),
+    };
+    let engine = match engine {
+        Some(engine) => engine.describe(),
+        None => "not reached".to_owned(),
+    };
 
     format!(
         "joinder {VERSION}{commit}, {TARGET}\nby default: Kubernetes {}, etcd {}\nevents: format {}\nengine: {engine}\n",

@@ -1,6 +1,6 @@
 //! The list of all checks, and those that also run before a cluster is created. Each is a pure function from facts to a diagnosis.
 
-use super::diagnosis::{Check, Diagnosis, Verdict};
+use super::diagnosis::{Check, Verdict};
 use super::engine_checks::{
     check_capabilities, check_cgroups, check_engine, check_image, check_kmsg, check_linking,
     check_machine,
@@ -58,14 +58,13 @@ pub(super) fn blocking_failures(facts: &Facts, has_kubernetes: bool) -> Vec<Chec
 
 /// A warning if too few inotify instances are left for the nodes; otherwise `None`.
 pub(super) fn inotify_warning(facts: &Facts) -> Option<String> {
-    let Diagnosis {
-        verdict: Verdict::Fail,
-        detail,
-        fix: Some(fix),
-    } = check_inotify_instances(facts)
-    else {
+    let diagnosis = check_inotify_instances(facts);
+    if diagnosis.verdict != Verdict::Fail {
         return None;
-    };
+    }
+
+    let detail = diagnosis.detail;
+    let fix = diagnosis.fix?;
     Some(format!(
         "too few inotify instances for this cluster ({detail}): kubelets may keep restarting. To raise the limit: {fix}"
     ))

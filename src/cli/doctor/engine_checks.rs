@@ -28,6 +28,11 @@ pub(super) const CAPABILITY_NUMBERS: &[(&str, u8)] = &[
     ("SYSLOG", 34),
 ];
 
+const LAUNCHER_DOCS: &str = concat!(
+    env!("CARGO_PKG_REPOSITORY"),
+    "/blob/main/docs/install.md#as-a-container"
+);
+
 /// Checks that the engine answers, and warns if it is rootless.
 pub(super) fn check_engine(facts: &Facts) -> Diagnosis {
     let Some(engine) = &facts.engine else {
@@ -64,22 +69,19 @@ pub(super) fn check_machine(facts: &Facts) -> Diagnosis {
     };
 
     if engine_kernel != local_kernel {
-        let launcher_docs = concat!(
-            env!("CARGO_PKG_REPOSITORY"),
-            "/blob/main/docs/install.md#as-a-container"
-        );
         return Diagnosis::fail(
             format!(
                 "another machine or a virtual one, with another clock: its kernel is {engine_kernel}, not {local_kernel}"
             ),
             format!(
-                "run joinder on that machine, or use `joinder-in-docker` in its place: {launcher_docs}"
+                "run joinder on that machine, or use `joinder-in-docker` in its place: {LAUNCHER_DOCS}"
             ),
         );
     }
 
     let local_arch = host_arch();
-    if !engine.arch.is_empty() && engine.arch != local_arch {
+    let is_engine_arch_known = !engine.arch.is_empty();
+    if is_engine_arch_known && engine.arch != local_arch {
         return Diagnosis::fail(
             format!(
                 "its processor is {}, but this joinder is for {local_arch}",
@@ -131,7 +133,8 @@ pub(super) fn check_capabilities(facts: &Facts) -> Diagnosis {
 
     let mut missing = Vec::new();
     for (name, number) in CAPABILITY_NUMBERS {
-        if capability_bits & (1 << number) == 0 {
+        let has_capability = capability_bits & (1 << number) != 0;
+        if !has_capability {
             missing.push(*name);
         }
     }

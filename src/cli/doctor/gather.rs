@@ -149,8 +149,7 @@ fn process_name(pid: i32) -> Option<String> {
 
 /// Adds to `facts` the capabilities and the limit of open files of the engine's process, and whether it has `/dev/kmsg`.
 fn add_engine_process(facts: &mut Facts, pid: i32) {
-    let capabilities = read_field(&format!("/proc/{pid}/status"), "CapEff:");
-    facts.capabilities = capabilities.and_then(|mask| u64::from_str_radix(&mask, 16).ok());
+    facts.capabilities = read_capabilities(pid);
     facts.engine_file_limit = read_open_file_limit(&format!("/proc/{pid}/limits"));
 
     // joinder's own `/dev` only tells about the engine's if both are the same file system, which is not so in a container or sandbox.
@@ -160,9 +159,16 @@ fn add_engine_process(facts: &mut Facts, pid: i32) {
     }
 }
 
+/// Reads the bit set of a process's effective capabilities, from a line such as `CapEff: 000001ffffffffff`.
+fn read_capabilities(pid: i32) -> Option<u64> {
+    let hex_digits = read_field(&format!("/proc/{pid}/status"), "CapEff:")?;
+    u64::from_str_radix(&hex_digits, 16).ok()
+}
+
 /// The device number of the file system that a process has at `/dev`.
 fn dev_file_system(process: procfs::ProcResult<Process>) -> Option<String> {
-    let mounts = process.ok()?.mountinfo().ok()?.0;
+    let mounts = process.ok()?.mountinfo().ok()?;
+    // A later mount hides the earlier ones at the same place.
     let topmost = mounts
         .into_iter()
         .rfind(|mount| mount.mount_point == Path::new("/dev"))?;
@@ -221,15 +227,23 @@ fn count_inotify_instances(user: Uid) -> u64 {
         return 0;
     };
 
-    let mut count = 0;
-    for process in processes.flatten() {
-        if process.uid().is_ok_and(|uid| uid == user.as_raw())
-            && let Ok(files) = process.fd()
-        {
-            count += files.flatten().filter(is_inotify_instance).count();
-        }
-    }
+    let count: usize = processes
+        .flatten()
+        .filter(|process| belongs_to(process, user))
+        .map(|process| count_inotify_instances_of_process(&process))
+        .sum();
     u64::try_from(count).unwrap_or(u64::MAX)
+}
+
+fn belongs_to(process: &Process, user: Uid) -> bool {
+    process.uid().is_ok_and(|uid| uid == user.as_raw())
+}
+
+fn count_inotify_instances_of_process(process: &Process) -> usize {
+    match process.fd() {
+        Ok(files) => files.flatten().filter(is_inotify_instance).count(),
+        Err(_) => 0,
+    }
 }
 
 fn is_inotify_instance(file: &FDInfo) -> bool {

@@ -19,18 +19,22 @@ pub(crate) async fn preflight(
     runtime: &dyn ContainerEngine,
     topology: &Topology,
 ) -> anyhow::Result<()> {
-    if env::var(SKIP_VARIABLE).is_some_and(|value| value != "0" && value != "false") {
+    if is_skipped_by_user() {
         return Ok(());
     }
 
     let facts = facts_of_engine(runtime.info().await?, topology.nodes.len());
-    let has_kubernetes = topology.etcd_only.is_none();
+    let has_kubernetes = !topology.is_etcd_only();
     let failures = checks::blocking_failures(&facts, has_kubernetes);
     if failures.is_empty() {
         Ok(())
     } else {
         Err(EnvironmentError(describe_failures(&failures)).into())
     }
+}
+
+fn is_skipped_by_user() -> bool {
+    env::var(SKIP_VARIABLE).is_some_and(|value| value != "0" && value != "false")
 }
 
 /// A warning if other programs use so many inotify instances that too few are left for the nodes.

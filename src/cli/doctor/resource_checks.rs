@@ -30,6 +30,9 @@ const INOTIFY_INSTANCES_WITHOUT_NODES: u64 = 10;
 /// The limit of inotify instances that is suggested to the user has room for this many clusters of the planned size.
 const SUGGESTED_CLUSTER_COUNT: u64 = 4;
 const MIN_SUGGESTED_INOTIFY_INSTANCES: u64 = 8192;
+const MIN_SUGGESTED_INOTIFY_WATCHES: u64 = 524_288;
+const MIN_SUGGESTED_SYSTEM_FILES: u64 = 1_000_000;
+const MIN_SUGGESTED_JOINDER_FILES: u64 = 1024;
 /// A node's processes used 210 watches, mostly for cgroups and mounted volumes; more pods need more.
 const INOTIFY_WATCHES_PER_NODE: u64 = 500;
 /// All processes of a node together had 880 files open.
@@ -104,33 +107,40 @@ fn inotify_instances_of_nodes(facts: &Facts) -> u64 {
 /// Returns how many clusters of `facts.nodes` nodes can run at the same time, which is at least 1. The scarcest of
 /// processors, memory and inotify instances decides. A resource that cannot be measured is ignored.
 pub(super) fn count_fitting_clusters(facts: &Facts, processors: usize) -> usize {
-    let free_instances = facts
-        .inotify_limit
-        .map(|limit| limit.saturating_sub(facts.inotify_in_use + INOTIFY_INSTANCES_WITHOUT_NODES));
-    let fitting_by_processors = processors / PROCESSORS_PER_CLUSTER;
-    let fitting_by_memory = facts
-        .available_memory
-        .and_then(|memory| memory.checked_div(MEMORY_PER_NODE * facts.nodes));
-    let fitting_by_inotify =
-        free_instances.and_then(|free| free.checked_div(inotify_instances_of_nodes(facts)));
+    let mut count = processors / PROCESSORS_PER_CLUSTER;
+    if let Some(by_memory) = count_clusters_fitting_in_memory(facts) {
+        count = count.min(by_memory);
+    }
+    if let Some(by_inotify) = count_clusters_within_inotify_limit(facts) {
+        count = count.min(by_inotify);
+    }
+    count.max(1)
+}
 
-    [fitting_by_memory, fitting_by_inotify]
-        .into_iter()
-        .flatten()
-        .filter_map(|count| usize::try_from(count).ok())
-        .fold(fitting_by_processors, usize::min)
-        .max(1)
+fn count_clusters_fitting_in_memory(facts: &Facts) -> Option<usize> {
+    let per_cluster = MEMORY_PER_NODE * facts.nodes;
+    let count = facts.available_memory?.checked_div(per_cluster)?;
+    usize::try_from(count).ok()
+}
+
+fn count_clusters_within_inotify_limit(facts: &Facts) -> Option<usize> {
+    let limit = facts.inotify_limit?;
+    let free = limit.saturating_sub(facts.inotify_in_use + INOTIFY_INSTANCES_WITHOUT_NODES);
+    let count = free.checked_div(inotify_instances_of_nodes(facts))?;
+    usize::try_from(count).ok()
 }
 
 pub(super) fn check_inotify_watches(facts: &Facts) -> Diagnosis {
     let needed = INOTIFY_WATCHES_PER_NODE * facts.nodes;
-    let fix = sysctl_command("fs.inotify.max_user_watches", needed.max(524_288));
+    let suggested_limit = needed.max(MIN_SUGGESTED_INOTIFY_WATCHES);
+    let fix = sysctl_command("fs.inotify.max_user_watches", suggested_limit);
     check_amount(facts.inotify_watches, needed, format_count, &fix)
 }
 
 pub(super) fn check_system_files(facts: &Facts) -> Diagnosis {
     let needed = FILES_PER_NODE * facts.nodes;
-    let fix = sysctl_command("fs.file-max", (10 * needed).max(1_000_000));
+    let suggested_limit = (10 * needed).max(MIN_SUGGESTED_SYSTEM_FILES);
+    let fix = sysctl_command("fs.file-max", suggested_limit);
     check_amount(facts.files_left, needed, format_count, &fix)
 }
 
@@ -140,7 +150,8 @@ pub(super) fn check_joinder_files(facts: &Facts) -> Diagnosis {
     }
 
     let needed = JOINDER_FILES_BASE + JOINDER_FILES_PER_NODE * facts.nodes;
-    let fix = format!("ulimit -n {}", (4 * needed).max(1024));
+    let suggested_limit = (4 * needed).max(MIN_SUGGESTED_JOINDER_FILES);
+    let fix = format!("ulimit -n {suggested_limit}");
     check_amount(facts.joinder_file_limit, needed, format_count, &fix)
 }
 

@@ -1,5 +1,6 @@
 //! The command: its arguments, its output and its exit code.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
@@ -10,8 +11,7 @@ use super::recorded_run::{diagnose_run, find_run_folder};
 use super::texts::Texts;
 use crate::cause::{Diagnosis, Finding, Row, diagnose};
 use crate::cli::args::WatchOutput;
-use crate::cli::{CommandResult, Exit, UsageError, stderr, stdout};
-use crate::config_file::ConfigFile;
+use crate::cli::{CommandResult, Exit, Failure, UsageError, stderr, stdout};
 use crate::text::make_printable;
 
 const ACCEPTED_INPUT_HINT: &str = "joinder explain reads kubeadm's output, the logs of etcd, the API server and the kubelet, \
@@ -34,16 +34,10 @@ pub(in crate::cli) struct ExplainArgs {
 /// diagnoses. Exits with 0 only if they all name the same single cause. If the input is only a configuration, checks
 /// that instead.
 pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
-    let mut diagnoses = Vec::new();
-    let mut texts = Texts::default();
-
-    for path in input_paths(args)? {
-        match find_run_folder(&path) {
-            Some(folder) => diagnoses.extend(diagnose_run(&folder)?),
-            None => texts.read(&path)?,
-        }
-    }
-
+    let Inputs {
+        run_diagnoses: mut diagnoses,
+        texts,
+    } = read_inputs(args)?;
     for mistakes in &texts.config_mistakes {
         stderr::print(&mistakes.to_string());
     }
@@ -60,11 +54,31 @@ pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
     if shows_neither_failure_nor_success(&diagnoses) {
         stderr::print(ACCEPTED_INPUT_HINT);
     }
-    Ok(if has_one_cause(&diagnoses) {
-        Exit::Passed
+
+    if has_one_cause(&diagnoses) {
+        Ok(Exit::Passed)
     } else {
-        Exit::Inconclusive
-    })
+        Ok(Exit::Inconclusive)
+    }
+}
+
+/// What was found in the files and folders on the command line.
+#[derive(Default)]
+struct Inputs {
+    run_diagnoses: Vec<Diagnosis>,
+    /// Everything that is not a recorded run.
+    texts: Texts,
+}
+
+fn read_inputs(args: &ExplainArgs) -> Result<Inputs, Failure> {
+    let mut inputs = Inputs::default();
+    for path in input_paths(args)? {
+        match find_run_folder(&path) {
+            Some(folder) => inputs.run_diagnoses.extend(diagnose_run(&folder)?),
+            None => inputs.texts.read(&path)?,
+        }
+    }
+    Ok(inputs)
 }
 
 /// Prints whether the configuration files in `texts` have a setting that is known to break a later join. The exit
@@ -87,18 +101,14 @@ fn check_configuration(texts: &Texts, output: Option<WatchOutput>) -> CommandRes
     };
     print_diagnoses(&[diagnosis], &text, output)?;
 
-    let has_cluster_configuration = texts
-        .configs
-        .iter()
-        .any(ConfigFile::has_cluster_configuration);
-    if !has_mistake && !has_cluster_configuration {
+    if !has_mistake && !texts.has_cluster_configuration() {
         stderr::warn("it has no ClusterConfiguration, which most checks are about");
     }
-    Ok(if has_hazard || has_mistake {
-        Exit::Failed
+    if has_hazard || has_mistake {
+        Ok(Exit::Failed)
     } else {
-        Exit::Passed
-    })
+        Ok(Exit::Passed)
+    }
 }
 
 /// Prints the diagnoses as JSON if `output` asks for that. Otherwise prints `text`, which describes them for people.
@@ -131,37 +141,48 @@ fn input_paths(args: &ExplainArgs) -> Result<Vec<PathBuf>, UsageError> {
 /// Whether each diagnosis names exactly one cause, and all name the same one. A run has one diagnosis for each
 /// failure.
 fn has_one_cause(diagnoses: &[Diagnosis]) -> bool {
-    let Some([first]) = diagnoses.first().map(Diagnosis::causes) else {
-        return false;
-    };
-
-    diagnoses
-        .iter()
-        .all(|diagnosis| matches!(diagnosis.causes(), [only] if only.id == first.id))
+    let mut ids = BTreeSet::new();
+    for diagnosis in diagnoses {
+        let [only_cause] = diagnosis.causes() else {
+            return false;
+        };
+        ids.insert(&only_cause.id);
+    }
+    ids.len() == 1
 }
 
 fn shows_neither_failure_nor_success(diagnoses: &[Diagnosis]) -> bool {
-    matches!(diagnoses, [only] if matches!(only.finding, Finding::NoFailure { succeeded: false, .. }))
+    let [diagnosis] = diagnoses else {
+        return false;
+    };
+    matches!(
+        diagnosis.finding,
+        Finding::NoFailure {
+            succeeded: false,
+            ..
+        }
+    )
 }
 
-/// Formats each diagnosis as a paragraph. If there are several diagnoses, each is headed by its node. Otherwise, a
-/// diagnosis with several causes is headed by their number.
+/// Formats each diagnosis as a paragraph.
 fn describe_diagnoses(diagnoses: &[Diagnosis]) -> String {
-    let mut paragraphs = Vec::new();
+    let has_several = diagnoses.len() > 1;
+    let paragraphs: Vec<String> = diagnoses
+        .iter()
+        .map(|diagnosis| heading(diagnosis, has_several) + &Row::to_text(&diagnosis.rows()))
+        .collect();
+    paragraphs.join("\n")
+}
 
-    for diagnosis in diagnoses {
-        let cause_count = diagnosis.causes().len();
-        let heading = if diagnoses.len() > 1
-            && let Some(node) = &diagnosis.node
-        {
-            format!("kubeadm has failed on {node}:\n")
-        } else if cause_count > 1 {
-            format!("The input shows {cause_count} causes, the most frequent first.\n\n")
-        } else {
-            String::new()
-        };
-        paragraphs.push(heading + &Row::to_text(&diagnosis.rows()));
+/// The text above a diagnosis, which may be empty.
+fn heading(diagnosis: &Diagnosis, is_one_of_several: bool) -> String {
+    if is_one_of_several && let Some(node) = &diagnosis.node {
+        return format!("kubeadm has failed on {node}:\n");
     }
 
-    paragraphs.join("\n")
+    let cause_count = diagnosis.causes().len();
+    if cause_count > 1 {
+        return format!("The input shows {cause_count} causes, the most frequent first.\n\n");
+    }
+    String::new()
 }

@@ -10,57 +10,89 @@ use crate::state::RunState;
 
 /// Returns the folder of a recorded run if `path` is that folder or the events file in it, and otherwise `None`.
 pub(super) fn find_run_folder(path: &Path) -> Option<PathBuf> {
-    let folder = if path.is_dir() { path } else { path.parent()? };
-    let events = events_file(folder);
+    let folder = if path.is_dir() {
+        path
+    } else {
+        path.parent().filter(|parent| events_file(parent) == path)?
+    };
 
-    let names_folder_or_events = path.is_dir() || events == path;
-    (names_folder_or_events && events.is_file()).then(|| folder.to_owned())
+    let is_run = events_file(folder).is_file();
+    is_run.then(|| folder.to_owned())
 }
 
 /// Reads the events of the run in `folder`, and returns a diagnosis for each kubeadm command that has failed. If no
 /// command has failed, returns a single diagnosis that says so.
 pub(super) fn diagnose_run(folder: &Path) -> Result<Vec<Diagnosis>, RecordError> {
     let mut run = RunState::default();
-    let mut kubeadm_errors = Vec::new();
-    let mut has_any_command_succeeded = false;
-
+    let mut commands = KubeadmResults::default();
     let warnings = read_events(folder, |entry| {
         run.apply(entry);
-        if let Event::KubeadmFinished {
+        commands.add(&entry.event);
+    })?;
+    stderr::warn_each(&warnings.messages(run.finished.is_some()));
+
+    let recorded: Vec<Diagnosis> = run
+        .cases()
+        .flat_map(|case| &case.kubeadm_failures)
+        .map(|failure| failure.diagnosis.clone())
+        .collect();
+    if !recorded.is_empty() {
+        return Ok(recorded);
+    }
+    // Either nothing has failed, or the record is from a version of joinder that stored no diagnoses.
+    Ok(commands.diagnose())
+}
+
+/// How the kubeadm commands of a run have ended.
+#[derive(Default)]
+struct KubeadmResults {
+    errors: Vec<KubeadmError>,
+    has_any_succeeded: bool,
+}
+
+struct KubeadmError {
+    node: String,
+    message: String,
+}
+
+impl KubeadmResults {
+    fn add(&mut self, event: &Event) {
+        let Event::KubeadmFinished {
             node,
             exit_code,
             error,
             ..
-        } = &entry.event
-        {
-            has_any_command_succeeded |= *exit_code == Some(0);
-            if let Some(error) = error {
-                kubeadm_errors.push((node.clone(), error.clone()));
-            }
+        } = event
+        else {
+            return;
+        };
+
+        if *exit_code == Some(0) {
+            self.has_any_succeeded = true;
         }
-    })?;
-    stderr::warn_each(&warnings.messages(run.finished.is_some()));
-
-    let failures = run.cases().flat_map(|case| &case.kubeadm_failures);
-    let mut diagnoses: Vec<Diagnosis> = failures.map(|failure| failure.diagnosis.clone()).collect();
-
-    // Records from older versions of joinder contain no diagnoses, so kubeadm's error messages are diagnosed instead.
-    if diagnoses.is_empty() {
-        diagnoses.extend(
-            kubeadm_errors
-                .iter()
-                .map(|(node, error)| diagnose(&Clues::from_error(node, error))),
-        );
+        if let Some(message) = error {
+            self.errors.push(KubeadmError {
+                node: node.clone(),
+                message: message.clone(),
+            });
+        }
     }
 
-    if diagnoses.is_empty() {
-        diagnoses.push(Diagnosis {
-            node: None,
-            finding: Finding::NoFailure {
-                succeeded: has_any_command_succeeded,
-                harmless: Vec::new(),
-            },
-        });
+    /// Diagnoses each error by its message. Without errors, returns a single diagnosis that says so.
+    fn diagnose(&self) -> Vec<Diagnosis> {
+        if self.errors.is_empty() {
+            return vec![Diagnosis {
+                node: None,
+                finding: Finding::NoFailure {
+                    succeeded: self.has_any_succeeded,
+                    harmless: Vec::new(),
+                },
+            }];
+        }
+
+        self.errors
+            .iter()
+            .map(|error| diagnose(&Clues::from_error(&error.node, &error.message)))
+            .collect()
     }
-    Ok(diagnoses)
 }

@@ -52,6 +52,12 @@ impl Texts {
         has_config && !self.clues.has_output()
     }
 
+    pub(super) fn has_cluster_configuration(&self) -> bool {
+        self.configs
+            .iter()
+            .any(ConfigFile::has_cluster_configuration)
+    }
+
     /// Collects the clues in a file, and the kubeadm configurations near its start. `name` is what messages call the
     /// file. An empty or binary file is skipped with a warning.
     fn read_file(&mut self, path: &Path, name: &Path) -> io::Result<()> {
@@ -68,32 +74,28 @@ impl Texts {
         self.read_configurations(name, &String::from_utf8_lossy(&head));
 
         let source = Source::File(name.display().to_string());
-        self.clues
-            .read_text(source, io::Cursor::new(head).chain(text))
+        let whole_text = io::Cursor::new(head).chain(text);
+        self.clues.read_text(source, whole_text)
     }
 
     /// Reads all files below a folder, in the order of their names. Files that cannot be read, and folders of
     /// recorded runs, are skipped with a warning.
     fn read_folder(&mut self, folder: &Path) -> io::Result<()> {
-        let mut paths = fs::read_dir(folder)?
-            .map(|entry| Ok(entry?.path()))
-            .collect::<io::Result<Vec<PathBuf>>>()?;
-        paths.sort();
-
-        for path in paths {
-            // Links to folders are not followed, because they could form a cycle.
-            let should_read = path.is_file() || (path.is_dir() && !path.is_symlink());
-
+        for path in sorted_entries(folder)? {
             if events_file(&path).is_file() {
                 stderr::warn(format!(
                     "{} is a run, and is left out; name it by itself",
                     path.display()
                 ));
-            } else if should_read && let Err(error) = self.read(&path) {
+                continue;
+            }
+
+            // Links to folders are not followed, because they could form a cycle.
+            let should_read = path.is_file() || (path.is_dir() && !path.is_symlink());
+            if should_read && let Err(error) = self.read(&path) {
                 stderr::warn(format!("{error:#}"));
             }
         }
-
         Ok(())
     }
 
@@ -135,6 +137,15 @@ impl Texts {
     }
 }
 
+fn sorted_entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        paths.push(entry?.path());
+    }
+    paths.sort();
+    Ok(paths)
+}
+
 fn is_yaml_file(path: &Path) -> bool {
     path.extension()
         .is_some_and(|ending| ending == "yaml" || ending == "yml")
@@ -143,19 +154,21 @@ fn is_yaml_file(path: &Path) -> bool {
 /// Says why a file that begins with the bytes `head` cannot be used: it is empty or binary. The text is meant to
 /// follow the file's name in a warning. Returns `None` if the file is usable.
 fn describe_unusable(head: &[u8]) -> Option<&'static str> {
-    // A log may begin with zero bytes where it was truncated. Zero bytes after those mean that the file is binary.
-    let mut first_characters = head
-        .iter()
-        .skip_while(|byte| **byte == 0)
-        .take(BINARY_TEST_BYTES);
-
     if head.trim_ascii().is_empty() {
         Some("is empty; kubeadm prints its errors to standard error, which `2>&1` includes")
-    } else if first_characters.any(|byte| *byte == 0) {
+    } else if is_binary(head) {
         Some(
             "is not text, and is left out; unpack an archive first, and read a journal with `journalctl --file`",
         )
     } else {
         None
     }
+}
+
+fn is_binary(head: &[u8]) -> bool {
+    // A log may begin with zero bytes where it was truncated. Only zero bytes after those mean that the file is binary.
+    head.iter()
+        .skip_while(|byte| **byte == 0)
+        .take(BINARY_TEST_BYTES)
+        .any(|byte| *byte == 0)
 }

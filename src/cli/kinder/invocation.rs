@@ -51,6 +51,20 @@ impl InvokedAs {
         self == Self::Kinder
     }
 
+    pub(crate) fn program_name(self) -> &'static str {
+        match self {
+            Self::Joinder => "joinder",
+            Self::Kinder => "kinder",
+        }
+    }
+
+    pub(crate) fn default_cluster_name(self) -> &'static str {
+        match self {
+            Self::Joinder => crate::cluster::DEFAULT_CLUSTER_NAME,
+            Self::Kinder => DEFAULT_CLUSTER_NAME,
+        }
+    }
+
     pub(crate) fn adapt_grammar(self, grammar: Command) -> Command {
         match self {
             Self::Joinder => grammar,

@@ -21,7 +21,7 @@ pub(crate) fn describe_plan(plan: &Plan) -> String {
         .collect()
 }
 
-/// Prints kinder's lines while a run goes on. That their reader is gone does not change the result of the run.
+/// Prints kinder's lines while a run goes on. A closed standard output does not change the result of the run.
 pub(crate) struct KinderConsole {
     printer: JoinSet<TaskCounts>,
 }
@@ -35,8 +35,10 @@ impl KinderConsole {
 
     /// Waits until the bus is closed, and prints kinder's last lines.
     pub(crate) async fn finish(self, took: Duration, has_complete_record: bool) {
-        for counts in self.printer.join_all().await {
-            let _ = stdout::print_text(&make_printable(&counts.summary(took, has_complete_record)));
+        // The set has only one task.
+        if let Some(counts) = self.printer.join_all().await.pop() {
+            let summary = counts.summary(took, has_complete_record);
+            let _ = stdout::print_text(&make_printable(&summary));
         }
     }
 }
@@ -68,8 +70,7 @@ struct TaskCounts {
 }
 
 impl TaskCounts {
-    /// Counts the tasks that a case announces, and the result of each finished task. As in kinder, a task whose failure is
-    /// ignored counts as passed.
+    /// Counts the tasks that a case announces, and the result of each finished task.
     fn add(&mut self, event: &Event) {
         match event {
             Event::CaseStarted { tasks, .. } => self.total += tasks.len(),
@@ -77,13 +78,19 @@ impl TaskCounts {
                 outcome,
                 counts_as_failure,
                 ..
-            } => match outcome {
-                Outcome::Skipped { .. } => self.skipped += 1,
-                Outcome::Stopped => self.failed += 1,
-                _ if *counts_as_failure => self.failed += 1,
-                _ => self.passed += 1,
-            },
+            } => self.add_finished_task(outcome, *counts_as_failure),
             _ => {}
+        }
+    }
+
+    /// As in kinder, a task whose failure is ignored counts as passed.
+    fn add_finished_task(&mut self, outcome: &Outcome, counts_as_failure: bool) {
+        if matches!(outcome, Outcome::Skipped { .. }) {
+            self.skipped += 1;
+        } else if counts_as_failure || *outcome == Outcome::Stopped {
+            self.failed += 1;
+        } else {
+            self.passed += 1;
         }
     }
 

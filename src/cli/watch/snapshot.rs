@@ -113,10 +113,9 @@ impl<'a> ClusterView<'a> {
             return Some(member);
         }
 
-        let address = tracked.node.as_ref().map(|node| node.address);
-        self.members.iter().find(|member| {
-            member.name == name || address.is_some_and(|address| member.has_address(address))
-        })
+        self.members
+            .iter()
+            .find(|member| member.name == name || has_address_of(member, tracked))
     }
 
     /// The members in etcd's list that belong to no container of the cluster, such as those of deleted nodes.
@@ -175,7 +174,7 @@ impl<'a> ClusterView<'a> {
 
     fn node_rows(&self) -> Vec<NodeSnapshot> {
         let mut nodes: Vec<_> = self.nodes.iter().collect();
-        nodes.sort_by_key(|(_, tracked)| tracked.index);
+        nodes.sort_by_key(|(_name, tracked)| tracked.index);
         nodes
             .into_iter()
             .map(|(name, tracked)| self.node_row(name, tracked))
@@ -184,14 +183,9 @@ impl<'a> ClusterView<'a> {
 
     /// Describes one node: whether it answers, its etcd member if it has one, and its resource use.
     fn node_row(&self, name: &str, tracked: &TrackedNode) -> NodeSnapshot {
-        let member = self.member_on_node(name, tracked).map(|member| {
-            // The node's status only describes this member if the IDs match: its etcd may belong to another cluster.
-            let status = self
-                .statuses
-                .get(name)
-                .filter(|status| status.id == member.id);
-            self.describe_member(member, status.copied())
-        });
+        let member = self
+            .member_on_node(name, tracked)
+            .map(|member| self.describe_member(member, self.status_of_member(member, name)));
         let health = self.node_health(name, tracked);
 
         NodeSnapshot {
@@ -204,6 +198,21 @@ impl<'a> ClusterView<'a> {
         }
     }
 
+    /// The status that the etcd on `node` reports, unless that etcd is not `member`: it may belong to another cluster.
+    fn status_of_member(&self, member: &event::Member, node: &str) -> Option<&MemberStatus> {
+        let status = *self.statuses.get(node)?;
+        (status.id == member.id).then_some(status)
+    }
+
+    /// Compares a member's raft index with the leader's. Returns `None` if the leader's is unknown.
+    fn progress_behind_leader(&self, status: &MemberStatus) -> Option<Progress> {
+        let leader_index = self.leader_raft_index()?;
+        Some(Progress {
+            lag: leader_index.saturating_sub(status.raft_index),
+            sync_percent: sync_percent(status.raft_index, leader_index),
+        })
+    }
+
     /// Describes an entry of the member list. `status` is what that member reports about itself; `None` if it does not answer,
     /// and then its progress is unknown.
     fn describe_member(
@@ -211,15 +220,7 @@ impl<'a> ClusterView<'a> {
         member: &event::Member,
         status: Option<&MemberStatus>,
     ) -> report::MemberSnapshot {
-        let raft_index = status.map(|status| status.raft_index);
-        let mut lag = None;
-        let mut in_sync = None;
-        if let Some(index) = raft_index
-            && let Some(leader_index) = self.leader_raft_index()
-        {
-            lag = Some(leader_index.saturating_sub(index));
-            in_sync = Some(sync_percent(index, leader_index));
-        }
+        let progress = status.and_then(|status| self.progress_behind_leader(status));
 
         report::MemberSnapshot {
             id: member.id.to_string(),
@@ -228,9 +229,9 @@ impl<'a> ClusterView<'a> {
             started: member.has_started(),
             is_leader: self.leader() == Some(member.id),
             is_answering: status.is_some(),
-            index: raft_index,
-            lag,
-            in_sync,
+            index: status.map(|status| status.raft_index),
+            lag: progress.map(|progress| progress.lag),
+            in_sync: progress.map(|progress| progress.sync_percent),
             db_size: status.map(|status| status.db_size),
             version: status
                 .map(|status| status.version.clone())
@@ -247,12 +248,11 @@ impl<'a> ClusterView<'a> {
                 problem: None,
             };
         }
-        if let Some(error) = tracked
-            .connect_error
-            .as_deref()
-            .or(self.state.lost_reason(name))
-        {
-            return NodeHealth::not_answering(error.to_owned());
+        if let Some(error) = &tracked.connect_error {
+            return NodeHealth::not_answering(error.clone());
+        }
+        if let Some(reason) = self.state.lost_reason(name) {
+            return NodeHealth::not_answering(reason.to_owned());
         }
         if tracked.node.is_none() {
             return NodeHealth::not_answering("connecting".to_owned());
@@ -289,6 +289,22 @@ impl<'a> ClusterView<'a> {
         }
         components
     }
+}
+
+/// Whether the member has the node's address, which is only known once the node is connected.
+fn has_address_of(member: &event::Member, tracked: &TrackedNode) -> bool {
+    match &tracked.node {
+        Some(node) => member.has_address(node.address),
+        None => false,
+    }
+}
+
+/// How far a member has caught up with the leader.
+#[derive(Clone, Copy)]
+struct Progress {
+    /// In entries of the raft log.
+    lag: u64,
+    sync_percent: f64,
 }
 
 struct NodeHealth {

@@ -29,7 +29,7 @@ pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
     // A cluster that is missing at the start is an error. If it goes missing later, it was deleted, and the command just ends.
-    signals.apply_to_result(cluster::find_cluster(runtime.as_ref(), name).await)?;
+    signals.override_error_if_stopped(cluster::find_cluster(runtime.as_ref(), name).await)?;
 
     let is_json = args.output == Some(WatchOutput::Json);
     let mut screen = WatchDisplay::detect(is_json, args.once);
@@ -46,9 +46,9 @@ pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
         }
     }
 
-    // The watch is aborted, and so fails, if the nodes have another clock than this machine.
-    let exit = signals.apply_to_exit(Exit::Passed);
-    signals.apply_to_result(CommandResult::Ok(exit))
+    // The watch is aborted if the nodes have another clock than this machine. The command then fails.
+    let result: CommandResult = Ok(signals.override_exit_if_stopped(Exit::Passed));
+    signals.override_error_if_stopped(result)
 }
 
 /// Why the watch has ended.
@@ -216,23 +216,28 @@ async fn read_kubernetes_version(node: &Node) -> String {
     String::from_utf8_lossy(&contents).trim().to_owned()
 }
 
-/// Whether there is enough data for a complete first snapshot: a connection to each node was tried, and each connected node has
-/// reported its CPU use and, unless it is a worker, a sample of etcd.
+/// Whether there is enough data for a complete first snapshot: a connection to each node was tried, and each connected
+/// node has reported.
 fn all_nodes_have_answered(tracker: &ClusterTracker, state: &ClusterState) -> bool {
     if !tracker.has_tried_all_nodes() {
         return false;
     }
 
-    let mut connected = tracker
-        .nodes()
-        .iter()
-        .filter(|(_, tracked)| tracked.node.is_some());
-    connected.all(|(name, tracked)| {
-        let has_cpu_usage = state
-            .measurements
-            .latest_usage(name)
-            .any(|(_, usage)| usage.cores.is_some());
-        let has_sample = tracked.role == Role::Worker || state.last_sample(name).is_some();
-        has_cpu_usage && has_sample
-    })
+    for (name, tracked) in tracker.nodes() {
+        let is_connected = tracked.node.is_some();
+        if is_connected && !has_reported(name, tracked.role, state) {
+            return false;
+        }
+    }
+    true
+}
+
+/// Whether the node has reported its CPU use and, unless it is a worker, a sample of etcd.
+fn has_reported(node: &str, role: Role, state: &ClusterState) -> bool {
+    let has_cpu_usage = state
+        .measurements
+        .latest_usage(node)
+        .any(|(_component, usage)| usage.cores.is_some());
+    let lacks_sample = role != Role::Worker && state.last_sample(node).is_none();
+    has_cpu_usage && !lacks_sample
 }

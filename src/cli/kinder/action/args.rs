@@ -216,14 +216,7 @@ impl DoArgs {
             ..KubeadmOverrides::default()
         };
 
-        if let Some(algorithm) = &overrides.encryption_algorithm {
-            if overrides.config_api.as_deref() == Some("v1beta3") {
-                bail!(
-                    "--kubeadm-encryption-algorithm is not supported by v1beta3 of kubeadm's configuration"
-                );
-            }
-            check_key_algorithm(algorithm)?;
-        }
+        check_encryption_algorithm(&overrides)?;
         for file in &self.config_patch {
             apply_config_patch(&mut overrides, file)?;
         }
@@ -238,6 +231,19 @@ impl DoArgs {
             .map(|flag| flag.name)
             .collect()
     }
+}
+
+/// Checks that kubeadm knows the algorithm of `--kubeadm-encryption-algorithm`, and that its configuration can name it.
+fn check_encryption_algorithm(overrides: &KubeadmOverrides) -> anyhow::Result<()> {
+    let Some(algorithm) = &overrides.encryption_algorithm else {
+        return Ok(());
+    };
+    if overrides.config_api.as_deref() == Some("v1beta3") {
+        bail!(
+            "--kubeadm-encryption-algorithm is not supported by v1beta3 of kubeadm's configuration"
+        );
+    }
+    Ok(check_key_algorithm(algorithm)?)
 }
 
 /// A flag that only some actions read.

@@ -28,8 +28,8 @@ pub(crate) async fn run_action(command: Do) -> CommandResult {
     let signals = Signals::listen();
     let runtime = signals.connect_runtime().await?;
     let result = run_and_print_events(action, options, &runtime, &signals.stop).await;
-    signals.apply_to_result(result)?;
-    Ok(signals.apply_to_exit(Exit::Passed))
+    signals.override_error_if_stopped(result)?;
+    Ok(signals.override_exit_if_stopped(Exit::Passed))
 }
 
 /// Runs an action while a background task prints its events, and returns once they are all printed.

@@ -12,18 +12,29 @@ struct Flag {
     value: String,
 }
 
+impl Flag {
+    /// Parses `--NAME=VALUE`. Only the value may be empty.
+    fn parse(word: &str) -> Option<Self> {
+        let (name, value) = word.strip_prefix("--")?.split_once('=')?;
+        if name.is_empty() {
+            return None;
+        }
+        Some(Self {
+            name: name.to_owned(),
+            value: value.to_owned(),
+        })
+    }
+}
+
 impl Flags {
     /// Parses flags that are separated by spaces, as in `--a=b --c=d`.
     pub(super) fn parse(text: &str) -> anyhow::Result<Self> {
         let mut flags = Self::default();
         for word in text.split_ascii_whitespace() {
-            let assignment = word
-                .strip_prefix("--")
-                .and_then(|rest| rest.split_once('='));
-            match assignment {
-                Some((name, value)) if !name.is_empty() => flags.set(name, value),
-                _ => bail!("{word:?}: write each flag as --NAME=VALUE, without spaces"),
-            }
+            let Some(flag) = Flag::parse(word) else {
+                bail!("{word:?}: write each flag as --NAME=VALUE, without spaces");
+            };
+            flags.set(&flag.name, &flag.value);
         }
         Ok(flags)
     }

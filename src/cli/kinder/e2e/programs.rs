@@ -70,29 +70,35 @@ impl KubeRoot<'_> {
     /// missing. In a dry run nothing is built, so a missing program is returned by its bare name.
     pub(super) async fn provide_program(&self, make_target: &str) -> Result<String, Failure> {
         let name = make_target.rsplit('/').next().unwrap_or(make_target);
-        let root = self.path.display().to_string();
-
         if find_newest_program(name, &self.path).is_none() {
-            if !self.path.join("Makefile").is_file() {
-                return Err(EnvironmentError(format!(
-                    "no {name} below {root}, and no Makefile to build it"
-                ))
-                .into());
-            }
-            let make = [
-                "make".to_owned(),
-                "-C".to_owned(),
-                root.clone(),
-                format!("WHAT={make_target}"),
-            ];
-            self.run(&make).await?;
+            self.make(make_target, name).await?;
         }
 
         match find_newest_program(name, &self.path) {
             Some(path) => Ok(path.display().to_string()),
             None if self.dry_run => Ok(name.to_owned()),
-            None => Err(EnvironmentError(format!("make did not build {name} below {root}")).into()),
+            None => {
+                let message = format!("make did not build {name} below {}", self.path.display());
+                Err(EnvironmentError(message).into())
+            }
         }
+    }
+
+    /// Builds the program `name` with Kubernetes' Makefile.
+    async fn make(&self, make_target: &str, name: &str) -> Result<(), Failure> {
+        let root = self.path.display().to_string();
+        if !self.path.join("Makefile").is_file() {
+            let message = format!("no {name} below {root}, and no Makefile to build it");
+            return Err(EnvironmentError(message).into());
+        }
+
+        let argv = [
+            "make".to_owned(),
+            "-C".to_owned(),
+            root,
+            format!("WHAT={make_target}"),
+        ];
+        self.run(&argv).await
     }
 
     /// Runs a program on this machine and passes on its output. In a dry run, only prints the command.
@@ -158,7 +164,7 @@ fn find_newest_program(name: &str, root: &Path) -> Option<PathBuf> {
         "_output/local/bin",
         "_output/local/bin/go",
         &platform_folder,
-        // the layout of a release's test archive
+        // This is the layout of a release's test archive.
         "test/bin",
         "",
     ];

@@ -154,8 +154,8 @@ impl<'a> Suite<'a> {
 
     async fn run(self) -> CommandResult {
         let signals = Signals::listen();
-        signals.apply_to_result(self.run_ginkgo(&signals).await)?;
-        Ok(signals.apply_to_exit(Exit::Passed))
+        signals.override_error_if_stopped(self.run_ginkgo(&signals).await)?;
+        Ok(signals.override_exit_if_stopped(Exit::Passed))
     }
 
     /// Runs one of Kubernetes' e2e suites against the cluster, as `ginkgo FLAGS SUITE -- TEST_FLAGS`. ginkgo and the suite's binary

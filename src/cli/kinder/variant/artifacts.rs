@@ -67,7 +67,7 @@ pub(crate) async fn get_artifacts(args: &ArtifactsArgs) -> CommandResult {
         &stderr::print,
     )
     .await;
-    signals.apply_to_result(result)?;
+    signals.override_error_if_stopped(result)?;
     stderr::print(&format!("in {}", args.to.display()));
     Ok(Exit::Passed)
 }

@@ -84,7 +84,7 @@ pub(crate) async fn build_variant(args: VariantArgs, invoked_as: InvokedAs) -> C
         Err(error @ ImageError::InvalidVersionOrName { .. }) => {
             return Err(Exit::BadCommandLine.because(error));
         }
-        result => signals.apply_to_result(result)?,
+        result => signals.override_error_if_stopped(result)?,
     };
     stderr::print(&format!("{} is built", image.name));
     Ok(stderr::report_leftovers(&image.leftovers))
