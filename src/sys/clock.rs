@@ -74,15 +74,19 @@ fn monotonic_nanos() -> u64 {
 
 /// Formats a duration for people: `412ms` below a second, `83.4s` below two minutes, and otherwise `2m03s` or `10m`.
 pub fn human_duration(duration: Duration) -> String {
-    let millis = duration.as_millis();
+    if duration < Duration::from_secs(1) {
+        return format!("{}ms", duration.as_millis());
+    }
+    if duration < Duration::from_mins(2) {
+        return format!("{:.1}s", duration.as_secs_f64());
+    }
+
     let minutes = duration.as_secs() / 60;
     let seconds = duration.as_secs() % 60;
-
-    match millis {
-        0..1_000 => format!("{millis}ms"),
-        1_000..120_000 => format!("{:.1}s", duration.as_secs_f64()),
-        _ if seconds == 0 => format!("{minutes}m"),
-        _ => format!("{minutes}m{seconds:02}s"),
+    if seconds == 0 {
+        format!("{minutes}m")
+    } else {
+        format!("{minutes}m{seconds:02}s")
     }
 }
 

@@ -21,12 +21,20 @@ pub fn all_vars() -> BTreeMap<String, String> {
 
 /// `$XDG_CACHE_HOME/joinder`, or `~/.cache/joinder`, or a folder below the temporary folder.
 pub fn cache_dir() -> PathBuf {
-    let base = var("XDG_CACHE_HOME")
-        .map(PathBuf::from)
-        .filter(|path| path.is_absolute())
-        .or_else(|| var("HOME").map(|home| PathBuf::from(home).join(".cache")))
-        .unwrap_or_else(std::env::temp_dir);
-    base.join("joinder")
+    user_cache_dir().join("joinder")
+}
+
+/// The folder in which all of the user's programs keep their caches.
+fn user_cache_dir() -> PathBuf {
+    if let Some(configured) = var("XDG_CACHE_HOME").map(PathBuf::from)
+        && configured.is_absolute()
+    {
+        return configured;
+    }
+    match var("HOME") {
+        Some(home) => PathBuf::from(home).join(".cache"),
+        None => std::env::temp_dir(),
+    }
 }
 
 /// Whether this is a CI job (`CI` is set to anything but `false` or `0`).

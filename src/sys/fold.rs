@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -29,8 +30,14 @@ impl fmt::Display for FoldedLine {
 /// The end of a log, in which each kind of line stands once, where it last occurred.
 #[derive(Clone, Debug, Default)]
 pub struct FoldedLog {
-    /// Each line with what it has in common with its repetitions.
-    lines: VecDeque<(String, FoldedLine)>,
+    entries: VecDeque<Entry>,
+}
+
+#[derive(Clone, Debug)]
+struct Entry {
+    /// What the line has in common with its repetitions.
+    shape: String,
+    line: FoldedLine,
 }
 
 impl FoldedLog {
@@ -38,22 +45,29 @@ impl FoldedLog {
     /// carried over to the new one. The oldest line is dropped if there are then more than `max_lines`.
     pub(crate) fn push(&mut self, text: &str, max_lines: usize) {
         let shape = without_counters(text);
-        let position = self.lines.iter().position(|(other, _)| *other == shape);
-        let earlier = position.and_then(|position| self.lines.remove(position));
+        let count = match self.remove_by_shape(&shape) {
+            Some(earlier) => earlier.line.count + 1,
+            None => 1,
+        };
 
         let line = FoldedLine {
             text: text.to_owned(),
-            count: earlier.map_or(1, |(_, line)| line.count + 1),
+            count,
         };
-        self.lines.push_back((shape, line));
+        self.entries.push_back(Entry { shape, line });
 
-        if self.lines.len() > max_lines {
-            self.lines.pop_front();
+        if self.entries.len() > max_lines {
+            self.entries.pop_front();
         }
     }
 
+    fn remove_by_shape(&mut self, shape: &str) -> Option<Entry> {
+        let index = self.entries.iter().position(|entry| entry.shape == shape)?;
+        self.entries.remove(index)
+    }
+
     pub(crate) fn lines(&self) -> impl Iterator<Item = &FoldedLine> {
-        self.lines.iter().map(|(_, line)| line)
+        self.entries.iter().map(|entry| &entry.line)
     }
 
     /// The lines as they are printed, each with its count.
@@ -63,35 +77,44 @@ impl FoldedLog {
 }
 
 /// Removes the numbers from a log line, so that repetitions with different times or counters compare equal. IP
-/// addresses and the ports of servers are kept.
+/// addresses and the ports of servers are kept: `try 3 to 10.0.0.1:2379` becomes `try  to 10.0.0.1:2379`.
 fn without_counters(line: &str) -> String {
     let mut shape = String::with_capacity(line.len());
     let mut rest = line;
 
-    while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
-        let (text, from_number) = rest.split_at(start);
-        let length = from_number
-            .find(|c: char| !c.is_ascii_digit() && c != '.' && c != ':')
-            .unwrap_or(from_number.len());
-        let (number, after_number) = from_number.split_at(length);
-
-        shape.push_str(text);
-        if let Some(address) = as_address(number.trim_end_matches([':', '.'])) {
+    while let Some(number) = find_first_number(rest) {
+        shape.push_str(&rest[..number.start]);
+        if let Some(address) = as_address(&rest[number.clone()]) {
             shape.push_str(&address);
         }
-        rest = after_number;
+        rest = &rest[number.end..];
     }
 
     shape + rest
 }
 
+/// Finds the first digit together with the digits, dots and colons that follow it, such as `7`, `12:30:05.1` or
+/// `10.0.0.1:2379`.
+fn find_first_number(text: &str) -> Option<Range<usize>> {
+    let start = text.find(|c: char| c.is_ascii_digit())?;
+    let after_number =
+        text[start..].trim_start_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ':');
+    Some(start..text.len() - after_number.len())
+}
+
 /// Returns `number` as an address if it is `IP` or `IP:PORT`, and `None` otherwise. A client's port is left out,
 /// because it changes with each connection.
 fn as_address(number: &str) -> Option<String> {
-    match number.parse::<SocketAddr>() {
-        Ok(client) if client.port() >= FIRST_CLIENT_PORT => Some(client.ip().to_string()),
-        Ok(server) => Some(server.to_string()),
-        Err(_) => Some(number.parse::<IpAddr>().ok()?.to_string()),
+    let without_punctuation = number.trim_end_matches([':', '.']);
+    if let Ok(ip) = without_punctuation.parse::<IpAddr>() {
+        return Some(ip.to_string());
+    }
+
+    let address: SocketAddr = without_punctuation.parse().ok()?;
+    if address.port() >= FIRST_CLIENT_PORT {
+        Some(address.ip().to_string())
+    } else {
+        Some(address.to_string())
     }
 }
 

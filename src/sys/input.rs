@@ -26,7 +26,7 @@ enum Format {
     },
     Utf16 {
         bom_length: usize,
-        is_big_endian: bool,
+        byte_order: ByteOrder,
     },
     Gzip,
     Unsupported {
@@ -35,30 +35,56 @@ enum Format {
     },
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ByteOrder {
+    LittleEndian,
+    BigEndian,
+}
+
+impl ByteOrder {
+    fn read_u16(self, bytes: [u8; 2]) -> u16 {
+        match self {
+            Self::LittleEndian => u16::from_le_bytes(bytes),
+            Self::BigEndian => u16::from_be_bytes(bytes),
+        }
+    }
+}
+
 impl Format {
-    /// Recognises a format by the magic number or the byte order mark (BOM) in a file's first bytes. Anything else is taken for
-    /// UTF-8.
+    /// Recognises a format by a file's first bytes.
     fn detect(start: &[u8]) -> Self {
+        Self::detect_compression(start).unwrap_or_else(|| Self::detect_encoding(start))
+    }
+
+    /// Recognises a compressed file by the magic number with which it begins.
+    fn detect_compression(start: &[u8]) -> Option<Self> {
         match start {
-            // Each compressed format begins with a magic number that its specification defines.
-            [0x1f, 0x8b, ..] => Self::Gzip,
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Unsupported {
+            [0x1f, 0x8b, ..] => Some(Self::Gzip),
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Self::Unsupported {
                 description: "compressed with zstd",
                 advice: "unpack it with `zstd -d`",
-            },
-            [0xfd, b'7', b'z', b'X', b'Z', ..] => Self::Unsupported {
+            }),
+            [0xfd, b'7', b'z', b'X', b'Z', ..] => Some(Self::Unsupported {
                 description: "compressed with xz",
                 advice: "unpack it with `xz -d`",
-            },
+            }),
             // `BZh`, the block size, and the start of the first block's own magic number.
-            [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A'] => Self::Unsupported {
+            [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A'] => Some(Self::Unsupported {
                 description: "compressed with bzip2",
                 advice: "unpack it with `bzip2 -d`",
-            },
-            [b'P', b'K', 3, 4, ..] => Self::Unsupported {
+            }),
+            [b'P', b'K', 3, 4, ..] => Some(Self::Unsupported {
                 description: "a zip archive",
                 advice: "unpack it with `unzip`",
-            },
+            }),
+            _ => None,
+        }
+    }
+
+    /// Recognises the encoding of a text by its first bytes, which may be a byte order mark (BOM). The default is
+    /// UTF-8.
+    fn detect_encoding(start: &[u8]) -> Self {
+        match start {
             // The BOMs of UTF-32. They are tested first, because one of them begins like a BOM of UTF-16.
             [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Self::Unsupported {
                 description: "in UTF-32",
@@ -68,20 +94,20 @@ impl Format {
             [0xef, 0xbb, 0xbf, ..] => Self::Utf8 { bom_length: 3 },
             [0xff, 0xfe, ..] => Self::Utf16 {
                 bom_length: 2,
-                is_big_endian: false,
+                byte_order: ByteOrder::LittleEndian,
             },
             [0xfe, 0xff, ..] => Self::Utf16 {
                 bom_length: 2,
-                is_big_endian: true,
+                byte_order: ByteOrder::BigEndian,
             },
-            // Without a mark, UTF-16 shows in two ASCII characters that each have a zero byte.
+            // Without a BOM, UTF-16 shows in two ASCII characters that each have a zero byte.
             [1..=127, 0, 1..=127, 0, ..] => Self::Utf16 {
                 bom_length: 0,
-                is_big_endian: false,
+                byte_order: ByteOrder::LittleEndian,
             },
             [0, 1..=127, 0, 1..=127, ..] => Self::Utf16 {
                 bom_length: 0,
-                is_big_endian: true,
+                byte_order: ByteOrder::BigEndian,
             },
             _ => Self::Utf8 { bom_length: 0 },
         }
@@ -202,12 +228,12 @@ fn convert_to_utf8(
         }
         Format::Utf16 {
             bom_length,
-            is_big_endian,
+            byte_order,
         } => {
             text.consume(bom_length);
             Ok(Box::new(BufReader::new(Utf16Reader {
                 bytes: text,
-                is_big_endian,
+                byte_order,
                 decoded: Cursor::default(),
             })))
         }
@@ -242,7 +268,7 @@ impl<R: BufRead> Read for GzipReader<R> {
 /// Converts UTF-16 to UTF-8. What is not valid becomes an invalid byte, so that it counts as damage and not as text.
 struct Utf16Reader<R> {
     bytes: R,
-    is_big_endian: bool,
+    byte_order: ByteOrder,
     decoded: Cursor<Vec<u8>>,
 }
 
@@ -266,35 +292,39 @@ impl<R: Read> Utf16Reader<R> {
 
         let (pairs, odd_byte) = bytes.as_chunks::<2>();
         for &pair in pairs {
-            if self.is_big_endian {
-                units.push(u16::from_be_bytes(pair));
-            } else {
-                units.push(u16::from_le_bytes(pair));
-            }
+            units.push(self.byte_order.read_u16(pair));
         }
 
         if !odd_byte.is_empty() {
-            // The file ends in the middle of a unit. Half of a surrogate pair makes the decoder report that as invalid.
+            // The file ends in the middle of a unit. Half of a surrogate pair makes the decoder report an error.
             units.push(Self::LOW_SURROGATE);
         }
         Ok(())
     }
 
-    /// Reads the next chunk of UTF-16 and returns it as UTF-8. The result is empty at the end of the input.
-    fn decode_chunk(&mut self) -> io::Result<Vec<u8>> {
+    /// Reads the next chunk of UTF-16 code units, without cutting a surrogate pair in two.
+    fn read_chunk(&mut self) -> io::Result<Vec<u16>> {
         let mut units = Vec::new();
         self.read_units(Self::CHUNK_BYTES, &mut units)?;
-        let ends_within_character = units
-            .last()
-            .is_some_and(|unit| Self::HIGH_SURROGATES.contains(unit));
-        if ends_within_character {
+
+        if let Some(last_unit) = units.last()
+            && Self::HIGH_SURROGATES.contains(last_unit)
+        {
+            // Read the second half of the pair.
             self.read_units(Self::BYTES_PER_UNIT, &mut units)?;
         }
+        Ok(units)
+    }
+
+    /// Reads the next chunk of UTF-16 and returns it as UTF-8. The result is empty at the end of the input.
+    fn decode_chunk(&mut self) -> io::Result<Vec<u8>> {
+        let units = self.read_chunk()?;
 
         let mut utf8 = Vec::new();
-        for character in char::decode_utf16(units) {
-            match character {
-                Ok(character) => utf8.extend(character.encode_utf8(&mut [0; 4]).bytes()),
+        let mut buffer = [0; char::MAX_LEN_UTF8];
+        for decoded in char::decode_utf16(units) {
+            match decoded {
+                Ok(character) => utf8.extend(character.encode_utf8(&mut buffer).bytes()),
                 Err(_) => utf8.push(Self::INVALID_BYTE),
             }
         }

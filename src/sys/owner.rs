@@ -80,13 +80,12 @@ impl Owner {
     }
 
     /// Checks that the process `observer` can look up the process `self` by its PID. For that, both must have run on
-    /// the same boot of one kernel and in the same PID namespace. A boot id or a namespace is empty if it could not be
-    /// read. The error says why it stays uncertain whether `self` still runs.
+    /// the same boot of one kernel and in the same PID namespace.
     fn check_visible_from(&self, observer: &Self) -> Result<(), Uncertainty> {
-        if observer.boot_id.is_empty() || observer.namespace.is_empty() {
+        if !observer.has_boot_id_and_namespace() {
             // The observer cannot read `/proc`.
             Err(Uncertainty::Hidden)
-        } else if self.boot_id.is_empty() || self.namespace.is_empty() {
+        } else if !self.has_boot_id_and_namespace() {
             Err(Uncertainty::Unidentified)
         } else if self.boot_id != observer.boot_id {
             Err(Uncertainty::OtherKernel)
@@ -97,6 +96,10 @@ impl Owner {
         }
     }
 
+    fn has_boot_id_and_namespace(&self) -> bool {
+        !self.boot_id.is_empty() && !self.namespace.is_empty()
+    }
+
     /// Asks the kernel whether the process that `self` describes still runs. PIDs are reused, so the start time that
     /// was recorded in `self` must match too.
     fn look_up_process(&self) -> Liveness {
@@ -105,9 +108,7 @@ impl Owner {
             _ => return Liveness::Unknown(Uncertainty::Unidentified),
         };
 
-        // `kill` without a signal only tests whether the process exists. That works even if `/proc` hides other users' processes.
-        let no_signal = None;
-        if kill(Pid::from_raw(pid), no_signal) == Err(Errno::ESRCH) {
+        if !process_exists(pid) {
             return Liveness::Ended;
         }
 
@@ -159,6 +160,13 @@ impl FromStr for Owner {
             namespace: namespace.to_owned(),
         })
     }
+}
+
+/// Whether a process with this PID exists, even if `/proc` hides it because it belongs to another user.
+fn process_exists(pid: i32) -> bool {
+    // Without a signal, `kill` only looks for the process.
+    let no_signal = None;
+    kill(Pid::from_raw(pid), no_signal) != Err(Errno::ESRCH)
 }
 
 /// Returns the name of this machine for display: the variable `JOINDER_MACHINE`, or else the host name.
@@ -222,16 +230,21 @@ fn pid_namespace() -> String {
 /// Returns `None` if the file cannot be read, or if its values cannot be compared with those that other processes see.
 /// That is the case if `/proc` belongs to another PID namespace, or if a time namespace shifts the start times.
 fn read_stat(process: &str) -> Option<String> {
-    let pid_in_proc = fs::read_link("/proc/self").ok()?;
-    let is_same_namespace = pid_in_proc.to_str() == Some(&std::process::id().to_string());
-    if !is_same_namespace || is_boot_time_shifted() {
+    if !is_proc_of_own_namespace() || is_boot_time_shifted() {
         return None;
     }
     fs::read_to_string(format!("/proc/{process}/stat")).ok()
 }
 
+/// Whether `/proc` shows the PID namespace of this process. If so, the link `/proc/self` points to this process's PID.
+fn is_proc_of_own_namespace() -> bool {
+    let own_pid = std::process::id().to_string();
+    fs::read_link("/proc/self").is_ok_and(|target| target.to_str() == Some(&own_pid))
+}
+
 /// Whether this process is in a time namespace in which the kernel adds an offset to the start times of all processes.
 fn is_boot_time_shifted() -> bool {
+    // The file has a line `boottime SECONDS NANOSECONDS`.
     let offsets = fs::read_to_string("/proc/self/timens_offsets").unwrap_or_default();
     let offset = offsets
         .lines()

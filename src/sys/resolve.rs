@@ -22,9 +22,30 @@ pub(crate) struct ResolveError {
     reason: String,
 }
 
+impl ResolveError {
+    fn new(host: &str, error: &NetError) -> Self {
+        let reason = if error.is_no_records_found() {
+            "no such host".to_owned()
+        } else {
+            error.to_string()
+        };
+        Self {
+            host: host.to_owned(),
+            reason,
+        }
+    }
+}
+
 /// Finds the addresses of a host, IPv4 first.
 pub(crate) async fn resolve(host: &str) -> Result<Vec<IpAddr>, ResolveError> {
     Sources::from_system().resolve(host).await
+}
+
+fn local_name_server() -> ResolverConfig {
+    let domain = None;
+    let search_domains = Vec::new();
+    let server = NameServerConfig::udp_and_tcp(Ipv4Addr::LOCALHOST.into());
+    ResolverConfig::from_parts(domain, search_domains, vec![server])
 }
 
 /// Where names are looked up.
@@ -38,13 +59,10 @@ impl Sources {
     /// Reads `/etc/resolv.conf` and `/etc/hosts`. Without a usable `resolv.conf`, the name server on this machine is asked, as
     /// glibc does.
     fn from_system() -> Self {
-        let (servers, options) = system_conf::read_system_conf().unwrap_or_else(|_| {
-            let local = NameServerConfig::udp_and_tcp(Ipv4Addr::LOCALHOST.into());
-            (
-                ResolverConfig::from_parts(None, Vec::new(), vec![local]),
-                ResolverOpts::default(),
-            )
-        });
+        let (servers, options) = match system_conf::read_system_conf() {
+            Ok(configured) => configured,
+            Err(_) => (local_name_server(), ResolverOpts::default()),
+        };
 
         Self {
             hosts: Hosts::from_system().unwrap_or_default(),
@@ -65,17 +83,9 @@ impl Sources {
             return Ok(listed);
         }
 
-        self.query_name_servers(host).await.map_err(|error| {
-            let reason = if error.is_no_records_found() {
-                "no such host".to_owned()
-            } else {
-                error.to_string()
-            };
-            ResolveError {
-                host: host.to_owned(),
-                reason,
-            }
-        })
+        self.query_name_servers(host)
+            .await
+            .map_err(|error| ResolveError::new(host, &error))
     }
 
     /// The addresses that the hosts file lists for a name, IPv4 first.

@@ -30,17 +30,20 @@ fn quoted_with_escapes(word: &str) -> String {
     for c in word.chars() {
         match c {
             '\\' | '\'' | '\n' | '\r' | '\t' => escaped.extend(c.escape_default()),
-            // GitHub's runner reads a command after `##[`, so that bracket is written by its code.
-            '[' if escaped.ends_with("##") => escaped.push_str(r"\x5b"),
-            _ if is_invisible(c) => {
-                for byte in c.to_string().bytes() {
-                    let _ = write!(escaped, r"\x{byte:02x}");
-                }
-            }
+            // In a log, GitHub's runner would read what follows `##[` as a command.
+            '[' if escaped.ends_with("##") => push_as_hex_escapes(&mut escaped, c),
+            _ if is_invisible(c) => push_as_hex_escapes(&mut escaped, c),
             _ => escaped.push(c),
         }
     }
     format!("$'{escaped}'")
+}
+
+/// Appends the UTF-8 bytes of a character in the form `\xc2\xad`.
+fn push_as_hex_escapes(text: &mut String, c: char) {
+    for byte in c.to_string().bytes() {
+        let _ = write!(text, r"\x{byte:02x}");
+    }
 }
 
 /// Formats a command as one line for display. An argument with several lines is cut off after its first line.

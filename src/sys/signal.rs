@@ -15,6 +15,16 @@ pub enum CaughtSignal {
     Terminate,
 }
 
+impl CaughtSignal {
+    fn from_kind(kind: SignalKind) -> Self {
+        if kind == SignalKind::interrupt() {
+            Self::Interrupt
+        } else {
+            Self::Terminate
+        }
+    }
+}
+
 /// Installed signal handlers. From then on, a signal only has an effect through [`Self::listen`].
 pub struct SignalHandlers {
     interrupt: Signal,
@@ -32,26 +42,29 @@ impl SignalHandlers {
         })
     }
 
-    /// Turns signals into stop requests, and never returns. The first signal is published in `first_signal` and requests the soft
-    /// stop, which ends the work but lets the clean-up run. Each later one requests the next, harder level.
-    ///
-    /// SIGHUP never requests a harder level, because a closed terminal sends it twice.
+    /// Turns signals into stop requests, and never returns. The first signal is published in `first_signal` and
+    /// requests the soft stop, which ends the work but lets the clean-up run. Each later one requests a harder stop.
     pub async fn listen(mut self, stop: Stop, first_signal: watch::Sender<Option<CaughtSignal>>) {
         loop {
-            let (signal, may_escalate) = tokio::select! {
-                _ = self.interrupt.recv() => (CaughtSignal::Interrupt, true),
-                _ = self.terminate.recv() => (CaughtSignal::Terminate, true),
-                _ = self.hangup.recv() => (CaughtSignal::Terminate, false),
-            };
+            let kind = self.next_signal().await;
             if first_signal.borrow().is_none() {
-                first_signal.send_replace(Some(signal));
+                first_signal.send_replace(Some(CaughtSignal::from_kind(kind)));
             }
 
             if !stop.soft.is_cancelled() {
                 stop.soft.cancel();
-            } else if may_escalate {
+            } else if kind != SignalKind::hangup() {
+                // A second SIGHUP does not count, because a closed terminal sends it twice.
                 escalate(&stop);
             }
+        }
+    }
+
+    async fn next_signal(&mut self) -> SignalKind {
+        tokio::select! {
+            _ = self.interrupt.recv() => SignalKind::interrupt(),
+            _ = self.terminate.recv() => SignalKind::terminate(),
+            _ = self.hangup.recv() => SignalKind::hangup(),
         }
     }
 }

@@ -13,21 +13,22 @@ pub(crate) fn make_printable(text: &str) -> String {
         match c {
             '\t' => printable.push_str("    "),
             '\n' => printable.push(c),
-            // Emoji and some scripts need these two between their characters.
-            ZERO_WIDTH_NON_JOINER | ZERO_WIDTH_JOINER
-                if is_between_symbols(&text[..index], &text[index + c.len_utf8()..]) =>
-            {
-                printable.push(c);
+            _ if is_invisible(c) && !joins_symbols(&text, index) => {
+                printable.extend(c.escape_default());
             }
-            _ if is_invisible(c) => printable.extend(c.escape_default()),
             _ => printable.push(c),
         }
     }
     printable
 }
 
-/// Whether the characters on both sides of a position are visible and not ASCII.
-fn is_between_symbols(before: &str, after: &str) -> bool {
+/// Whether the character at `index` is a zero-width joiner or non-joiner between two symbols. Emoji and some scripts
+/// need these.
+fn joins_symbols(text: &str, index: usize) -> bool {
+    let (before, from_index) = text.split_at(index);
+    let Some(after) = from_index.strip_prefix([ZERO_WIDTH_NON_JOINER, ZERO_WIDTH_JOINER]) else {
+        return false;
+    };
     before.ends_with(is_symbol) && after.starts_with(is_symbol)
 }
 
@@ -39,18 +40,25 @@ fn is_symbol(c: char) -> bool {
 pub(crate) fn without_colours(text: &str) -> String {
     const SEQUENCE_START: &str = "\x1b[";
 
-    let mut parts = text.split(SEQUENCE_START);
-    let mut uncoloured = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let after_codes = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        if let Some(after_colour) = after_codes.strip_prefix('m') {
-            uncoloured.push_str(after_colour);
+    let mut uncoloured = String::new();
+    let mut rest = text;
+    while let Some((before, sequence)) = rest.split_once(SEQUENCE_START) {
+        uncoloured.push_str(before);
+        if let Some(after_colour) = strip_colour_codes(sequence) {
+            rest = after_colour;
         } else {
             uncoloured.push_str(SEQUENCE_START);
-            uncoloured.push_str(part);
+            rest = sequence;
         }
     }
-    uncoloured
+    uncoloured + rest
+}
+
+/// Returns `text` for `31;1mtext`, and `None` if `sequence` does not begin with such colour codes.
+fn strip_colour_codes(sequence: &str) -> Option<&str> {
+    sequence
+        .trim_start_matches(|c: char| c.is_ascii_digit() || c == ';')
+        .strip_prefix('m')
 }
 
 /// Whether this is a control character, a zero-width or direction mark, or a code point that is no character.

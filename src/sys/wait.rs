@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use thiserror::Error;
+use tokio::task::JoinSet;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -56,6 +57,42 @@ impl WaitError {
             condition: condition.to_string(),
         }
     }
+
+    fn never(condition: impl Display, reason: String) -> Self {
+        Self::Never {
+            condition: condition.to_string(),
+            reason,
+        }
+    }
+
+    fn timed_out(condition: impl Display, limit: Duration, observations: Observations) -> Self {
+        Self::TimedOut {
+            condition: condition.to_string(),
+            limit,
+            first_observation: observations
+                .first
+                .unwrap_or_else(|| NO_OBSERVATION.to_owned()),
+            last_observation: observations
+                .last
+                .unwrap_or_else(|| NO_OBSERVATION.to_owned()),
+        }
+    }
+}
+
+/// What the first and the last check have observed instead of the condition.
+#[derive(Default)]
+struct Observations {
+    first: Option<String>,
+    last: Option<String>,
+}
+
+impl Observations {
+    fn record(&mut self, observation: String) {
+        if self.first.is_none() {
+            self.first = Some(observation.clone());
+        }
+        self.last = Some(observation);
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -104,6 +141,11 @@ pub async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Resul
     tokio::time::timeout(extend_by_patience(limit), work).await
 }
 
+/// Waits until all tasks have ended, and ignores their results. Unlike `JoinSet::join_all`, it ignores panics too.
+pub(crate) async fn wait_for_all<T: 'static>(tasks: &mut JoinSet<T>) {
+    while tasks.join_next().await.is_some() {}
+}
+
 /// Sleeps for `duration`, unless `stop` is cancelled first.
 ///
 /// # Errors
@@ -135,8 +177,7 @@ where
 {
     let limit = extend_by_patience(options.limit);
     let deadline = Instant::now() + limit;
-    let mut first_observation: Option<String> = None;
-    let mut last_observation = NO_OBSERVATION.to_owned();
+    let mut observations = Observations::default();
 
     loop {
         let attempt = tokio::select! {
@@ -146,27 +187,14 @@ where
         };
         match attempt {
             Ok(Attempt::Done(value)) => return Ok(value),
-            Ok(Attempt::Never(reason)) => {
-                return Err(WaitError::Never {
-                    condition: condition.to_string(),
-                    reason,
-                });
-            }
-            Ok(Attempt::NotYet(observation)) => {
-                first_observation.get_or_insert_with(|| observation.clone());
-                last_observation = observation;
-            }
+            Ok(Attempt::Never(reason)) => return Err(WaitError::never(condition, reason)),
+            Ok(Attempt::NotYet(observation)) => observations.record(observation),
             // The check was cut off at the deadline, which is reported below.
             Err(_elapsed) => {}
         }
 
         if !options.has_time_for_next_check(deadline) {
-            return Err(WaitError::TimedOut {
-                condition: condition.to_string(),
-                limit,
-                first_observation: first_observation.unwrap_or_else(|| NO_OBSERVATION.to_owned()),
-                last_observation,
-            });
+            return Err(WaitError::timed_out(condition, limit, observations));
         }
 
         // A stop only shortens this pause. The next iteration reports it.

@@ -50,8 +50,7 @@ impl Descendants {
         Some(group) == self.leader_pid || self.has_inherited_mark(pid)
     }
 
-    /// Whether the process `pid` descends from the program that is being watched, judging by its environment. That
-    /// program was started with the random value `self.mark` in a variable, which all its descendants inherit.
+    /// Whether the environment of the process `pid` has the random mark that the program was started with.
     fn has_inherited_mark(&self, pid: i32) -> bool {
         let Some(mark) = &self.mark else {
             return false;

@@ -3,10 +3,15 @@
 /// Longer lines are reported in pieces: nobody can read them, and a program may never end a line.
 const MAX_LINE_BYTES: usize = 16 * 1024;
 
+/// The values of the flag with which a line is reported.
+const LINE_CONTINUES: bool = true;
+const LINE_ENDS: bool = false;
+
 /// The lines of one stream. Each is reported with a flag that tells whether the next one continues it.
 #[derive(Debug, Default)]
 pub(crate) struct LineSplitter {
-    unfinished: Vec<u8>,
+    /// The part of the current line that has not been reported yet.
+    buffer: Vec<u8>,
 }
 
 impl LineSplitter {
@@ -15,54 +20,60 @@ impl LineSplitter {
     pub(crate) fn feed(&mut self, chunk: &[u8], mut on_line: impl FnMut(String, bool)) {
         for part_of_line in chunk.split_inclusive(|byte| *byte == b'\n') {
             self.append_to_line(part_of_line, &mut on_line);
-            if self.unfinished.ends_with(b"\n") {
+            if self.buffer.ends_with(b"\n") {
                 self.flush(&mut on_line);
             }
         }
     }
 
-    /// Appends bytes to the buffer with the unfinished line. Whenever that line would become too long, the buffer is filled
-    /// up to the limit and passed to `on_line` as a piece that continues.
-    fn append_to_line(&mut self, mut bytes: &[u8], mut on_line: impl FnMut(String, bool)) {
-        // A line of the greatest allowed length is not split just because of its newline.
-        const MAX_BYTES_WITH_NEWLINE: usize = MAX_LINE_BYTES + 1;
-
-        while self.unfinished.len() + bytes.len() > MAX_BYTES_WITH_NEWLINE {
-            let free_bytes = MAX_LINE_BYTES.saturating_sub(self.unfinished.len());
-            let (fitting, excess) = bytes.split_at(free_bytes);
-            self.unfinished.extend_from_slice(fitting);
-            bytes = excess;
-
-            let continues = true;
-            on_line(self.take_complete_characters(), continues);
+    /// Appends bytes to the buffered line. If they do not fit, the full buffer is reported to make room, as often as
+    /// necessary.
+    fn append_to_line(&mut self, bytes: &[u8], mut on_line: impl FnMut(String, bool)) {
+        let mut remaining = bytes;
+        while !self.has_room_for(remaining) {
+            remaining = self.fill_buffer_from(remaining);
+            let piece = self.take_complete_characters();
+            on_line(piece, LINE_CONTINUES);
         }
-        self.unfinished.extend_from_slice(bytes);
+        self.buffer.extend_from_slice(remaining);
+    }
+
+    fn has_room_for(&self, bytes: &[u8]) -> bool {
+        // A line of the greatest allowed length is not split just because of its newline.
+        self.buffer.len() + bytes.len() <= MAX_LINE_BYTES + "\n".len()
+    }
+
+    /// Fills the buffer up to [`MAX_LINE_BYTES`] with the first of these bytes, and returns the bytes that do not fit.
+    fn fill_buffer_from<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
+        let free_bytes = MAX_LINE_BYTES.saturating_sub(self.buffer.len());
+        let (fitting, excess) = bytes.split_at(free_bytes);
+        self.buffer.extend_from_slice(fitting);
+        excess
     }
 
     /// Reports the buffered bytes, if there are any, as the end of a line, without the line ending. Call it at the end of the
     /// stream.
     pub(crate) fn flush(&mut self, mut on_line: impl FnMut(String, bool)) {
-        if self.unfinished.is_empty() {
+        if self.buffer.is_empty() {
             return;
         }
 
-        let mut line = self.unfinished.as_slice();
+        let mut line = self.buffer.as_slice();
         line = line.strip_suffix(b"\n").unwrap_or(line);
         line = line.strip_suffix(b"\r").unwrap_or(line);
 
-        let continues = false;
-        on_line(escape_invalid_utf8(line), continues);
-        self.unfinished.clear();
+        on_line(escape_invalid_utf8(line), LINE_ENDS);
+        self.buffer.clear();
     }
 
     /// Removes the buffered bytes and returns them as text. If the last UTF-8 character is cut off, its bytes stay in the buffer.
     fn take_complete_characters(&mut self) -> String {
-        let last_chunk = self.unfinished.utf8_chunks().last();
+        let last_chunk = self.buffer.utf8_chunks().last();
         let incomplete_bytes = last_chunk.map_or(0, |chunk| chunk.invalid().len());
-        let end = self.unfinished.len() - incomplete_bytes;
+        let end = self.buffer.len() - incomplete_bytes;
 
-        let text = escape_invalid_utf8(&self.unfinished[..end]);
-        self.unfinished.drain(..end);
+        let text = escape_invalid_utf8(&self.buffer[..end]);
+        self.buffer.drain(..end);
         text
     }
 }

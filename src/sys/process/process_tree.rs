@@ -17,6 +17,12 @@ const LEAK_TIMEOUT: Duration = Duration::from_millis(500);
 const KILL_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+#[derive(PartialEq, Eq)]
+enum SignalOutcome {
+    AllEnded,
+    SomeStillRun,
+}
+
 /// A program and everything it started. Dropping it kills them all, unless it was released.
 pub(super) struct ProcessTree {
     descendants: Descendants,
@@ -67,11 +73,10 @@ impl ProcessTree {
         grace: Duration,
         stop: &Stop,
     ) -> Vec<String> {
-        let mut have_all_ended = self.terminate(leader, grace, stop).await;
-        if !have_all_ended {
-            have_all_ended = self.kill(leader).await;
+        if self.terminate(leader, grace, stop).await == SignalOutcome::AllEnded {
+            return Vec::new();
         }
-        if have_all_ended {
+        if self.kill(leader).await == SignalOutcome::AllEnded {
             return Vec::new();
         }
 
@@ -79,38 +84,43 @@ impl ProcessTree {
         survivors.into_iter().map(describe_process).collect()
     }
 
-    /// Sends SIGTERM to all processes, and waits for them. Returns `true` if they have all ended, and `false` if `grace` is over
-    /// first, or a hard stop (the user's second Ctrl-C) comes.
-    async fn terminate(&mut self, leader: &mut Child, grace: Duration, stop: &Stop) -> bool {
+    /// Sends SIGTERM to all processes, and waits until they have ended, `grace` is over, or a hard stop (the user's
+    /// second Ctrl-C) comes.
+    async fn terminate(
+        &mut self,
+        leader: &mut Child,
+        grace: Duration,
+        stop: &Stop,
+    ) -> SignalOutcome {
         let deadline = Instant::now() + grace;
         self.send_signal(Signal::SIGTERM);
 
         while !self.poll_all_ended(leader) {
             if stop.hard.is_cancelled() || Instant::now() >= deadline {
-                return false;
+                return SignalOutcome::SomeStillRun;
             }
             tokio::select! {
                 () = sleep(POLL_INTERVAL) => {}
                 () = stop.hard.cancelled() => {}
             }
         }
-        true
+        SignalOutcome::AllEnded
     }
 
-    /// Sends SIGKILL until all processes have ended. Returns `false` if some are left after [`KILL_TIMEOUT`].
-    async fn kill(&mut self, leader: &mut Child) -> bool {
+    /// Sends SIGKILL again and again, until all processes have ended or [`KILL_TIMEOUT`] is over.
+    async fn kill(&mut self, leader: &mut Child) -> SignalOutcome {
         let deadline = Instant::now() + KILL_TIMEOUT;
         self.send_signal(Signal::SIGKILL);
 
         while !self.poll_all_ended(leader) {
             if Instant::now() >= deadline {
-                return false;
+                return SignalOutcome::SomeStillRun;
             }
-            // processes may have been started since the last check
+            // New processes may have been started since the last signal.
             self.send_signal(Signal::SIGKILL);
             sleep(POLL_INTERVAL).await;
         }
-        true
+        SignalOutcome::AllEnded
     }
 
     /// Reaps the program if it has exited, and returns whether it and all its descendants have ended.
@@ -125,16 +135,23 @@ impl ProcessTree {
     /// Sends a signal to the program and to each process that it has started. Each gets it exactly once, because a second
     /// SIGTERM would end the clean-up that a shell's `trap` has begun at the first.
     fn send_signal(&self, signal: Signal) {
-        match self.descendants.leader_pid {
-            // The program leads a process group, whose id is its PID.
-            Some(group_id) if !self.is_leader_reaped => {
-                let outside_group = self.descendants.find_outside_group();
-                let _ = killpg(Pid::from_raw(group_id), signal);
-                signal_each(&outside_group, signal);
-            }
-            // After the program was reaped, that id may have been reused, so the group is not signalled as a whole.
-            _ => signal_each(&self.descendants.find(), signal),
+        let Some(group) = self.safe_group_id() else {
+            signal_each(&self.descendants.find(), signal);
+            return;
+        };
+
+        let outside_group = self.descendants.find_outside_group();
+        let _ = killpg(group, signal);
+        signal_each(&outside_group, signal);
+    }
+
+    /// The id of the program's process group, which is the program's PID. `None` after the program was reaped, because
+    /// the kernel may then give that id to another process.
+    fn safe_group_id(&self) -> Option<Pid> {
+        if self.is_leader_reaped {
+            return None;
         }
+        self.descendants.leader_pid.map(Pid::from_raw)
     }
 }
 

@@ -58,84 +58,88 @@ pub(crate) async fn run_with_background(
     on_line: impl FnMut(Pipe, String, bool),
     background: Option<&mut JoinSet<()>>,
 ) -> ProcessResult {
-    // All descendants inherit this mark in their environment, so that they are found even if they leave the process group.
+    // All descendants inherit this mark in their environment, so they are found even if they leave the process group.
     let mark = if background.is_none() {
         random::word(MARK_LENGTH).ok()
     } else {
         None
     };
-    let mut child = match spawn(program, mark.as_deref()) {
-        Ok(child) => child,
+    let mut running = match RunningProgram::start(program, mark, on_line) {
+        Ok(running) => running,
         Err(error) => {
             return ProcessResult::without_leftovers(ProcessExit::NotStarted(error.to_string()));
         }
     };
-    let mut tree = ProcessTree::new(&child, mark);
-    let mut output = OutputReader::new(child.stdout.take(), child.stderr.take(), on_line);
 
-    let exit = output
-        .read_during(wait_for_exit_or_stop(&mut child, stop))
-        .await;
-    let was_stopped = exit == ProcessExit::Stopped;
+    let exit = running.wait_for_exit_or_stop(stop).await;
+    let mut result = ProcessResult::without_leftovers(exit);
 
-    // If the program has exited by itself, look for processes that it has left running.
-    let mut leaked = Vec::new();
-    if !was_stopped {
-        tree.set_leader_reaped();
-        leaked = output.read_during(tree.find_leaked()).await;
-    }
-    let has_leaked = !leaked.is_empty();
-
-    // End what still runs, unless it may stay in the background. Survivors are the processes that even SIGKILL does not end.
-    let mut survivors = Vec::new();
-    if has_leaked && let Some(tasks) = background {
-        output.discard_in_background(tasks);
-    } else if has_leaked || was_stopped {
-        let shutdown = tree.shut_down(&mut child, grace, stop);
-        survivors = output.read_during(shutdown).await;
+    if result.exit == ProcessExit::Stopped {
+        result.survivors = running.shut_down(grace, stop).await;
+    } else {
+        result.leaked = running.find_leaked_after_exit().await;
     }
 
-    output.finish().await;
-    // Without this, dropping the tree would kill what is left.
-    tree.release();
-    ProcessResult {
-        exit,
-        leaked,
-        survivors,
-    }
-}
-
-/// Waits until the program exits or a stop is requested. After a stop, the program still runs.
-async fn wait_for_exit_or_stop(child: &mut Child, stop: &Stop) -> ProcessExit {
-    tokio::select! {
-        status = child.wait() => classify_exit(status),
-        () = stop.soft.cancelled() => ProcessExit::Stopped,
-    }
-}
-
-/// Starts a program in its own process group, with pipes for its output. `mark` is put into its environment, where all its
-/// descendants inherit it and can be recognised by it.
-fn spawn(program: &Program, mark: Option<&str>) -> Result<Child, SpawnError> {
-    let mut command = Command::new(&program.program);
-    command
-        .args(&program.args)
-        .envs(program.env.iter().cloned())
-        .process_group(0)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    if let Some(mark) = mark {
-        command.env(MARK_VARIABLE, mark);
-    }
-
-    if let Some(dir) = &program.dir {
-        // the system's "No such file or directory" would read as if the program were missing
-        if !dir.is_dir() {
-            return Err(SpawnError::NoFolder(dir.clone()));
+    if !result.leaked.is_empty() {
+        match background {
+            Some(tasks) => running.output.discard_in_background(tasks),
+            None => result.survivors = running.shut_down(grace, stop).await,
         }
-        command.current_dir(dir);
     }
 
+    running.output.finish().await;
+    // Without this, dropping the tree would kill what is left.
+    running.tree.release();
+    result
+}
+
+/// A program that was started. Its output is read during each wait. Dropping this kills the program and its
+/// descendants.
+struct RunningProgram<F> {
+    output: OutputReader<F>,
+    tree: ProcessTree,
+    child: Child,
+}
+
+impl<F: FnMut(Pipe, String, bool)> RunningProgram<F> {
+    fn start(program: &Program, mark: Option<String>, on_line: F) -> Result<Self, SpawnError> {
+        let mut child = spawn(program, mark.as_deref())?;
+        let tree = ProcessTree::new(&child, mark);
+        let output = OutputReader::new(child.stdout.take(), child.stderr.take(), on_line);
+        Ok(Self {
+            output,
+            tree,
+            child,
+        })
+    }
+
+    /// Waits until the program exits or a stop is requested. After a stop, the program still runs.
+    fn wait_for_exit_or_stop(&mut self, stop: &Stop) -> impl Future<Output = ProcessExit> {
+        let exit_or_stop = async {
+            tokio::select! {
+                status = self.child.wait() => classify_exit(status),
+                () = stop.soft.cancelled() => ProcessExit::Stopped,
+            }
+        };
+        self.output.read_during(exit_or_stop)
+    }
+
+    /// Describes each process that the program has left running.
+    fn find_leaked_after_exit(&mut self) -> impl Future<Output = Vec<String>> {
+        self.tree.set_leader_reaped();
+        self.output.read_during(self.tree.find_leaked())
+    }
+
+    /// Ends the program and its descendants, and describes each process that has survived even SIGKILL.
+    fn shut_down(&mut self, grace: Duration, stop: &Stop) -> impl Future<Output = Vec<String>> {
+        let shutdown = self.tree.shut_down(&mut self.child, grace, stop);
+        self.output.read_during(shutdown)
+    }
+}
+
+/// Starts a program with pipes for its output. `mark` is put into its environment.
+fn spawn(program: &Program, mark: Option<&str>) -> Result<Child, SpawnError> {
+    let mut command = build_command(program, mark)?;
     if !program.merge_streams {
         return command.spawn().map_err(SpawnError::Spawn);
     }
@@ -145,6 +149,33 @@ fn spawn(program: &Program, mark: Option<&str>) -> Result<Child, SpawnError> {
     let mut child = command.spawn().map_err(SpawnError::Spawn)?;
     child.stdout = Some(merged);
     Ok(child)
+}
+
+/// Builds the command that starts a program in its own process group. `mark` is put into its environment, where all its
+/// descendants inherit it and can be recognised by it.
+fn build_command(program: &Program, mark: Option<&str>) -> Result<Command, SpawnError> {
+    const NEW_PROCESS_GROUP: i32 = 0;
+
+    let mut command = Command::new(&program.program);
+    command
+        .args(&program.args)
+        .envs(program.env.iter().cloned())
+        .process_group(NEW_PROCESS_GROUP)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    if let Some(mark) = mark {
+        command.env(MARK_VARIABLE, mark);
+    }
+
+    if let Some(dir) = &program.dir {
+        // The system's "No such file or directory" would read as if the program were missing.
+        if !dir.is_dir() {
+            return Err(SpawnError::NoFolder(dir.clone()));
+        }
+        command.current_dir(dir);
+    }
+    Ok(command)
 }
 
 /// Gives a program one pipe for both of its streams; returns the read end.

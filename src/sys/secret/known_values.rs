@@ -21,12 +21,18 @@ const MIN_LINE_LENGTH: usize = 12;
 /// The longest first, because one secret may contain another.
 type Spellings = BTreeSet<(Reverse<usize>, String)>;
 
-static KNOWN_SECRETS: LazyLock<Mutex<Spellings>> = LazyLock::new(|| {
-    let secrets = env::all_vars()
-        .into_iter()
-        .filter(|(name, _)| is_secret_variable(name));
-    Mutex::new(secrets.flat_map(|(_, value)| spellings(&value)).collect())
-});
+static KNOWN_SECRETS: LazyLock<Mutex<Spellings>> =
+    LazyLock::new(|| Mutex::new(secrets_in_environment()));
+
+fn secrets_in_environment() -> Spellings {
+    let mut secrets = Spellings::new();
+    for (name, value) in env::all_vars() {
+        if is_secret_variable(&name) {
+            secrets.extend(spellings(&value));
+        }
+    }
+    secrets
+}
 
 /// Masks the value of a variable from now on, if its name says that it is secret.
 pub(crate) fn remember_variable(name: &str, value: &str) {
@@ -103,7 +109,7 @@ fn is_secret_line(line: &str) -> bool {
 /// Masks each secret value that this process knows, the longest first. The result is borrowed if the text has none.
 pub(super) fn replace_known(text: &str) -> Cow<'_, str> {
     let mut masked = Cow::Borrowed(text);
-    for (_, secret) in lock(&KNOWN_SECRETS).iter() {
+    for (_length, secret) in lock(&KNOWN_SECRETS).iter() {
         if masked.contains(secret.as_str()) {
             masked = Cow::Owned(masked.replace(secret, MASK));
         }

@@ -12,7 +12,7 @@ use super::mask_text::mask;
 use super::name_value_pairs::find_named_values;
 use super::ordinary_values::is_ordinary;
 use super::replacement::MASK;
-use super::secret_names::is_secret_name;
+use super::secret_names::{is_flag, is_secret_name};
 
 /// Returns a copy of `data` with its secrets masked. Returns `None` if it has no secret, or if masking any of them
 /// would make it an invalid `T`.
@@ -29,12 +29,11 @@ pub(crate) fn mask_data<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> 
     }
 }
 
-/// Returns a copy of `data` in which as many of its `secret_count` secrets are masked as its type allows. `None` if not
-/// one can be.
+/// Returns a copy of `data` in which as many of its `secret_count` secrets are masked as its type allows. Returns
+/// `None` if no secret can be masked.
 ///
-/// Masking works on the JSON form, which must then deserialize as a `T` again. That fails if a secret is by chance also
-/// part of a date, an address or the name of an enum variant. So the secrets are added one by one, by their position in
-/// the JSON, and each one that breaks the type is taken out again.
+/// A secret may by chance also be part of a date, an address or the name of an enum variant. Masking it there would
+/// make the copy an invalid `T`, so the secrets are tried one by one.
 fn mask_where_type_allows<T: Serialize + DeserializeOwned>(
     data: &T,
     secret_count: usize,
@@ -44,17 +43,24 @@ fn mask_where_type_allows<T: Serialize + DeserializeOwned>(
 
     for secret_index in 0..secret_count {
         indexes_to_mask.insert(secret_index);
-        let mut json = serde_json::to_value(data).ok()?;
-        SecretMasker::new(Selection::Only(&indexes_to_mask)).mask_value(&mut json);
-
-        match serde_json::from_value(json) {
-            Ok(copy) => last_valid_copy = Some(copy),
-            Err(_) => {
+        match copy_with_secrets_masked(data, &indexes_to_mask) {
+            Some(copy) => last_valid_copy = Some(copy),
+            None => {
                 indexes_to_mask.remove(&secret_index);
             }
         }
     }
     last_valid_copy
+}
+
+/// Returns a copy of `data` in which only the secrets with these indexes are masked, if that is still a valid `T`.
+fn copy_with_secrets_masked<T: Serialize + DeserializeOwned>(
+    data: &T,
+    indexes: &BTreeSet<usize>,
+) -> Option<T> {
+    let mut json = serde_json::to_value(data).ok()?;
+    SecretMasker::new(Selection::Only(indexes)).mask_value(&mut json);
+    serde_json::from_value(json).ok()
 }
 
 /// Returns a copy of a JSON value with all its secrets masked.
@@ -107,17 +113,15 @@ impl<'a> SecretMasker<'a> {
     fn mask_value(&mut self, json: &mut Value) {
         match json {
             Value::String(text) => {
-                if let Some(masked) = masked_if_secret(text)
-                    && self.count_secret_and_decide()
-                {
-                    *text = masked;
+                if let Some(masked) = masked_if_secret(text) {
+                    self.replace_secret_if_selected(json, masked.into());
                 }
             }
             // YAML reads a password of digits as a number.
             Value::Number(number) => {
                 let is_known_secret = replace_known(&number.to_string()) == MASK;
-                if is_known_secret && self.count_secret_and_decide() {
-                    *json = MASK.into();
+                if is_known_secret {
+                    self.replace_secret_if_selected(json, MASK.into());
                 }
             }
             Value::Array(items) => self.mask_array(items),
@@ -126,13 +130,17 @@ impl<'a> SecretMasker<'a> {
         }
     }
 
+    fn replace_secret_if_selected(&mut self, secret: &mut Value, masked: Value) {
+        if self.count_secret_and_decide() {
+            *secret = masked;
+        }
+    }
+
     /// Masks the selected secrets in a JSON array, which may be a command line: first each item that follows a flag such as
     /// `--token`, then the secrets within the items.
     fn mask_array(&mut self, items: &mut [Value]) {
         for index in find_secret_arguments(items) {
-            if self.count_secret_and_decide() {
-                items[index] = MASK.into();
-            }
+            self.replace_secret_if_selected(&mut items[index], MASK.into());
         }
 
         for item in items {
@@ -173,19 +181,22 @@ fn masked_if_secret(text: &str) -> Option<String> {
 fn find_secret_arguments(arguments: &[Value]) -> Vec<usize> {
     let mut indexes = Vec::new();
     for index in 1..arguments.len() {
-        let (Some(previous), Some(argument)) =
-            (arguments[index - 1].as_str(), arguments[index].as_str())
-        else {
-            continue;
-        };
-
-        let follows_flag = previous.starts_with('-') && !previous.contains(['=', ' ']);
-        let is_flag = argument.starts_with('-');
-        if follows_flag && is_secret_name(previous) && !is_flag && !is_ordinary(argument) {
+        if let Some(previous) = arguments[index - 1].as_str()
+            && let Some(argument) = arguments[index].as_str()
+            && expects_secret_argument(previous)
+            && !is_flag(argument)
+            && !is_ordinary(argument)
+        {
             indexes.push(index);
         }
     }
     indexes
+}
+
+/// Whether an argument is a flag whose value is secret and stands in the next argument: `--token`, but not `--token=x`.
+fn expects_secret_argument(argument: &str) -> bool {
+    let includes_value = argument.contains(['=', ' ']);
+    is_flag(argument) && !includes_value && is_secret_name(argument)
 }
 
 /// Finds the values that a flag, a key or an assignment in `data` names as secret, and masks them everywhere from now on.
@@ -195,30 +206,40 @@ pub(crate) fn remember_from(data: &impl Serialize) {
     }
 }
 
-/// Adds the secrets in `json` to the values that are masked everywhere. They are recognised by the name before them: in a text
-/// (`TOKEN=x`), in a list of arguments (`--token`, `x`), or as the key of an object.
+/// Adds the secrets in `json`, at any depth, to the values that are masked everywhere.
 fn remember_from_json(json: &Value) {
     match json {
-        Value::String(text) => {
-            for range in find_named_values(text) {
-                remember(&text[range]);
-            }
+        Value::String(text) => remember_from_text(text),
+        Value::Array(items) => remember_from_array(items),
+        Value::Object(map) => remember_from_object(map),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+/// Remembers the secrets that follow their name in a text, as in `TOKEN=x`.
+fn remember_from_text(text: &str) {
+    for range in find_named_values(text) {
+        remember(&text[range]);
+    }
+}
+
+/// Remembers the items that follow a flag such as `--token`, and the secrets within all items.
+fn remember_from_array(items: &[Value]) {
+    for index in find_secret_arguments(items) {
+        remember_scalar(&items[index]);
+    }
+    for item in items {
+        remember_from_json(item);
+    }
+}
+
+/// Remembers the values of keys such as `password`, and the secrets within all values.
+fn remember_from_object(map: &Map<String, Value>) {
+    for (key, value) in map {
+        if is_secret_name(key) {
+            remember_scalar(value);
         }
-        Value::Array(items) => {
-            for index in find_secret_arguments(items) {
-                remember_scalar(&items[index]);
-            }
-            items.iter().for_each(remember_from_json);
-        }
-        Value::Object(map) => {
-            for (key, value) in map {
-                if is_secret_name(key) {
-                    remember_scalar(value);
-                }
-                remember_from_json(value);
-            }
-        }
-        _ => {}
+        remember_from_json(value);
     }
 }
 

@@ -48,15 +48,12 @@ impl Redactor {
         let mut masked_lines: Vec<String> = Vec::new();
 
         for line in text.split_inclusive('\n') {
-            // If the text begins in the middle of a private key, only its `-----END` line reveals that the lines above are secret.
-            let ends_key_without_beginning = line_redactor.pem_block == PemBlock::Outside
-                && ends_private_key(line)
-                && !begins_private_key(line);
-            if ends_key_without_beginning {
+            // If the text begins within a private key, only the `-----END` line shows that the lines above are secret.
+            if line_redactor.pem_block.is_unexpected_end_of_key(line) {
                 mask_trailing_base64_lines(&mut masked_lines);
             }
 
-            // The line redactor handles keys that span lines. `mask` then adds further rules, such as that for passwords in URLs.
+            // The line redactor handles keys that span lines. `mask` adds further rules, such as for passwords in URLs.
             let partly_masked = line_redactor.apply(line);
             let fully_masked = mask(&partly_masked).into_owned();
             masked_lines.push(fully_masked);
@@ -106,24 +103,22 @@ impl LineRedactor<'_> {
     /// A secret may span two pieces. So the end of each piece but the last is held back, and is masked and returned
     /// together with the next piece.
     pub fn apply_to_piece(&mut self, piece: &str, continues: bool) -> String {
-        let mut text = std::mem::take(&mut self.held_back_text) + piece;
+        let joined = std::mem::take(&mut self.held_back_text) + piece;
+        let mut text = joined.as_str();
 
         // The previous piece ended within a secret, for which a mask was returned. Skip the rest of that secret.
         if self.must_skip_rest_of_secret {
-            let secret_end = match text.find(ends_value) {
-                Some(position) => position,
-                // The whole piece belongs to the secret.
-                None if continues => return String::new(),
-                None => text.len(),
-            };
-            text.drain(..secret_end);
+            text = skip_value(text);
+            if text.is_empty() && continues {
+                return String::new();
+            }
             self.must_skip_rest_of_secret = false;
         }
 
         if continues {
-            self.apply_to_unfinished_line(&text)
+            self.apply_to_unfinished_line(text)
         } else {
-            self.apply(&text)
+            self.apply(text)
         }
     }
 
@@ -133,7 +128,7 @@ impl LineRedactor<'_> {
     /// previous line was within a PEM block.
     pub(crate) fn apply(&mut self, line: &str) -> String {
         let is_private_key_line = self.pem_block.is_private_key_line(line);
-        self.pem_block = self.pem_block.after(line);
+        self.pem_block = self.pem_block.after_line(line);
         if is_private_key_line {
             return mask_line(line);
         }
@@ -166,7 +161,7 @@ impl LineRedactor<'_> {
     fn apply_to_unfinished_line(&mut self, text: &str) -> String {
         let Some(cut) = self.find_safe_cut(text) else {
             // Each cut would split a very long secret. Mask the whole text, and have the next piece skip the rest of the secret.
-            self.pem_block = self.pem_block.after(text);
+            self.pem_block = self.pem_block.after_line(text);
             let has_secret_ended = text.ends_with(ends_value);
             self.must_skip_rest_of_secret = !has_secret_ended;
             return MASK.to_owned();
@@ -210,26 +205,21 @@ enum PemBlock {
 }
 
 impl PemBlock {
-    /// Tracks whether a text that is read line by line is within a PEM block, and of which kind. `self` is the state before
-    /// `line`, and the result is the state after it.
-    fn after(self, line: &str) -> Self {
-        if let Some(block) = find_unclosed_pem_block(line) {
-            return if begins_private_key(block) {
-                Self::PrivateKey
-            } else {
-                Self::Other
-            };
+    /// Returns the kind of PEM block that a text is in after `line`. `self` is the kind before that line.
+    fn after_line(self, line: &str) -> Self {
+        match find_unclosed_pem_block(line) {
+            Some(block) if begins_private_key(block) => Self::PrivateKey,
+            Some(_) => Self::Other,
+            None if line.contains(PEM_END) => Self::Outside,
+            // Without this, a key that lacks its `-----END` would hide all later output.
+            None if self == Self::PrivateKey && !may_key_continue_after(line) => Self::Outside,
+            None => self,
         }
-        if line.contains(PEM_END) {
-            return Self::Outside;
-        }
+    }
 
-        // A key also ends at the first line that is not of full width, so that a missing `-----END` does not hide all later output.
-        let may_key_continue = is_pem_header(line.trim()) || is_full_pem_line(last_word(line));
-        if self == Self::PrivateKey && !may_key_continue {
-            return Self::Outside;
-        }
-        self
+    /// Whether `line` ends a private key whose `-----BEGIN` is neither in this line nor in an earlier one.
+    fn is_unexpected_end_of_key(self, line: &str) -> bool {
+        self == Self::Outside && ends_private_key(line) && !begins_private_key(line)
     }
 
     /// Whether `line` is part of a private key in PEM, and so has to be masked entirely. `self` says in which kind of
@@ -259,6 +249,11 @@ fn find_unclosed_pem_block(line: &str) -> Option<&str> {
     } else {
         Some(last_block)
     }
+}
+
+/// Whether more of a private key can follow this line of it. That is so after a header and after a line of full width.
+fn may_key_continue_after(line: &str) -> bool {
+    is_pem_header(line.trim()) || is_full_pem_line(last_word(line))
 }
 
 /// Returns whether `text` is base64 of at least the full width of a PEM line. In a PEM block, only the last line is
@@ -319,19 +314,26 @@ fn mask_trailing_base64_lines(lines: &mut [String]) {
 /// values are ordinary words, and stay.
 fn mask_values_of_field(line: &mut String, name: &str) {
     let mut search_start = 0;
-    while let Some(offset) = line[search_start..].find(name) {
-        let name_start = search_start + offset;
-        let name_end = name_start + name.len();
-        search_start = name_end;
-
-        let is_end_of_longer_word = line[..name_start].ends_with(char::is_alphanumeric);
-        if !is_end_of_longer_word
-            && let Some(value) = find_field_value(line, name_end)
+    while let Some(name_end) = find_end_of_name(line, name, search_start) {
+        if let Some(value) = find_field_value(line, name_end)
             && value.len() >= MIN_VALUE_LENGTH
         {
             line.replace_range(value, MASK);
         }
+        search_start = name_end;
     }
+}
+
+/// Finds the next `name` from `search_start` on that is not just the end of a longer word, and returns where it ends.
+fn find_end_of_name(line: &str, name: &str, search_start: usize) -> Option<usize> {
+    for (offset, _) in line[search_start..].match_indices(name) {
+        let name_start = search_start + offset;
+        let is_end_of_longer_word = line[..name_start].ends_with(char::is_alphanumeric);
+        if !is_end_of_longer_word {
+            return Some(name_start + name.len());
+        }
+    }
+    None
 }
 
 /// The position in `line` of the value of a field whose name ends at `name_end`. `None` if no separator, such as `=` or
@@ -344,8 +346,13 @@ fn find_field_value(line: &str, name_end: usize) -> Option<Range<usize>> {
 
     let from_value = after_name.trim_start_matches(separates_name_and_value);
     let start = line.len() - from_value.len();
-    let length = from_value.find(ends_value).unwrap_or(from_value.len());
-    Some(start..start + length)
+    let end = line.len() - skip_value(from_value).len();
+    Some(start..end)
+}
+
+/// Returns what follows the value with which `text` begins: `, b` for `abc, b`.
+fn skip_value(text: &str) -> &str {
+    text.trim_start_matches(|c| !ends_value(c))
 }
 
 fn separates_name_and_value(c: char) -> bool {

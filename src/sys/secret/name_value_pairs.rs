@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::ordinary_values::is_ordinary;
 use super::replacement::MASK;
-use super::secret_names::{NAME_HINTS, is_in_capitals, is_secret_name};
+use super::secret_names::{NAME_HINTS, is_flag, is_in_capitals, is_secret_name};
 
 const QUOTES: [char; 2] = ['"', '\''];
 /// So many letters and digits in a row are no word, if both occur.
@@ -35,29 +35,40 @@ pub(super) fn mask_named_values(text: &str) -> Option<String> {
 /// The positions of the values that follow the name of a secret, as in `TOKEN=x`, and of passwords in URLs. They are in order, and
 /// do not overlap.
 pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
-    let mut secret_ranges = Vec::new();
     if !may_have_named_value(text) {
-        return secret_ranges;
+        return Vec::new();
     }
 
-    // Each word is tried as a name, and as the scheme of a URL.
+    let mut secret_ranges = Vec::new();
     let mut search_start = 0;
-    while let Some(offset) = text[search_start..].find(is_name_char) {
-        let name_start = search_start + offset;
-        let after_name = text[name_start..].trim_start_matches(is_name_char);
-        let name_end = text.len() - after_name.len();
-        let name = &text[name_start..name_end];
-        search_start = name_end;
-
-        let range_after_name =
-            find_url_password(after_name).or_else(|| find_secret_value(name, after_name));
-        if let Some(range) = range_after_name {
-            let in_text = shift_range(range, name_end);
-            search_start = in_text.end;
-            secret_ranges.push(in_text);
+    while let Some(word) = find_next_word(text, search_start) {
+        match find_secret_after_word(text, &word) {
+            Some(secret) => {
+                search_start = secret.end;
+                secret_ranges.push(secret);
+            }
+            None => search_start = word.end,
         }
     }
     secret_ranges
+}
+
+/// Finds the next run of letters, digits, `_` and `-` from `search_start` on.
+fn find_next_word(text: &str, search_start: usize) -> Option<Range<usize>> {
+    let start = search_start + text[search_start..].find(is_name_char)?;
+    let after_word = text[start..].trim_start_matches(is_name_char);
+    Some(start..text.len() - after_word.len())
+}
+
+/// Finds the secret that follows a word of `text`, if that word is the scheme of a URL with a password, or the name of
+/// a secret.
+fn find_secret_after_word(text: &str, word: &Range<usize>) -> Option<Range<usize>> {
+    let after_word = &text[word.end..];
+    let secret = match find_url_password(after_word) {
+        Some(password) => password,
+        None => find_secret_value(&text[word.clone()], after_word)?,
+    };
+    Some(shift_range(secret, word.end))
 }
 
 /// Converts a range within a slice that begins at `offset` of a text into a range within that text.
@@ -107,9 +118,8 @@ fn ends_url_authority(c: char) -> bool {
     c == '/' || c.is_whitespace() || QUOTES.contains(&c)
 }
 
-/// If `name` is the name of a secret, returns the position of its value in `after_name`, the text that follows the name.
-///
-/// Returns `None` if no separator and value follow, or if the value is a placeholder or too ordinary to be a secret.
+/// If `name` is the name of a secret, returns the position of that secret in `after_name`, the text that follows the
+/// name. For `TOKEN` and `=s3cr3t and more`, that is the position of `s3cr3t`.
 fn find_secret_value(name: &str, after_name: &str) -> Option<Range<usize>> {
     // A token follows this word in HTTP's header `Authorization`.
     let is_bearer = name.eq_ignore_ascii_case("bearer");
@@ -117,39 +127,64 @@ fn find_secret_value(name: &str, after_name: &str) -> Option<Range<usize>> {
         return None;
     }
 
-    // Skip the closing quote of a name in JSON, which may be escaped.
-    let after_quote = after_name.trim_start_matches(['"', '\'', '\\']);
-    let is_name_quoted = after_quote.len() < after_name.len();
-
-    let (separator, after_separator) = split_separator(after_quote)?;
-    let value_range = find_leading_value(after_separator)?;
-    let value = &after_separator[value_range.clone()];
-
-    // A colon or a blank also occurs in ordinary sentences, so these need more evidence than `=`.
-    let is_name_flag = name.starts_with('-');
-    let is_secret = match separator {
-        Separator::Equals => true,
-        Separator::Colon => is_in_capitals(name) || is_name_quoted || looks_random(value),
-        Separator::Blank if is_name_flag => is_secret_after_flag(value),
-        Separator::Blank => is_secret_in_sentence(value),
-    };
-    if !is_secret || is_placeholder(value) || is_ordinary(value) {
+    let pair = NameValuePair::parse(name, after_name)?;
+    if !pair.is_assignment() || is_placeholder(pair.value) || is_ordinary(pair.value) {
         return None;
     }
+    Some(pair.value_range)
+}
 
-    let skipped_length = after_name.len() - after_separator.len();
-    Some(shift_range(value_range, skipped_length))
+/// A name and the value that follows it in a text: `NAME=value`, `"name": "value"` or `--name value`.
+struct NameValuePair<'a> {
+    name: &'a str,
+    is_name_quoted: bool,
+    separator: Separator,
+    value: &'a str,
+    /// The position of the value in the text that follows the name.
+    value_range: Range<usize>,
+}
+
+impl<'a> NameValuePair<'a> {
+    /// Reads a separator and a value from `after_name`, the text that follows the name: `=abc`, `": "abc"` or ` abc`.
+    fn parse(name: &'a str, after_name: &'a str) -> Option<Self> {
+        // Skip the closing quote of a name in JSON, which may be escaped.
+        let after_quote = after_name.trim_start_matches(['"', '\'', '\\']);
+        let (separator, after_separator) = split_separator(after_quote)?;
+
+        let skipped_length = after_name.len() - after_separator.len();
+        let value_range = shift_range(find_leading_value(after_separator)?, skipped_length);
+        Some(Self {
+            name,
+            is_name_quoted: after_quote.len() < after_name.len(),
+            separator,
+            value: &after_name[value_range.clone()],
+            value_range,
+        })
+    }
+
+    /// Whether this really gives the name a value. A colon or a blank also occurs in ordinary sentences, such as
+    /// `invalid token: expired`, so these need more evidence than `=`.
+    fn is_assignment(&self) -> bool {
+        match self.separator {
+            Separator::Equals => true,
+            Separator::Colon => {
+                is_in_capitals(self.name) || self.is_name_quoted || looks_random(self.value)
+            }
+            Separator::Blank if is_flag(self.name) => is_secret_after_flag(self.value),
+            Separator::Blank => is_secret_in_sentence(self.value),
+        }
+    }
 }
 
 /// Whether the word after a flag such as `--token` is its value, and not another flag or the next word of a sentence.
 fn is_secret_after_flag(word: &str) -> bool {
-    let is_flag_or_prose = word.starts_with('-') || is_lower_case_word(word);
+    let is_flag_or_prose = is_flag(word) || is_lower_case_word(word);
     looks_random(word) || !is_flag_or_prose
 }
 
 /// Whether the word after a plain name such as `token` or `Bearer` is a secret. It must be long and look random.
 fn is_secret_in_sentence(word: &str) -> bool {
-    // Names of cases consist of such assignments. In base64, `=` only stands at the end.
+    // A word such as `version=v1.35` is part of the name of a test case. In base64, `=` only stands at the end.
     let is_assignment = word.trim_end_matches('=').contains('=');
     word.len() >= MIN_RANDOM_LENGTH && looks_random(word) && !is_assignment
 }
@@ -177,18 +212,24 @@ fn split_separator(text: &str) -> Option<(Separator, &str)> {
     }
 }
 
-/// Finds the position of the value with which `text` begins, where `text` is what follows `NAME=` or `name: `. If the value
-/// is in quotes, which may be escaped with backslashes, they are not part of the result. `None` if there is no value.
+/// Finds the position of the value with which `text` begins, where `text` is what follows `NAME=` or `name: `. If the
+/// value is in quotes, which may be escaped with backslashes, they are not part of the result.
 fn find_leading_value(text: &str) -> Option<Range<usize>> {
     let after_backslashes = text.trim_start_matches('\\');
-    let first_char = after_backslashes.chars().next();
-    let Some(quote) = first_char.filter(|c| QUOTES.contains(c)) else {
-        let end = text.find(ends_unquoted_value).unwrap_or(text.len());
-        return Some(0..end);
-    };
+    for quote in QUOTES {
+        if let Some(after_quote) = after_backslashes.strip_prefix(quote) {
+            let value = read_quoted_value(after_quote, quote)?;
+            let start = text.len() - after_quote.len();
+            return Some(start..start + value.len());
+        }
+    }
 
-    // The value ends at the closing quote, or else with its line.
-    let after_quote = &after_backslashes[quote.len_utf8()..];
+    let end = text.find(ends_unquoted_value).unwrap_or(text.len());
+    Some(0..end)
+}
+
+/// Returns the value that follows an opening `quote`. It ends at the closing quote, or at the end of the line.
+fn read_quoted_value(after_quote: &str, quote: char) -> Option<&str> {
     let length = after_quote.find([quote, '\n']).unwrap_or(after_quote.len());
     let value = after_quote[..length].trim_end_matches('\\');
 
@@ -196,9 +237,7 @@ fn find_leading_value(text: &str) -> Option<Range<usize>> {
     if value.starts_with(char::is_whitespace) {
         return None;
     }
-
-    let start = text.len() - after_quote.len();
-    Some(start..start + value.len())
+    Some(value)
 }
 
 fn ends_unquoted_value(c: char) -> bool {

@@ -19,15 +19,21 @@ const FILE_EXTENSIONS: [&str; 7] = [".key", ".pem", ".crt", ".conf", ".json", ".
 /// Whether a value is not masked although it follows the name of a secret: it is short, consists of common words, is a path or a
 /// digest, or is masked already.
 pub(super) fn is_ordinary(value: &str) -> bool {
-    let is_word = value.bytes().all(|byte| byte.is_ascii_alphabetic())
-        || value.bytes().all(|byte| byte.is_ascii_digit());
-    let min_length = if is_word { MIN_WORD_LENGTH } else { MIN_LENGTH };
-
-    value.len() < min_length
+    is_too_short(value)
         || value.split('-').all(is_common_word)
         || is_path(value)
         || value.starts_with("sha256:")
         || value.contains(MASK)
+}
+
+fn is_too_short(value: &str) -> bool {
+    let has_only_letters = value.bytes().all(|byte| byte.is_ascii_alphabetic());
+    let has_only_digits = value.bytes().all(|byte| byte.is_ascii_digit());
+    if has_only_letters || has_only_digits {
+        value.len() < MIN_WORD_LENGTH
+    } else {
+        value.len() < MIN_LENGTH
+    }
 }
 
 /// Whether this is a small number, or one of [`COMMON_WORDS`].

@@ -75,21 +75,37 @@ pub(super) fn mask_inline_private_keys(line: &str) -> String {
     let mut masked = String::new();
     let mut rest = line;
 
-    while let Some(body_start) = find_pem_body(rest) {
-        let (before_body, body) = rest.split_at(body_start);
-        masked.push_str(before_body);
-        rest = body;
-
-        if before_body.ends_with(PRIVATE_KEY_LABEL_END) {
-            let line_end = body.trim_end_matches(['\n', '\r']).len();
-            let body_end = body.find(PEM_END).unwrap_or(line_end);
-            if body_end > 0 {
-                masked.push_str(MASK);
-            }
-            rest = &body[body_end..];
+    while let Some(body) = find_private_key_body(rest) {
+        masked.push_str(&rest[..body.start]);
+        if !body.is_empty() {
+            masked.push_str(MASK);
         }
+        rest = &rest[body.end..];
     }
     masked + rest
+}
+
+/// Finds what stands between the `-----BEGIN` and `-----END` markers of the first private key in a text. If the end
+/// marker is missing, the body reaches up to the text's final line ending.
+fn find_private_key_body(text: &str) -> Option<Range<usize>> {
+    let start = find_start_of_private_key_body(text)?;
+    let from_body = &text[start..];
+    let length = match from_body.find(PEM_END) {
+        Some(end_marker) => end_marker,
+        None => from_body.trim_end_matches(['\n', '\r']).len(),
+    };
+    Some(start..start + length)
+}
+
+/// Returns the offset just after the first `-----BEGIN … PRIVATE KEY-----`. Other PEM blocks are skipped.
+fn find_start_of_private_key_body(text: &str) -> Option<usize> {
+    let mut offset = 0;
+    loop {
+        offset += find_pem_body(&text[offset..])?;
+        if text[..offset].ends_with(PRIVATE_KEY_LABEL_END) {
+            return Some(offset);
+        }
+    }
 }
 
 /// Returns the offset just after the first `-----BEGIN LABEL-----` in the text, where the body of that PEM block
@@ -125,34 +141,40 @@ fn ends_word(c: char) -> bool {
 /// Finds a private key in base64, a JSON web token or a bootstrap token within a word, and returns its range.
 /// `follows_backslash` says whether the character before the word is a backslash.
 fn find_secret_in_word(word: &str, follows_backslash: bool) -> Option<Range<usize>> {
-    if let Some(start) = word.find(PEM_BEGIN_IN_BASE64)
-        && is_encoded_private_key(&word[start..])
-    {
+    if let Some(start) = find_encoded_private_key(word) {
         return Some(start..word.len());
     }
-    if let Some(start) = word.find(WEB_TOKEN_PREFIX)
-        && is_web_token(&word[start..])
-    {
+    if let Some(start) = find_web_token(word) {
         return Some(start..word.len());
     }
-
     if let Some(start) = find_bootstrap_token(word) {
         return Some(start..start + BOOTSTRAP_TOKEN_LENGTH);
     }
-
-    // In `\nabcdef.0123456789abcdef`, the `n` belongs to the escape sequence, and would make the token's id seem too long.
-    if follows_backslash
-        && let Some(after_escape) = word.strip_prefix(['n', 'r', 't'])
-        && let Some(offset) = find_bootstrap_token(after_escape)
-    {
-        let start = "n".len() + offset;
+    if follows_backslash && let Some(start) = find_bootstrap_token_after_escape(word) {
         return Some(start..start + BOOTSTRAP_TOKEN_LENGTH);
     }
     None
 }
 
-fn is_web_token(text: &str) -> bool {
-    text.len() >= MIN_WEB_TOKEN_LENGTH && text.matches('.').count() >= 2
+/// The position in a word at which a private key starts whose PEM block was encoded in base64 again.
+fn find_encoded_private_key(word: &str) -> Option<usize> {
+    let start = word.find(PEM_BEGIN_IN_BASE64)?;
+    is_encoded_private_key(&word[start..]).then_some(start)
+}
+
+/// The position in a word at which a JSON web token starts: `HEADER.PAYLOAD.SIGNATURE`.
+fn find_web_token(word: &str) -> Option<usize> {
+    let start = word.find(WEB_TOKEN_PREFIX)?;
+    let token = &word[start..];
+    let has_three_parts = token.split('.').count() >= 3;
+    (token.len() >= MIN_WEB_TOKEN_LENGTH && has_three_parts).then_some(start)
+}
+
+/// The position of a bootstrap token in a word that follows a backslash. In `\nabcdef.0123456789abcdef`, the `n`
+/// belongs to the escape sequence, and would make the token's id seem too long.
+fn find_bootstrap_token_after_escape(word: &str) -> Option<usize> {
+    let after_escape = word.strip_prefix(['n', 'r', 't'])?;
+    Some("n".len() + find_bootstrap_token(after_escape)?)
 }
 
 /// The position at which a bootstrap token, `ID.SECRET`, starts in a word. Both of its parts must have exactly the right length.

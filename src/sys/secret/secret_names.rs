@@ -64,27 +64,30 @@ pub(super) const SECRET_FIELDS: &[&str] = &[
 /// `PUBLIC_KEY` and `PWD` do not.
 pub(super) fn is_secret_variable(name: &str) -> bool {
     let words = split_name(name);
-    let Some((last_word, earlier_words)) = words.split_last() else {
-        return false;
-    };
-    let previous_word = earlier_words.last().map(String::as_str);
-
-    let only_describes_secret = METADATA_WORDS.contains(&last_word.as_str());
-    let is_harmless_key =
-        last_word == "key" && matches!(previous_word, Some("public" | "pub" | "cache"));
-    if only_describes_secret || is_harmless_key {
+    if has_harmless_ending(&words) {
         return false;
     }
 
-    // `MYSQL_PWD`. Such a short word says nothing if it is the whole name.
-    let ends_with_short_hint =
-        previous_word.is_some() && SECRET_SUFFIXES.contains(&last_word.as_str());
     // `PGPASSWORD`, `TOKEN_FOR_CI`.
     let mentions_secret = words.iter().any(|word| has_secret_ending(word));
-    // `CLIENT_KEY_DATA`.
-    let ends_with_secret_phrase = ends_with_secret(&words);
+    mentions_secret || has_secret_suffix(&words) || ends_with_secret(&words)
+}
 
-    ends_with_short_hint || mentions_secret || ends_with_secret_phrase
+/// Whether a name only describes a secret, as `TOKEN_FILE` does, or denotes a key that is no secret, as `PUBLIC_KEY`.
+fn has_harmless_ending(words: &[String]) -> bool {
+    match words {
+        [.., kind, last] if last == "key" => matches!(kind.as_str(), "public" | "pub" | "cache"),
+        [.., last] => METADATA_WORDS.contains(&last.as_str()),
+        [] => false,
+    }
+}
+
+/// Whether a name of at least two words ends with one of [`SECRET_SUFFIXES`]: `MYSQL_PWD`, but not `PWD`.
+fn has_secret_suffix(words: &[String]) -> bool {
+    match words {
+        [.., _previous, last] => SECRET_SUFFIXES.contains(&last.as_str()),
+        _ => false,
+    }
 }
 
 /// Returns whether a flag, a key or a word in a text is the name of a secret. A name in capitals is judged by the rules
@@ -95,6 +98,10 @@ pub(super) fn is_secret_name(name: &str) -> bool {
     } else {
         ends_with_secret(&split_name(name))
     }
+}
+
+pub(super) fn is_flag(word: &str) -> bool {
+    word.starts_with('-')
 }
 
 pub(super) fn is_in_capitals(name: &str) -> bool {
@@ -127,26 +134,30 @@ fn has_secret_ending(word: &str) -> bool {
 fn split_name(name: &str) -> Vec<String> {
     const MAX_WORDS: usize = 16;
 
-    let mut spaced = String::new();
-    let mut follows_lower_case = false;
-    for c in name.chars() {
-        if c.is_ascii_uppercase() && follows_lower_case {
-            spaced.push(' ');
-        }
-        follows_lower_case = c.is_ascii_lowercase();
-        spaced.push(if c.is_ascii_alphanumeric() {
-            c.to_ascii_lowercase()
-        } else {
-            ' '
-        });
-    }
+    let separated = separate_camel_case(name);
+    let words: Vec<&str> = separated
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .collect();
 
-    let excess_words = spaced.split_whitespace().count().saturating_sub(MAX_WORDS);
-    spaced
-        .split_whitespace()
-        .skip(excess_words)
-        .map(str::to_owned)
+    let last_words = &words[words.len().saturating_sub(MAX_WORDS)..];
+    last_words
+        .iter()
+        .map(|word| word.to_ascii_lowercase())
         .collect()
+}
+
+/// Turns `apiToken` into `api Token`.
+fn separate_camel_case(name: &str) -> String {
+    let mut separated = String::new();
+    for c in name.chars() {
+        let follows_lower_case = separated.ends_with(|last: char| last.is_ascii_lowercase());
+        if c.is_ascii_uppercase() && follows_lower_case {
+            separated.push(' ');
+        }
+        separated.push(c);
+    }
+    separated
 }
 
 #[cfg(test)]
