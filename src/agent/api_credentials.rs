@@ -87,11 +87,7 @@ impl ApiAccess {
         let cluster = &file["clusters"][0]["cluster"];
         let user = &file["users"][0]["user"];
 
-        let ca = read_pem(cluster, "certificate-authority")?;
-        let cert = read_pem(user, "client-certificate")?;
-        let key = read_pem(user, "client-key")?;
-        let tls = tls::authenticated_client(&ca, &cert, &key)?;
-
+        let tls = read_tls_config(cluster, user)?;
         let server = cluster["server"]
             .as_str()
             .ok_or(KubeconfigError::Missing { setting: "server" })?;
@@ -100,6 +96,13 @@ impl ApiAccess {
             tls: Arc::new(tls),
         })
     }
+}
+
+fn read_tls_config(cluster: &Value, user: &Value) -> Result<ClientConfig, KubeconfigError> {
+    let ca = read_pem(cluster, "certificate-authority")?;
+    let cert = read_pem(user, "client-certificate")?;
+    let key = read_pem(user, "client-key")?;
+    Ok(tls::authenticated_client(&ca, &cert, &key)?)
 }
 
 /// Reads a certificate or key of a kubeconfig's cluster or user `entry`: inline from `SETTING-data`, or else from the file that
@@ -111,7 +114,7 @@ fn read_pem(entry: &Value, setting: &'static str) -> Result<Vec<u8>, KubeconfigE
             .map_err(|source| KubeconfigError::InvalidBase64 { setting, source });
     }
 
-    // the kubelet's kubeconfig refers to files, since its certificate is renewed
+    // The kubelet's kubeconfig refers to files, since its certificate is renewed.
     let path = entry[setting]
         .as_str()
         .ok_or(KubeconfigError::Missing { setting })?;

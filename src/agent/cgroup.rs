@@ -72,7 +72,11 @@ impl CgroupFs {
         let usage = if self.is_v2() {
             read_v2_usage(&self.root)?
         } else {
-            read_v1_usage(|controller| Some(self.root.join(controller)))?
+            read_v1_usage(&V1Dirs {
+                cpuacct: Some(self.root.join("cpuacct")),
+                memory: Some(self.root.join("memory")),
+                blkio: Some(self.root.join("blkio")),
+            })?
         };
 
         let traffic = proc.network_traffic();
@@ -115,16 +119,19 @@ impl CgroupFs {
         let usage = if self.is_v2() {
             read_v2_usage(&self.root.join(path.trim_start_matches('/')))
         } else {
-            read_v1_usage(|controller| self.v1_controller_dir(controller, path, cgroups))
+            read_v1_usage(&V1Dirs {
+                cpuacct: self.v1_controller_dir("cpuacct", path, cgroups),
+                memory: self.v1_controller_dir("memory", path, cgroups),
+                blkio: self.v1_controller_dir("blkio", path, cgroups),
+            })
         };
         usage.ok()
     }
 
-    /// Returns the folder of the cgroup `path` in the tree of one controller of cgroup v1. `cgroups` are the cgroups of
-    /// the process that is measured.
+    /// Returns the folder of a process's cgroup `path` for one controller of cgroup v1, such as
+    /// `/sys/fs/cgroup/memory/system.slice/kubelet.service`. `cgroups` are all cgroups of that process.
     ///
-    /// Returns `None` if the controller has put the process into a different cgroup, because that one also counts other
-    /// processes.
+    /// Returns `None` if the controller has put the process into a different cgroup, which also counts other processes.
     fn v1_controller_dir(
         &self,
         controller: &str,
@@ -150,10 +157,13 @@ impl CgroupFs {
 /// Returns the path of the cgroup into which systemd has put a process, given all `cgroups` of that process. Returns
 /// `None` if the process is in the root cgroup.
 fn dedicated_cgroup_path(cgroups: &[ProcessCGroup]) -> Option<&str> {
-    match cgroups.iter().find(|cgroup| is_managed_by_systemd(cgroup)) {
-        Some(cgroup) if !is_root(cgroup) => Some(&cgroup.pathname),
-        _ => None,
+    let cgroup = cgroups
+        .iter()
+        .find(|cgroup| is_managed_by_systemd(cgroup))?;
+    if is_root(cgroup) {
+        return None;
     }
+    Some(&cgroup.pathname)
 }
 
 fn is_root(cgroup: &ProcessCGroup) -> bool {
@@ -194,26 +204,34 @@ fn read_v2_usage(dir: &Path) -> Result<ResourceUsage, CgroupError> {
     })
 }
 
-/// Reads the usage of a cgroup v1, which has a separate folder for each controller. `dir_of` returns the folder for a controller's
-/// name; if it returns `None`, that controller's values stay 0.
-fn read_v1_usage(dir_of: impl Fn(&str) -> Option<PathBuf>) -> Result<ResourceUsage, CgroupError> {
+/// The folder of a cgroup v1 for each controller. A folder is `None` if its controller does not count this cgroup.
+struct V1Dirs {
+    cpuacct: Option<PathBuf>,
+    memory: Option<PathBuf>,
+    blkio: Option<PathBuf>,
+}
+
+/// Reads the usage of a cgroup v1. The values of a controller that has no folder stay 0.
+fn read_v1_usage(dirs: &V1Dirs) -> Result<ResourceUsage, CgroupError> {
     let mut usage = ResourceUsage::default();
 
-    if let Some(dir) = dir_of("cpuacct") {
+    if let Some(dir) = &dirs.cpuacct {
         usage.cpu_us = read_number(&dir.join("cpuacct.usage"))? / NANOS_PER_MICRO;
     }
 
-    if let Some(dir) = dir_of("memory") {
+    if let Some(dir) = &dirs.memory {
         usage.memory = read_number(&dir.join("memory.usage_in_bytes"))?;
         usage.memory_peak = read_number(&dir.join("memory.max_usage_in_bytes")).unwrap_or(0);
 
-        // the `total_` fields include the cgroups below
+        // The `total_` fields include the cgroups below this one.
         let stat = read_text(&dir.join("memory.stat")).unwrap_or_default();
         usage.rss = find_field(&stat, "total_rss").unwrap_or(0);
         usage.working_set = working_set(usage.memory, find_field(&stat, "total_inactive_file"));
     }
 
-    if let Some(io_stat) = dir_of("blkio").and_then(|dir| read_v1_io_stat(&dir)) {
+    if let Some(dir) = &dirs.blkio
+        && let Some(io_stat) = read_v1_io_stat(dir)
+    {
         usage.io_read = sum_v1_io(&io_stat, "Read");
         usage.io_write = sum_v1_io(&io_stat, "Write");
     }

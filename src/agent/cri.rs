@@ -61,14 +61,17 @@ async fn call_version(socket: &str) -> Result<(), VersionCallError> {
         .body(())?;
 
     // `connection` must be polled to transfer the bytes. If it ends first, no answer can come.
-    let GrpcStatus { code, message } = tokio::select! {
-        status = send_empty_message(sender, request) => status?,
-        ended = connection => {
-            ended.map_err(VersionCallError::ConnectionFailed)?;
-            return Err(VersionCallError::ConnectionClosed);
-        }
-    };
+    tokio::select! {
+        status = send_empty_message(sender, request) => require_ok(status?),
+        ended = connection => match ended {
+            Ok(()) => Err(VersionCallError::ConnectionClosed),
+            Err(error) => Err(VersionCallError::ConnectionFailed(error)),
+        },
+    }
+}
 
+fn require_ok(status: GrpcStatus) -> Result<(), VersionCallError> {
+    let GrpcStatus { code, message } = status;
     match code {
         Some(GrpcStatus::OK) => Ok(()),
         Some(code) if message.is_empty() => Err(VersionCallError::RefusedWithoutMessage { code }),

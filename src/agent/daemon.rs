@@ -70,8 +70,10 @@ pub(super) async fn start(
 /// Checks whether a new process has replaced the name that it inherited from its parent with its own. A process that
 /// has already exited also counts as done.
 fn check_renamed(pid: Option<u32>, inherited_name: Option<&str>) -> Attempt<()> {
-    let current_name = pid.and_then(|pid| read_name(&pid.to_string()));
-    if current_name.is_some() && current_name.as_deref() == inherited_name {
+    if let Some(pid) = pid
+        && let Some(current_name) = read_name(&pid.to_string())
+        && Some(current_name.as_str()) == inherited_name
+    {
         Attempt::NotYet("it has that of its parent".into())
     } else {
         Attempt::Done(())

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
@@ -10,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::cgroup::{CgroupError, CgroupFs};
 use super::cri::{self, CriError};
 use super::daemon::{self, DaemonError};
+use super::etcd::EtcdAccess;
 use super::etcd_calls::{self, EtcdCallError};
 use super::etcd_sampler::sample_etcd;
 use super::http_client::{ApiClient, HttpError, HttpResponse, Method};
@@ -20,6 +22,7 @@ use super::process_group::{ProcessError, run_process};
 use super::procfs_reader::ProcFs;
 use super::protocol::{Call, CallResult, Responder};
 use super::proxy::{self, FaultRules, ProxyError, Traffic};
+use crate::event::failure::ConnectionTarget;
 use crate::sys::clock::Stamp;
 
 /// The host receives its text as [`CallResult::Failed`].
@@ -113,11 +116,7 @@ impl CallHandler {
                 kubeadm_start,
                 targets,
                 etcd,
-            } => {
-                let collect = inspect::collect_node_facts(kubeadm_start, &targets, &etcd);
-                let facts = Box::new(Box::pin(collect).await);
-                return Ok(CallResult::FailureFacts { facts });
-            }
+            } => return Ok(collect_failure_facts(kubeadm_start, &targets, &etcd).await),
             Call::Reach {
                 urls,
                 etcd,
@@ -225,6 +224,18 @@ async fn inspect_node(options: &InspectOptions) -> Result<CallResult, CallError>
     Ok(CallResult::Inspected {
         inspection: Box::new(inspection),
     })
+}
+
+async fn collect_failure_facts(
+    kubeadm_start: Timestamp,
+    targets: &[ConnectionTarget],
+    etcd: &EtcdAccess,
+) -> CallResult {
+    // The future is boxed because it is large.
+    let facts = Box::pin(inspect::collect_node_facts(kubeadm_start, targets, etcd)).await;
+    CallResult::FailureFacts {
+        facts: Box::new(facts),
+    }
 }
 
 fn http_reply(response: HttpResponse) -> CallResult {

@@ -10,16 +10,24 @@ pub(crate) fn dry_run_reply(request: &str, on_command: impl FnOnce(&[String])) -
     let Ok(Request { id, call }) = serde_json::from_str(request) else {
         return String::new();
     };
+    if let Call::Run { argv, .. } = &call {
+        on_command(argv);
+    }
 
+    match pretend_success(&call) {
+        Some(result) => serde_json::to_string(&Reply { id, result }).unwrap_or_default() + "\n",
+        None => String::new(),
+    }
+}
+
+/// Makes up the result of a successful call in an empty cluster. Returns `None` if the call gets no reply.
+fn pretend_success(call: &Call) -> Option<CallResult> {
     let result = match call {
         Call::Hello => CallResult::hello(),
-        Call::Run { argv, .. } => {
-            on_command(&argv);
-            CallResult::Exited {
-                code: Some(0),
-                signal: None,
-            }
-        }
+        Call::Run { .. } => CallResult::Exited {
+            code: Some(0),
+            signal: None,
+        },
         Call::ApiGet { path, .. } if path == "/api/v1/nodes" => CallResult::HttpResponse {
             status: StatusCode::OK.as_u16(),
             body: r#"{"items":[]}"#.into(),
@@ -28,18 +36,17 @@ pub(crate) fn dry_run_reply(request: &str, on_command: impl FnOnce(&[String])) -
             status: StatusCode::OK.as_u16(),
             body: String::new(),
         },
-        // an empty list: no member has to be removed or waited for
+        // With an empty list, no member has to be removed or waited for.
         Call::Members { .. } => CallResult::Members {
             members: Vec::new(),
         },
-        // these run until they are cancelled, and have nothing to report
+        // The first four run until they are cancelled, and have nothing to report.
         Call::SampleEtcd { .. }
         | Call::SampleNode { .. }
         | Call::Load { .. }
         | Call::Proxy { .. }
-        | Call::Cancel { .. } => return String::new(),
+        | Call::Cancel { .. } => return None,
         _ => CallResult::Done,
     };
-
-    serde_json::to_string(&Reply { id, result }).unwrap_or_default() + "\n"
+    Some(result)
 }

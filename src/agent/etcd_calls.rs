@@ -49,29 +49,25 @@ pub(super) async fn read_data_hash(
 
 /// Adds, promotes, removes or updates a member. Returns the reply for the host: the new member list, or why the call has failed.
 pub(super) async fn change_members(etcd: &EtcdAccess, change: &MemberChange) -> CallResult {
-    let call = async {
-        let client = create_client(etcd, WRITE_TIMEOUT).await?;
-        Ok(client.change_members(change).await?)
+    let client = match create_client(etcd, WRITE_TIMEOUT).await {
+        Ok(client) => client,
+        Err(error) => return failure_reply(&error),
     };
-
-    let result: Result<_, EtcdCallError> = call.await;
-    match result {
+    match client.change_members(change).await {
         Ok(members) => CallResult::Members { members },
-        Err(error) => failure_reply(&error),
+        Err(error) => failure_reply(&error.into()),
     }
 }
 
 /// Makes the store larger by this many entries. Returns the reply for the host: that it is done, or why the call has failed.
 pub(super) async fn fill(etcd: &EtcdAccess, entries: u32, value_size: usize) -> CallResult {
-    let call = async {
-        let client = create_client(etcd, WRITE_TIMEOUT).await?;
-        Ok(client.fill(entries, value_size).await?)
+    let client = match create_client(etcd, WRITE_TIMEOUT).await {
+        Ok(client) => client,
+        Err(error) => return failure_reply(&error),
     };
-
-    let result: Result<_, EtcdCallError> = call.await;
-    match result {
+    match client.fill(entries, value_size).await {
         Ok(()) => CallResult::Done,
-        Err(error) => failure_reply(&error),
+        Err(error) => failure_reply(&error.into()),
     }
 }
 

@@ -12,7 +12,6 @@ use crate::event::{MemberId, Notice};
 use crate::sys::clock::Stamp;
 
 pub(super) const POD_LOGS_DIR: &str = "/var/log/pods";
-const ETCD_POD_PREFIX: &str = "kube-system_etcd-";
 const MAX_READ_BYTES: u64 = 256 << 10;
 
 #[derive(Debug, PartialEq)]
@@ -101,13 +100,18 @@ impl FollowedFile {
         self.unparsed.extend(chunk);
 
         let mut entries = Vec::new();
-        while let Some(newline) = self.unparsed.iter().position(|byte| *byte == b'\n') {
-            let line: Vec<u8> = self.unparsed.drain(..=newline).collect();
-            if let Some(entry) = parse_line(&String::from_utf8_lossy(&line)) {
+        while let Some(line) = self.take_complete_line() {
+            if let Some(entry) = parse_line(&line) {
                 entries.push(entry);
             }
         }
         Some(entries)
+    }
+
+    fn take_complete_line(&mut self) -> Option<String> {
+        let newline = self.unparsed.iter().position(|byte| *byte == b'\n')?;
+        let line: Vec<u8> = self.unparsed.drain(..=newline).collect();
+        Some(String::from_utf8_lossy(&line).into_owned())
     }
 
     /// Reads up to [`MAX_READ_BYTES`] from the file, starting at the current offset.
@@ -124,13 +128,23 @@ impl FollowedFile {
 /// Finds the log of etcd's current container. Logs are named `kube-system_etcd-NODE_UID/etcd/RESTARTS.log`, so this
 /// picks the most recently changed folder, and in it the log with the highest restart count.
 fn find_newest_log(pod_logs_dir: &Path) -> Option<PathBuf> {
-    let etcd_pods = list_dir(pod_logs_dir)
+    list_container_logs(pod_logs_dir, "etcd")
         .into_iter()
-        .filter(|pod| file_name(pod).starts_with(ETCD_POD_PREFIX));
-    let logs = etcd_pods.flat_map(|pod| list_dir(&pod.join("etcd")));
-
-    logs.filter(|log| restart_count(log).is_some())
+        .filter(|log| restart_count(log).is_some())
         .max_by_key(|log| (folder_modified(log), restart_count(log)))
+}
+
+/// Lists the logs of the static pod that runs `program`, such as `kube-system_etcd-NODE_UID/etcd/0.log`.
+pub(super) fn list_container_logs(pod_logs_dir: &Path, program: &str) -> Vec<PathBuf> {
+    let pod_prefix = format!("kube-system_{program}-");
+
+    let mut logs = Vec::new();
+    for pod_dir in list_dir(pod_logs_dir) {
+        if file_name(&pod_dir).starts_with(&pod_prefix) {
+            logs.extend(list_dir(&pod_dir.join(program)));
+        }
+    }
+    logs
 }
 
 /// Parses the restart count in the name of a container's log, such as `2.log`. Returns `None` for other files.
@@ -143,36 +157,37 @@ fn folder_modified(log: &Path) -> Option<SystemTime> {
 }
 
 /// Returns the paths of a folder's entries. The list is empty if the folder cannot be read.
-pub(super) fn list_dir(dir: &Path) -> Vec<PathBuf> {
+fn list_dir(dir: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(dir) else {
         return Vec::new();
     };
     entries.flatten().map(|entry| entry.path()).collect()
 }
 
-pub(super) fn file_name(path: &Path) -> String {
+fn file_name(path: &Path) -> String {
     path.file_name()
         .unwrap_or_default()
         .to_string_lossy()
         .into_owned()
 }
 
-/// Turns a line of etcd's log into an event. Returns `None` if the line has no valid time, or if its message is not one
-/// of the [`LOG_PATTERNS`] that joinder reports.
+/// Turns a line of etcd's log, such as `{"ts": "2026-01-01T12:00:00Z", "msg": "…"}`, into an event. Returns `None` if
+/// the line has no valid time, or if its message is not one of the [`LOG_PATTERNS`] that joinder reports.
 pub(super) fn parse_line(line: &str) -> Option<LogEntry> {
     let fields = parse_if_relevant(line)?;
     let pattern = LOG_PATTERNS
         .iter()
         .find(|pattern| fields["msg"] == pattern.text)?;
     let wall_time = fields["ts"].as_str()?.parse().ok()?;
+    let member = pattern
+        .member_key
+        .and_then(|key| parse_member_id(&fields[key]));
 
     Some(LogEntry {
         time: Stamp::from_wall(wall_time),
         notice: Notice::EtcdLog {
             message: pattern.message,
-            member: pattern
-                .member_key
-                .and_then(|key| parse_member_id(&fields[key])),
+            member,
         },
     })
 }

@@ -11,7 +11,7 @@ use super::etcd::{EtcdAccess, EtcdClient, EtcdError};
 use super::etcd_calls::{EtcdCallError, READ_TIMEOUT, create_client};
 use super::protocol::{CallResult, Responder};
 use crate::event::upstream::etcd::{CallFailure, Refusal};
-use crate::event::{EtcdSample, MemberId};
+use crate::event::{EtcdSample, Member, MemberId, MemberStatus};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::{extend_by_patience, timeout};
 
@@ -46,34 +46,45 @@ pub(super) async fn sample_etcd(
 
     loop {
         let start = Instant::now();
-        let requested_at = Stamp::now();
-        let mut sample = sampler.take_sample().await;
-        if sample.members.is_some() {
-            // This tells the host how precisely it knows the time of a change in the member list.
-            sample.ms_since_last_list = member_list_timer.measure_gap(requested_at, &sample);
-        }
+        let sample = take_timed_sample(&mut sampler, &mut member_list_timer).await;
+        let elapsed = start.elapsed();
 
         let interval = if is_member_joining(&sample) {
             joining_interval
         } else {
             usual_interval
         };
-        let elapsed = start.elapsed();
         reporter.report_if_due(sample, count_missed_samples(elapsed, interval), responder);
-
-        let skipped_intervals = count_full_intervals(elapsed, interval);
-        sleep_until(start + interval * skipped_intervals.saturating_add(1)).await;
+        sleep_until(start + round_up_to_next_interval(elapsed, interval)).await;
     }
+}
+
+/// Takes a sample. If it has a member list, it also tells the host how precisely a change in that list can be dated.
+async fn take_timed_sample(sampler: &mut Sampler, timer: &mut MemberListTimer) -> EtcdSample {
+    let requested_at = Stamp::now();
+    let mut sample = sampler.take_sample().await;
+    if sample.members.is_some() {
+        sample.ms_since_last_list = timer.measure_gap(requested_at, &sample);
+    }
+    sample
+}
+
+/// Returns the smallest multiple of `interval` that is longer than `elapsed`.
+fn round_up_to_next_interval(elapsed: Duration, interval: Duration) -> Duration {
+    interval * count_full_intervals(elapsed, interval).saturating_add(1)
 }
 
 /// Returns whether the sample shows a join in progress: there is a learner, or a member that has not started.
 fn is_member_joining(sample: &EtcdSample) -> bool {
-    let is_learner = sample
-        .status
-        .as_ref()
-        .is_some_and(|status| status.is_learner);
-    let mut members = sample.members.iter().flatten();
-    is_learner || members.any(|member| member.is_learner || !member.has_started())
+    if let Some(status) = &sample.status
+        && status.is_learner
+    {
+        return true;
+    }
+    let members = sample.members.as_deref().unwrap_or_default();
+    members
+        .iter()
+        .any(|member| member.is_learner || !member.has_started())
 }
 
 /// Returns how many samples were missed while one sample took the time `elapsed`.
@@ -111,13 +122,7 @@ impl Sampler {
         };
 
         let (status, members) = tokio::join!(client.status(), client.members());
-        let status_error = status.as_ref().err();
-        // It is normal that a learner refuses to return its member list.
-        let list_error = members
-            .as_ref()
-            .err()
-            .filter(|error| !is_refusal_of_learner(error));
-        let error = status_error.or(list_error).map(ToString::to_string);
+        let error = describe_unexpected_error(&status, &members);
         if error.is_none() {
             // The connection works, so it is kept for the next sample.
             self.client = Some(client);
@@ -161,6 +166,20 @@ fn empty_sample() -> EtcdSample {
     }
 }
 
+/// Describes the first of the two calls that has failed. It is normal that a learner refuses to list the members.
+fn describe_unexpected_error(
+    status: &Result<MemberStatus, EtcdError>,
+    members: &Result<Vec<Member>, EtcdError>,
+) -> Option<String> {
+    if let Err(error) = status {
+        return Some(error.to_string());
+    }
+    match members {
+        Err(error) if !is_refusal_of_learner(error) => Some(error.to_string()),
+        _ => None,
+    }
+}
+
 fn is_refusal_of_learner(error: &EtcdError) -> bool {
     matches!(
         error.failure,
@@ -194,17 +213,15 @@ impl MemberListTimer {
             member: sample.status.as_ref().map(|status| status.id),
             time: requested_at,
         };
-        let previous = self.last_request.replace(current);
-
-        match previous {
-            Some(previous) if previous.member == current.member => {
-                // The gap starts at the previous request, not at its answer: a slow answer can hold a list as old as its request.
-                let gap = sample.observed_at.since(previous.time);
-                Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
-            }
-            // This is the first list, or the node has another member after `kubeadm reset` and a new join.
-            _ => None,
+        let previous = self.last_request.replace(current)?;
+        if previous.member != current.member {
+            // The node has another member after `kubeadm reset` and a new join.
+            return None;
         }
+
+        // The gap starts at the previous request, because a slow answer can hold a list as old as its request.
+        let gap = sample.observed_at.since(previous.time);
+        Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
     }
 }
 
@@ -254,9 +271,10 @@ impl ChangeReporter {
     /// Returns whether a sample must be reported: it is the first one, it differs from the last reported one, or the
     /// last report is at least [`HEARTBEAT_INTERVAL`] old.
     fn is_report_due(&self, sample: &EtcdSample) -> bool {
-        self.last_report.as_ref().is_none_or(|last| {
-            sample.differs_from(&last.sample) || last.time.elapsed() >= HEARTBEAT_INTERVAL
-        })
+        let Some(last) = &self.last_report else {
+            return true;
+        };
+        sample.differs_from(&last.sample) || last.time.elapsed() >= HEARTBEAT_INTERVAL
     }
 }
 

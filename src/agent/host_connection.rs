@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use thiserror::Error;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
@@ -166,25 +167,24 @@ async fn read_replies(
 
     while let Some(chunk) = output.next().await {
         match chunk {
-            Ok(OutputChunk {
-                pipe: Pipe::Out,
-                bytes,
-            }) => decoder.feed(&bytes),
-            Ok(OutputChunk {
-                pipe: Pipe::Err,
-                mut bytes,
-            }) => {
-                if error_text.len() <= STDERR_LIMIT_BYTES {
-                    bytes.truncate(STDERR_LIMIT_BYTES);
-                    error_text.push_str(&String::from_utf8_lossy(&bytes));
-                }
-            }
+            Ok(OutputChunk { pipe, bytes }) => match pipe {
+                Pipe::Out => decoder.feed(&bytes),
+                Pipe::Err => append_unless_full(&mut error_text, bytes),
+            },
             Err(engine_error) => error_text.push_str(&engine_error.to_string()),
         }
     }
 
     router.close(&error_text);
     output_ended.cancel();
+}
+
+/// Appends up to [`STDERR_LIMIT_BYTES`] of an agent's standard error, unless the text is longer than that already.
+fn append_unless_full(error_text: &mut String, mut bytes: Bytes) {
+    if error_text.len() <= STDERR_LIMIT_BYTES {
+        bytes.truncate(STDERR_LIMIT_BYTES);
+        error_text.push_str(&String::from_utf8_lossy(&bytes));
+    }
 }
 
 /// The replies to one call. Dropping it cancels the call.

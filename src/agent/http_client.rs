@@ -1,7 +1,7 @@
 //! Sends one request: to an API server with the credentials of a kubeconfig file, or over plain HTTP.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -106,9 +106,10 @@ impl ApiServer {
                     .server
                     .trim_start_matches("https://")
                     .trim_end_matches('/');
+                let (host, _port) = split_host_and_port(address);
                 TlsTarget {
                     address: address.to_owned(),
-                    name: split_host_and_port(address).0.to_owned(),
+                    name: host.to_owned(),
                 }
             }
         }
@@ -149,42 +150,49 @@ impl ApiClient {
             Err(_elapsed) => return Err(HttpError::ConnectTimeout { url }),
         };
 
-        timeout_at(deadline, request_over(stream, method, server, path))
-            .await
-            .map_err(|_| HttpError::ResponseTimeout { url })?
+        match timeout_at(deadline, request_over(stream, method, server, path)).await {
+            Ok(result) => result,
+            Err(_elapsed) => Err(HttpError::ResponseTimeout { url }),
+        }
     }
 }
 
-/// Opens a TLS connection to `target`. If its host is a name, the name is resolved, and its addresses are tried in
-/// turn.
 async fn connect_tls(
     tls: Arc<ClientConfig>,
     target: &TlsTarget,
 ) -> io::Result<TlsStream<TcpStream>> {
     let name = ServerName::try_from(target.name.clone()).map_err(io::Error::other)?;
+    let stream = connect_tcp(&target.address).await?;
+    TlsConnector::from(tls).connect(name, stream).await
+}
 
-    let (host, port) = split_host_and_port(&target.address);
-    let addresses = match host.parse() {
-        Ok(address) => vec![address],
+/// Connects to `HOST:PORT`. If the host is a name, it is resolved, and its addresses are tried in turn.
+async fn connect_tcp(address: &str) -> io::Result<TcpStream> {
+    let (host, port) = split_host_and_port(address);
+    let ips = match host.parse::<IpAddr>() {
+        Ok(ip) => vec![ip],
         Err(_) => resolve(host).await.map_err(io::Error::other)?,
     };
-    let sockets: Vec<SocketAddr> = addresses
-        .into_iter()
-        .map(|address| SocketAddr::new(address, port))
-        .collect();
 
-    let stream = TcpStream::connect(sockets.as_slice()).await?;
-    TlsConnector::from(tls).connect(name, stream).await
+    let sockets: Vec<SocketAddr> = ips
+        .into_iter()
+        .map(|ip| SocketAddr::new(ip, port))
+        .collect();
+    TcpStream::connect(sockets.as_slice()).await
 }
 
 /// Splits `HOST:PORT` into its two parts. The port defaults to 443, and an IPv6 address is returned without its
 /// brackets.
 fn split_host_and_port(address: &str) -> (&str, u16) {
-    let with_port = address
-        .rsplit_once(':')
-        .and_then(|(host, port)| Some((host, port.parse().ok()?)));
-    let (host, port) = with_port.unwrap_or((address, HTTPS_PORT));
-    (host.trim_matches(['[', ']']), port)
+    const BRACKETS: [char; 2] = ['[', ']'];
+
+    if let Some((host, port)) = address.rsplit_once(':')
+        && let Ok(port) = port.parse()
+    {
+        (host.trim_matches(BRACKETS), port)
+    } else {
+        (address.trim_matches(BRACKETS), HTTPS_PORT)
+    }
 }
 
 /// Sends a GET request to `server`, which is `HOST:PORT`, over plain HTTP.
@@ -200,9 +208,10 @@ pub(super) async fn get_without_tls(server: &str, path: &str) -> Result<HttpResp
         request_over(stream, Method::Get, server, path).await
     };
 
-    timeout(REQUEST_TIMEOUT, request)
-        .await
-        .map_err(|_| HttpError::ResponseTimeout { url })?
+    match timeout(REQUEST_TIMEOUT, request).await {
+        Ok(result) => result,
+        Err(_elapsed) => Err(HttpError::ResponseTimeout { url }),
+    }
 }
 
 /// Sends a request over an open connection, without a timeout.

@@ -31,7 +31,7 @@ pub(super) async fn follow_journal(responder: &Responder) {
 /// certificate request.
 async fn report_certificate_lines(responder: &Responder) -> io::Result<()> {
     let mut journalctl = Command::new("journalctl")
-        // only new lines: the old ones are in the exported logs
+        // Only new lines are needed, because the exported logs have the old ones.
         .args([
             "--unit=kubelet",
             "--follow",

@@ -81,6 +81,18 @@ impl PoolState {
     fn is_down(&self, backend: SocketAddr) -> bool {
         self.failures_of(backend) >= FAILURE_THRESHOLD
     }
+
+    /// All backends, beginning with the one whose turn it is. Those that are down are moved to the end.
+    fn backends_in_order(&self) -> Vec<SocketAddr> {
+        if self.backends.is_empty() {
+            return Vec::new();
+        }
+
+        let mut order = self.backends.clone();
+        order.rotate_left(self.turn % self.backends.len());
+        order.sort_by_key(|backend| self.is_down(*backend));
+        order
+    }
 }
 
 impl Pool {
@@ -101,17 +113,9 @@ impl Pool {
         {
             state.backends = parse_backends(&text);
         }
+
         state.turn = state.turn.wrapping_add(1);
-
-        let mut order = state.backends.clone();
-        if !order.is_empty() {
-            let first_index = state.turn % order.len();
-            order.rotate_left(first_index);
-        }
-
-        // This moves the backends that are down to the end, and otherwise keeps the order.
-        order.sort_by_key(|backend| state.is_down(*backend));
-        order
+        state.backends_in_order()
     }
 
     /// Records one round of health checks, by updating each backend's count of consecutive failures. Each of the
@@ -143,10 +147,10 @@ async fn accept_clients(listener: &TcpListener, pool: &Pool) {
     let mut connections = JoinSet::new();
     loop {
         match listener.accept().await {
-            Ok((client, _)) => {
+            Ok((client, _client_address)) => {
                 connections.spawn(forward_client(client, pool.rotate_backends()));
             }
-            // most likely too many open files: some connections have to end first
+            // Most likely there are too many open files, so some connections have to end first.
             Err(_) => sleep(ACCEPT_RETRY_DELAY).await,
         }
         // Free the tasks of connections that have ended.
@@ -156,15 +160,22 @@ async fn accept_clients(listener: &TcpListener, pool: &Pool) {
 
 /// Connects a client to the first of `backends` that accepts, and copies bytes in both directions until the connection ends.
 async fn forward_client(mut client: TcpStream, backends: Vec<SocketAddr>) {
+    let Some(mut server) = connect_to_first_available(&backends).await else {
+        return;
+    };
+    if client.set_nodelay(true).is_ok() {
+        let _ = server.set_nodelay(true);
+    }
+    let _ = copy_bidirectional(&mut client, &mut server).await;
+}
+
+async fn connect_to_first_available(backends: &[SocketAddr]) -> Option<TcpStream> {
     for backend in backends {
-        if let Ok(Ok(mut server)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(backend)).await {
-            let _ = client
-                .set_nodelay(true)
-                .and_then(|()| server.set_nodelay(true));
-            let _ = copy_bidirectional(&mut client, &mut server).await;
-            return;
+        if let Ok(Ok(server)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(backend)).await {
+            return Some(server);
         }
     }
+    None
 }
 
 /// Checks all backends in parallel, again and again, and records the results in the pool.

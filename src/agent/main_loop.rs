@@ -15,7 +15,7 @@ use super::procfs_reader::ProcFs;
 use super::protocol::{Call, CallResult, NO_CALL_ID, Reply, Request, Responder, write_message};
 use super::proxy::FaultRules;
 use super::standard_streams;
-use crate::sys::wait::timeout;
+use crate::sys::wait::{timeout, wait_for_all};
 
 /// Grace period of a process group after it was cancelled.
 const PROCESS_GRACE: Duration = Duration::from_secs(5);
@@ -150,7 +150,7 @@ impl Server {
     /// Cancels all calls, and waits for them.
     async fn shut_down(mut self) {
         self.stop_all.cancel();
-        while self.calls.join_next().await.is_some() {}
+        wait_for_all(&mut self.calls).await;
     }
 }
 

@@ -39,11 +39,17 @@ impl NodeLayout {
     /// It is derived from the path of a key in either manifest. Both are tried, because a restore removes the two
     /// manifests at different times.
     pub(crate) fn pki_dir(&self) -> &str {
-        let of_etcd = find_flag(&self.etcd_manifest, "peer-key-file")
-            .and_then(|key| key.strip_suffix("/etcd/peer.key"));
-        let of_api_server = find_flag(&self.api_server_manifest, "kubelet-client-key")
-            .and_then(|key| key.strip_suffix("/apiserver-kubelet-client.key"));
-        of_etcd.or(of_api_server).unwrap_or(DEFAULT_PKI_DIR)
+        if let Some(key) = find_flag(&self.etcd_manifest, "peer-key-file")
+            && let Some(dir) = key.strip_suffix("/etcd/peer.key")
+        {
+            return dir;
+        }
+        if let Some(key) = find_flag(&self.api_server_manifest, "kubelet-client-key")
+            && let Some(dir) = key.strip_suffix("/apiserver-kubelet-client.key")
+        {
+            return dir;
+        }
+        DEFAULT_PKI_DIR
     }
 
     /// Translates a path in kubeadm's default configuration into the actual path on this node. Only paths in the
@@ -84,11 +90,13 @@ impl NodeLayout {
 
     /// Returns the address at which a client on this node reaches the node's API server.
     pub(super) fn api_server_address(&self) -> SocketAddr {
-        let bind_address = find_flag(&self.api_server_manifest, "bind-address");
-        let address = bind_address
-            .and_then(|address| self.as_local_address(address.parse().ok()?))
-            .unwrap_or(LOCALHOST);
-        SocketAddr::new(address, self.api_port())
+        let ip = self.local_api_server_ip().unwrap_or(LOCALHOST);
+        SocketAddr::new(ip, self.api_port())
+    }
+
+    fn local_api_server_ip(&self) -> Option<IpAddr> {
+        let bind_address = find_flag(&self.api_server_manifest, "bind-address")?;
+        self.as_local_address(bind_address.parse().ok()?)
     }
 
     /// Returns the address at which a client on this node reaches the node's etcd member, or `None` if etcd has no
@@ -106,10 +114,13 @@ impl NodeLayout {
     /// Returns an address at which this node can reach its etcd, chosen from the URLs in etcd's `flag` that have this
     /// `scheme`. A loopback address is preferred, because no fault disturbs it.
     fn find_etcd_listener(&self, flag: &str, scheme: &str) -> Option<SocketAddr> {
-        let urls = find_flag(&self.etcd_manifest, flag)?.split(',');
+        let urls = find_flag(&self.etcd_manifest, flag)?;
         let listeners: Vec<SocketAddr> = urls
-            .filter_map(|url| self.parse_local_listener(url.strip_prefix(scheme)?))
+            .split(',')
+            .filter_map(|url| url.strip_prefix(scheme))
+            .filter_map(|host_and_port| self.parse_local_listener(host_and_port))
             .collect();
+
         let loopback = listeners
             .iter()
             .find(|listener| listener.ip().is_loopback());
@@ -151,15 +162,18 @@ fn read_manifest(name: &str) -> String {
 ///
 /// A last line without a newline is ignored, because kubeadm may still be writing it.
 pub(super) fn find_flag<'a>(manifest: &'a str, name: &str) -> Option<&'a str> {
-    let complete_lines = manifest
-        .split_inclusive('\n')
-        .filter(|line| line.ends_with('\n'));
+    let (complete_lines, _unfinished_line) = manifest.rsplit_once('\n')?;
+    complete_lines
+        .lines()
+        .rev()
+        .find_map(|line| flag_value_in_line(line, name))
+}
 
-    complete_lines.rev().find_map(|line| {
-        let argument = line.trim().strip_prefix("- ")?.trim_matches(['\'', '"']);
-        let (flag, value) = argument.strip_prefix("--")?.split_once('=')?;
-        (flag == name).then_some(value)
-    })
+/// Returns the value if this line of a manifest is `- --name=value`. The argument may be in quotes.
+fn flag_value_in_line<'a>(line: &'a str, name: &str) -> Option<&'a str> {
+    let argument = line.trim().strip_prefix("- ")?.trim_matches(['\'', '"']);
+    let (flag, value) = argument.strip_prefix("--")?.split_once('=')?;
+    (flag == name).then_some(value)
 }
 
 #[cfg(test)]

@@ -59,63 +59,67 @@ impl CertificateWatcher {
 /// `default_name` is the name of the Node object if the certificate does not tell it.
 pub(super) async fn follow_registration(default_name: &str, responder: &Responder) {
     let mut certificate = CertificateWatcher::default();
-    // This is `Some` from a new certificate until the Node is Ready.
-    let mut registration = None;
+    let mut registration = Registration::default();
 
     loop {
         if let Some(written) = certificate.detect_new() {
             responder.send_notice(Stamp::from_wall(written), Notice::KubeletCertificate);
-            registration = Some(Registration::default());
+            registration = Registration::begin();
         }
 
-        if certificate.exists()
-            && let Some(progress) = &mut registration
-        {
-            progress.report_news(default_name, responder).await;
-            if progress.is_ready {
-                registration = None;
-            }
+        if registration.is_in_progress && certificate.exists() {
+            registration.report_new_steps(default_name, responder).await;
         }
-
-        let interval = match registration {
-            Some(_) => NODE_POLL_INTERVAL,
-            None => CERTIFICATE_POLL_INTERVAL,
-        };
-        sleep(interval).await;
+        sleep(registration.poll_interval()).await;
     }
 }
 
 /// What has been reported since the kubelet got its certificate.
 #[derive(Default)]
 struct Registration {
+    /// This is true from a new certificate until the Node is Ready.
+    is_in_progress: bool,
     has_node: bool,
     has_csi_node: bool,
-    is_ready: bool,
 }
 
 impl Registration {
+    fn begin() -> Self {
+        Self {
+            is_in_progress: true,
+            ..Self::default()
+        }
+    }
+
+    fn poll_interval(&self) -> Duration {
+        if self.is_in_progress {
+            NODE_POLL_INTERVAL
+        } else {
+            CERTIFICATE_POLL_INTERVAL
+        }
+    }
     /// Asks the API server for this node's Node and `CSINode` objects, and reports to the host each step of the
     /// registration that has not been reported yet.
-    async fn report_news(&mut self, default_name: &str, responder: &Responder) {
+    async fn report_new_steps(&mut self, default_name: &str, responder: &Responder) {
         let Some(node) = fetch_own_object(NODES_PATH, default_name).await else {
             return;
         };
         let now = Stamp::now();
+        let is_ready = is_node_ready(&node);
+
         if !self.has_node {
             self.has_node = true;
             responder.send_notice(now, Notice::NodeRegistered);
         }
 
-        self.is_ready = is_node_ready(&node);
-        if !self.has_csi_node {
-            // A Node only becomes Ready once its CSINode exists, so a Ready Node needs no further request.
-            self.has_csi_node = self.is_ready || has_own_csi_node(default_name).await;
-            if self.has_csi_node {
-                responder.send_notice(now, Notice::CsiNodeCreated);
-            }
+        // A Node only becomes Ready once its `CSINode` exists, so a Ready Node needs no further request.
+        if !self.has_csi_node && (is_ready || has_own_csi_node(default_name).await) {
+            self.has_csi_node = true;
+            responder.send_notice(now, Notice::CsiNodeCreated);
         }
 
-        if self.is_ready {
+        if is_ready {
+            self.is_in_progress = false;
             responder.send_notice(now, Notice::NodeReady);
         }
     }
@@ -136,17 +140,18 @@ async fn has_own_csi_node(default_name: &str) -> bool {
 /// Fetches the object in `collection_path` that is named after this node; `None` if it does not exist or cannot be read. The name is
 /// taken from the kubelet's certificate, or else is `default_name`.
 async fn fetch_own_object(collection_path: &str, default_name: &str) -> Option<Value> {
-    let certificate = fs::read(KUBELET_CERTIFICATE).ok();
-    let name = certificate.as_deref().and_then(node_name_in_certificate);
-    let path = format!(
-        "{collection_path}/{}",
-        name.as_deref().unwrap_or(default_name)
-    );
+    let name = read_own_node_name().unwrap_or_else(|| default_name.to_owned());
+    let path = format!("{collection_path}/{name}");
 
     match api_client().request(Method::Get, &path).await {
         Ok(response) if response.status == 200 => serde_json::from_str(&response.body).ok(),
         _ => None,
     }
+}
+
+fn read_own_node_name() -> Option<String> {
+    let certificate = fs::read(KUBELET_CERTIFICATE).ok()?;
+    node_name_in_certificate(&certificate)
 }
 
 /// Returns an API client with a kubeconfig that exists on this node. Only a control plane has the administrator's
@@ -163,7 +168,7 @@ fn api_client() -> ApiClient {
 /// The name of the Node object that a kubelet's certificate is for. It need not be the host name.
 fn node_name_in_certificate(pem: &[u8]) -> Option<String> {
     let der = CertificateDer::from_pem_slice(pem).ok()?;
-    let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
+    let (_trailing_bytes, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
     let common_name = certificate.subject().iter_common_name().next()?;
 
     let user = common_name.as_str().ok()?;

@@ -53,13 +53,8 @@ async fn sample_usage(interval: Duration, responder: &Responder) {
 
     loop {
         let start = Instant::now();
-        for ComponentStart { component, count } in components.detect_starts(&proc) {
-            let start_time = component.start_time();
-            let notice = Notice::ProcessStarted {
-                component: component.name,
-                start_count: count,
-            };
-            responder.send_notice(start_time, notice);
+        for component_start in components.detect_starts(&proc) {
+            component_start.report(responder);
         }
 
         let usage = read_usage(&cgroups, &proc, &components.running);
@@ -122,6 +117,17 @@ struct ComponentStart {
     count: u32,
 }
 
+impl ComponentStart {
+    fn report(self, responder: &Responder) {
+        let start_time = self.component.start_time();
+        let notice = Notice::ProcessStarted {
+            component: self.component.name,
+            start_count: self.count,
+        };
+        responder.send_notice(start_time, notice);
+    }
+}
+
 impl ComponentTracker {
     /// Updates which components are running, and returns those that have started since the last call. `/proc` is only searched
     /// while a component is missing.
@@ -135,17 +141,20 @@ impl ComponentTracker {
             return Vec::new();
         }
 
-        let mut starts = Vec::new();
-        for component in proc.find_oldest(&missing) {
-            let count = self.start_counts.entry(component.name.clone()).or_default();
-            *count += 1;
-            self.running.push(component.clone());
-            starts.push(ComponentStart {
-                component,
-                count: *count,
-            });
+        proc.find_oldest(&missing)
+            .into_iter()
+            .map(|component| self.record_start(component))
+            .collect()
+    }
+
+    fn record_start(&mut self, component: Component) -> ComponentStart {
+        let count = self.start_counts.entry(component.name.clone()).or_default();
+        *count += 1;
+        self.running.push(component.clone());
+        ComponentStart {
+            component,
+            count: *count,
         }
-        starts
     }
 
     fn is_running(&self, name: &str) -> bool {

@@ -21,7 +21,7 @@ use super::proxy::path_with_kubeadm_wrapper;
 use crate::sys;
 use crate::sys::clock::Stamp;
 use crate::sys::process::{LineSplitter, Pipe};
-use crate::sys::wait::{Attempt, WaitOptions, timeout, wait};
+use crate::sys::wait::{Attempt, WaitError, WaitOptions, timeout, wait, wait_for_all};
 
 /// How long to read output after the process has exited: a child that it left behind may keep the pipe open forever.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -52,17 +52,19 @@ impl<'a> GroupCommand<'a> {
     ) -> Result<Self, ProcessError> {
         let (program, arguments) = argv.split_first().ok_or(ProcessError::NoProgram)?;
 
+        let new_process_group = 0;
         let mut command = Command::new(program);
         command
             .args(arguments)
             .envs(env)
-            .process_group(0)
+            .process_group(new_process_group)
             .stdin(Stdio::null());
 
-        // While the proxy for the API servers runs, kubeadm must start through a wrapper, so that its connections can be told
-        // from those of other processes.
-        let usual_path = env.get("PATH").cloned().or_else(|| sys::env::var("PATH"));
-        if let Some(path) = usual_path.as_deref().and_then(path_with_kubeadm_wrapper) {
+        // While the proxy for the API servers runs, kubeadm must start through a wrapper, so that its connections can
+        // be told from those of other processes.
+        if let Some(usual_path) = search_path(env)
+            && let Some(path) = path_with_kubeadm_wrapper(&usual_path)
+        {
             command.env("PATH", path);
         }
         Ok(Self { program, command })
@@ -76,6 +78,11 @@ impl<'a> GroupCommand<'a> {
             source,
         })
     }
+}
+
+/// The `PATH` of a command that gets `env` in addition to the agent's environment.
+fn search_path(env: &BTreeMap<String, String>) -> Option<String> {
+    env.get("PATH").cloned().or_else(|| sys::env::var("PATH"))
 }
 
 /// Runs a command, and sends the host its PID and each line of its output. Returns the reply that says how it has exited. If `stop`
@@ -93,22 +100,14 @@ pub(super) async fn run_process(
         pid: child.id().unwrap_or(0),
     });
 
-    let mut readers = JoinSet::new();
-    if let Some(stdout) = child.stdout.take() {
-        readers.spawn(forward_lines(stdout, Pipe::Out, responder.clone()));
-    }
-    if let Some(stderr) = child.stderr.take() {
-        readers.spawn(forward_lines(stderr, Pipe::Err, responder.clone()));
-    }
-
+    let mut readers = start_forwarding_output(&mut child, responder);
     let wait_result = tokio::select! {
         exited = child.wait() => exited,
         () = stop.cancelled() => end_group(&mut child, grace).await,
     };
 
-    // The last lines must be sent before the exit. The wait is limited, because a leftover child may keep the pipes open.
-    let remaining_output = async { while readers.join_next().await.is_some() {} };
-    let _ = timeout(DRAIN_TIMEOUT, remaining_output).await;
+    // The last lines must be sent before the exit. The wait is limited, as a leftover child may keep the pipes open.
+    let _ = timeout(DRAIN_TIMEOUT, wait_for_all(&mut readers)).await;
 
     let status = wait_result.map_err(|source| ProcessError::Wait {
         program: command.program.to_owned(),
@@ -118,6 +117,18 @@ pub(super) async fn run_process(
         code: status.code(),
         signal: status.signal(),
     })
+}
+
+/// Starts a task for each output stream of a process, which sends its lines to the host.
+fn start_forwarding_output(child: &mut Child, responder: &Responder) -> JoinSet<()> {
+    let mut readers = JoinSet::new();
+    if let Some(stdout) = child.stdout.take() {
+        readers.spawn(forward_lines(stdout, Pipe::Out, responder.clone()));
+    }
+    if let Some(stderr) = child.stderr.take() {
+        readers.spawn(forward_lines(stderr, Pipe::Err, responder.clone()));
+    }
+    readers
 }
 
 /// Ends the process group of `leader`: with SIGTERM, and with SIGKILL if the leader or any other process is left after `grace`.
@@ -132,7 +143,8 @@ async fn end_group(leader: &mut Child, grace: Duration) -> io::Result<ExitStatus
     let deadline = Instant::now() + grace;
     let _ = killpg(group, Signal::SIGTERM);
     let exit_within_grace = timeout_at(deadline, leader.wait()).await;
-    if !becomes_empty(group, deadline - Instant::now()).await {
+    let remaining_grace = deadline - Instant::now();
+    if wait_until_empty(group, remaining_grace).await.is_err() {
         let _ = killpg(group, Signal::SIGKILL);
     }
 
@@ -142,29 +154,35 @@ async fn end_group(leader: &mut Child, grace: Duration) -> io::Result<ExitStatus
     }
 }
 
-/// Waits until a process group has no process left. Returns `false` if `limit` passes first.
-async fn becomes_empty(group: Pid, limit: Duration) -> bool {
+/// Waits for at most `limit` until a process group has no process left.
+async fn wait_until_empty(group: Pid, limit: Duration) -> Result<(), WaitError> {
     let options = WaitOptions::without_stop(limit, GROUP_POLL_INTERVAL);
-    let waiting = wait("end of the process group", &options, || async {
-        // Without a signal, `killpg` only tests whether the group exists.
-        match killpg(group, None) {
-            Err(Errno::ESRCH) => Attempt::Done(()),
-            _ => Attempt::NotYet(String::new()),
+    wait("end of the process group", &options, || async {
+        if group_exists(group) {
+            Attempt::NotYet(String::new())
+        } else {
+            Attempt::Done(())
         }
-    });
-    waiting.await.is_ok()
+    })
+    .await
+}
+
+fn group_exists(group: Pid) -> bool {
+    // Without a signal, `killpg` only looks for the group.
+    let no_signal = None;
+    killpg(group, no_signal) != Err(Errno::ESRCH)
 }
 
 /// Reads one output stream of a process to its end, and sends each line to the host.
 async fn forward_lines(mut stream: impl AsyncRead + Unpin, pipe: Pipe, responder: Responder) {
     let mut lines = LineSplitter::default();
-    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut buffer = vec![0; CHUNK_BYTES];
 
-    while let Ok(length) = stream.read(&mut chunk).await {
-        if length == 0 {
-            break;
-        }
-        lines.feed(&chunk[..length], |text, continues| {
+    while let Ok(length) = stream.read(&mut buffer).await
+        && length > 0
+    {
+        let chunk = &buffer[..length];
+        lines.feed(chunk, |text, continues| {
             send_line(&responder, pipe, text, continues);
         });
     }

@@ -12,6 +12,8 @@ use crate::event::ResourceUsage;
 use crate::sys::clock::Stamp;
 use crate::sys::proc;
 
+const LOOPBACK_INTERFACE: &str = "lo";
+
 /// A process that was found by name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Component {
@@ -67,17 +69,10 @@ impl ProcFs {
 
     /// For each of these program names, the oldest running process with that name. Names without a process are left out.
     pub(super) fn find_oldest(&self, names: &[&str]) -> Vec<Component> {
-        let mut oldest: Vec<Component> = Vec::new();
+        let mut oldest = Vec::new();
         for pid in self.pids() {
-            let Some(component) = self.component_if_named(pid, names) else {
-                continue;
-            };
-
-            let with_same_name = oldest.iter_mut().find(|other| other.name == component.name);
-            match with_same_name {
-                None => oldest.push(component),
-                Some(other) if component.start_ticks < other.start_ticks => *other = component,
-                Some(_) => {}
+            if let Some(component) = self.component_if_named(pid, names) {
+                insert_if_oldest(&mut oldest, component);
             }
         }
         oldest
@@ -127,10 +122,10 @@ impl ProcFs {
             return traffic;
         };
 
-        for interface in interfaces
-            .values()
-            .filter(|interface| interface.name != "lo")
-        {
+        for interface in interfaces.values() {
+            if interface.name == LOOPBACK_INTERFACE {
+                continue;
+            }
             traffic.received = traffic.received.saturating_add(interface.recv_bytes);
             traffic.sent = traffic.sent.saturating_add(interface.sent_bytes);
         }
@@ -169,6 +164,20 @@ impl ProcFs {
 
     fn process_file(&self, pid: u32, name: &str) -> PathBuf {
         self.root.join(format!("{pid}/{name}"))
+    }
+}
+
+/// Updates a list that has the oldest process of each name with one more process.
+fn insert_if_oldest(oldest: &mut Vec<Component>, candidate: Component) {
+    let Some(listed) = oldest
+        .iter_mut()
+        .find(|listed| listed.name == candidate.name)
+    else {
+        oldest.push(candidate);
+        return;
+    };
+    if candidate.start_ticks < listed.start_ticks {
+        *listed = candidate;
     }
 }
 

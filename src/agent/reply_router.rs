@@ -17,7 +17,9 @@ const ID_PREFIX: &str = r#"{"id":"#;
 
 /// The open calls of one connection. Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct ReplyRouter(Arc<Mutex<Routes>>);
+pub(super) struct ReplyRouter {
+    routes: Arc<Mutex<Routes>>,
+}
 
 #[derive(Default)]
 struct Routes {
@@ -33,7 +35,7 @@ impl ReplyRouter {
     /// closed already.
     pub(super) fn open_call(&self, id: u64) -> mpsc::UnboundedReceiver<CallResult> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        let mut routes = lock(&self.0);
+        let mut routes = lock(&self.routes);
         if routes.close_reason.is_none() {
             routes.callers.insert(id, sender);
         }
@@ -42,7 +44,7 @@ impl ReplyRouter {
 
     /// Forgets a call, and returns whether it was still open.
     pub(super) fn remove_call(&self, id: u64) -> bool {
-        lock(&self.0).callers.remove(&id).is_some()
+        lock(&self.routes).callers.remove(&id).is_some()
     }
 
     /// Ends all open calls, because the connection has ended for this `reason`. If the agent has written an unreadable
@@ -50,7 +52,7 @@ impl ReplyRouter {
     /// kept.
     pub(super) fn close(&self, reason: &str) {
         let reason = reason.trim();
-        let mut routes = lock(&self.0);
+        let mut routes = lock(&self.routes);
         let full_reason = match routes.stray_line_error.take() {
             Some(line_error) if reason.is_empty() => line_error,
             Some(line_error) => format!("{reason}; {line_error}"),
@@ -63,7 +65,7 @@ impl ReplyRouter {
     }
 
     pub(super) fn close_reason(&self) -> Option<String> {
-        lock(&self.0).close_reason.clone()
+        lock(&self.routes).close_reason.clone()
     }
 
     fn route_line(&self, line: &[u8]) {
@@ -79,7 +81,7 @@ impl ReplyRouter {
         let id = call_id(&reply);
         let is_last = reply.result.is_last();
 
-        let mut routes = lock(&self.0);
+        let mut routes = lock(&self.routes);
         let Some(caller) = routes.callers.get(&id) else {
             return;
         };
@@ -96,12 +98,13 @@ impl ReplyRouter {
         let reason = format!("cannot read a reply of the agent: {error}");
         let id = find_call_id(&String::from_utf8_lossy(line));
 
-        let mut routes = lock(&self.0);
-        match id.and_then(|id| routes.callers.get(&id)) {
-            Some(caller) => {
-                let _ = caller.send(CallResult::Failed { reason });
-            }
-            None => routes.stray_line_error = Some(reason),
+        let mut routes = lock(&self.routes);
+        if let Some(id) = id
+            && let Some(caller) = routes.callers.get(&id)
+        {
+            let _ = caller.send(CallResult::Failed { reason });
+        } else {
+            routes.stray_line_error = Some(reason);
         }
     }
 }
@@ -147,7 +150,7 @@ fn call_id(reply: &Reply) -> u64 {
     }
 }
 
-/// The id of the first request or reply in a text, which need not be valid JSON.
+/// The id of the first request or reply in a text, which need not be valid JSON: 7 for `…{"id":7,"call":…`.
 fn find_call_id(text: &str) -> Option<u64> {
     let (_, rest) = text.split_once(ID_PREFIX)?;
     let digits = rest

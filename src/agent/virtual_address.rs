@@ -5,7 +5,7 @@
 
 use std::cell::Cell;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use ipnet::IpNet;
@@ -123,18 +123,23 @@ pub(crate) async fn run_virtual_address(virtual_address: VirtualAddress) -> io::
 async fn follow_api_server(is_ready: &Cell<bool>) {
     let mut failures_in_a_row: u32 = 0;
     loop {
-        let response = ApiClient::LOCAL_ADMIN.request(Method::Get, "/readyz").await;
-        if response.is_ok_and(|response| response.status == 200) {
+        if passes_readiness_check().await {
             failures_in_a_row = 0;
             is_ready.set(true);
         } else {
             failures_in_a_row = failures_in_a_row.saturating_add(1);
-            if failures_in_a_row >= FAILURE_THRESHOLD {
-                is_ready.set(false);
-            }
+        }
+
+        if failures_in_a_row >= FAILURE_THRESHOLD {
+            is_ready.set(false);
         }
         sleep(HEALTH_CHECK_INTERVAL).await;
     }
+}
+
+async fn passes_readiness_check() -> bool {
+    let response = ApiClient::LOCAL_ADMIN.request(Method::Get, "/readyz").await;
+    response.is_ok_and(|response| response.status == 200)
 }
 
 impl VirtualAddress {
@@ -155,14 +160,15 @@ impl VirtualAddress {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
         // An announcement is a single byte: the number of its sender.
-        let mut sender = [0];
+        let mut announcement = [0];
         loop {
             let action = tokio::select! {
-                // Announcements are handled first. If this process was paused, the queued ones show that the holder is alive.
+                // Announcements come first. If this process was paused, the queued ones show that the holder is alive.
                 biased;
-                received = socket.recv(&mut sender) => {
+                received = socket.recv(&mut announcement) => {
                     received?;
-                    election.on_announcement(sender[0], Instant::now())
+                    let [sender] = announcement;
+                    election.on_announcement(sender, Instant::now())
                 }
                 _ = ticks.tick() => election.on_tick(is_ready.get(), Instant::now()),
             };
@@ -175,30 +181,55 @@ impl VirtualAddress {
     /// Carries out a decision of the election, by changing the node's network interface or by sending a broadcast on
     /// `socket`.
     async fn perform(self, action: Action, socket: &UdpSocket) -> io::Result<()> {
-        let address = self.address.to_string();
-        let host_route = IpNet::from(self.address).to_string();
         match action {
-            Action::Take => {
-                // Without a preferred lifetime, the node's own connections never come from this address.
-                let mut args = vec!["address", "replace", &host_route, "preferred_lft", "0"];
-                if self.address.is_ipv6() {
-                    args.push("nodad");
-                }
-                run_ip(&args).await
-            }
+            Action::Take => self.add_to_interface().await,
             Action::Announce => {
-                let [a, b, c, _] = self.node_address.octets();
-                let broadcast = (Ipv4Addr::new(a, b, c, u8::MAX), ANNOUNCEMENT_PORT);
                 // An error is ignored, because a network fault may drop the packet on purpose.
-                let _ = socket.send_to(&[self.own_number()], broadcast).await;
+                let _ = socket
+                    .send_to(&[self.own_number()], self.broadcast_address())
+                    .await;
                 Ok(())
             }
             Action::Release => {
-                run_ip(&["address", "flush", "to", &host_route]).await?;
-                run_ip(&["neighbour", "flush", "to", &address]).await
+                self.remove_from_interface().await?;
+                self.forget_link_address().await
             }
-            Action::ForgetNeighbour => run_ip(&["neighbour", "flush", "to", &address]).await,
+            Action::ForgetNeighbour => self.forget_link_address().await,
         }
+    }
+
+    /// Gives the node's network interface the virtual address.
+    async fn add_to_interface(self) -> io::Result<()> {
+        let address_with_prefix = IpNet::from(self.address).to_string();
+        // Without a preferred lifetime, the node's own connections never come from this address.
+        let mut args = vec![
+            "address",
+            "replace",
+            &address_with_prefix,
+            "preferred_lft",
+            "0",
+        ];
+        if self.address.is_ipv6() {
+            // This skips duplicate address detection, during which the address could not be used.
+            args.push("nodad");
+        }
+        run_ip(&args).await
+    }
+
+    async fn remove_from_interface(self) -> io::Result<()> {
+        let address_with_prefix = IpNet::from(self.address).to_string();
+        run_ip(&["address", "flush", "to", &address_with_prefix]).await
+    }
+
+    /// Makes the kernel forget at which link address it has last seen the virtual address.
+    async fn forget_link_address(self) -> io::Result<()> {
+        run_ip(&["neighbour", "flush", "to", &self.address.to_string()]).await
+    }
+
+    /// Where announcements are sent: to all nodes in this node's /24.
+    fn broadcast_address(self) -> SocketAddrV4 {
+        let [a, b, c, _] = self.node_address.octets();
+        SocketAddrV4::new(Ipv4Addr::new(a, b, c, u8::MAX), ANNOUNCEMENT_PORT)
     }
 }
 

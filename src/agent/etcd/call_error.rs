@@ -22,24 +22,13 @@ pub(in crate::agent) struct EtcdError {
 }
 
 impl EtcdError {
-    /// Wraps an error of the etcd client, and classifies it: etcd has refused the call, the call was never sent, or no answer came,
-    /// so that it may have taken effect.
     pub(super) fn new(operation: &'static str, endpoint: &str, error: &etcd_client::Error) -> Self {
         let message = message_with_causes(error);
-        let failure = match error {
-            // A status without a source was sent by etcd. One with a source was made by the client, from a transport error.
-            etcd_client::Error::GRpcStatus(status) if status.source().is_none() => {
-                CallFailure::from_refusal(status.code().into(), &message)
-            }
-            _ if is_not_connected(&message) => CallFailure::NotSent,
-            _ => CallFailure::NoAnswer,
-        };
-
         Self {
             operation,
             endpoint: endpoint.to_owned(),
+            failure: classify_failure(error, &message),
             message,
-            failure,
         }
     }
 
@@ -50,6 +39,20 @@ impl EtcdError {
             message: "no answer in time".into(),
             failure: CallFailure::NoAnswer,
         }
+    }
+}
+
+/// Tells whether etcd has refused a call, the call was never sent, or no answer came, so that it may have taken effect.
+fn classify_failure(error: &etcd_client::Error, message: &str) -> CallFailure {
+    // A status without a source was sent by etcd. The client makes a status with a source from a transport error.
+    if let etcd_client::Error::GRpcStatus(status) = error
+        && status.source().is_none()
+    {
+        CallFailure::from_refusal(status.code().into(), message)
+    } else if is_not_connected(message) {
+        CallFailure::NotSent
+    } else {
+        CallFailure::NoAnswer
     }
 }
 

@@ -28,9 +28,12 @@ impl EtcdAccess {
     /// Returns a copy whose address and certificate paths are adjusted to a node's `layout`, since kubeadm's
     /// configuration may have moved them from their defaults.
     pub(crate) fn with_layout(&self, layout: &NodeLayout) -> Self {
-        let listener = layout.local_etcd_address();
+        let address = match layout.local_etcd_address() {
+            Some(configured) => configured.to_string(),
+            None => self.address.clone(),
+        };
         Self {
-            address: listener.map_or_else(|| self.address.clone(), |address| address.to_string()),
+            address,
             ca: layout.locate(&self.ca),
             cert: self.cert.as_deref().map(|cert| layout.locate(cert)),
             key: layout.locate(&self.key),
@@ -64,26 +67,32 @@ pub(in crate::agent) struct Credentials {
 }
 
 impl Credentials {
-    /// Reads the credentials of an etcd client from the files that `access` names. If `access` names no client
-    /// certificate, then `access.key` is the CA's key, and is used to sign a new client certificate.
+    /// Reads the credentials of an etcd client from the files that `access` names.
     pub(in crate::agent) fn load(access: &EtcdAccess) -> Result<Self, CredentialsError> {
         let ca = read_file(&access.ca)?;
         let key = read_file(&access.key)?;
-        if let Some(cert_path) = &access.cert {
-            let cert = read_file(cert_path)?;
-            return Ok(Self { ca, cert, key });
+        match &access.cert {
+            Some(cert_path) => {
+                let cert = read_file(cert_path)?;
+                Ok(Self { ca, cert, key })
+            }
+            // Without a client certificate, `access.key` is the CA's key.
+            None => Self::issue(ca, &key, &access.key),
         }
+    }
 
-        let authority =
-            Authority::from_pem(&String::from_utf8_lossy(&ca), &key).map_err(|source| {
-                CredentialsError::UnusableAuthority {
-                    key_path: access.key.clone(),
-                    source,
-                }
-            })?;
-        let issued = authority
-            .issue(&CertificateSpec::new(CLIENT_NAME, KeyUsage::Client))
-            .map_err(CredentialsError::Issue)?;
+    /// Signs a new client certificate with the key of etcd's CA.
+    fn issue(ca: Vec<u8>, ca_key: &[u8], ca_key_path: &str) -> Result<Self, CredentialsError> {
+        let ca_pem = String::from_utf8_lossy(&ca);
+        let authority = Authority::from_pem(&ca_pem, ca_key).map_err(|source| {
+            CredentialsError::UnusableAuthority {
+                key_path: ca_key_path.to_owned(),
+                source,
+            }
+        })?;
+
+        let spec = CertificateSpec::new(CLIENT_NAME, KeyUsage::Client);
+        let issued = authority.issue(&spec).map_err(CredentialsError::Issue)?;
         Ok(Self {
             ca,
             cert: issued.cert.into(),

@@ -21,6 +21,39 @@ pub(in crate::agent) struct ReadResult {
     pub(in crate::agent) revision: u64,
 }
 
+/// The key at which a page of a list begins, and the revision at which it is read.
+struct PageStart {
+    key: Vec<u8>,
+    revision: i64,
+}
+
+impl PageStart {
+    fn first(prefix: &str) -> Self {
+        Self {
+            key: prefix.as_bytes().to_vec(),
+            revision: NEWEST_REVISION,
+        }
+    }
+
+    /// Returns the start of the page after `page`, which was read from `self` on. `None` after the last page.
+    fn after(&self, page: &GetResponse) -> Option<Self> {
+        if !page.more() {
+            return None;
+        }
+        let last_entry = page.kvs().last()?;
+
+        // The first page's header says which revision was the newest. All later pages are read at that revision.
+        let revision = match page.header() {
+            Some(header) if self.revision == NEWEST_REVISION => header.revision(),
+            _ => self.revision,
+        };
+        Some(Self {
+            key: next_possible_key(last_entry.key()),
+            revision,
+        })
+    }
+}
+
 impl EtcdClient {
     /// Puts a value; returns the store's new revision.
     pub(in crate::agent) async fn put(
@@ -29,60 +62,54 @@ impl EtcdClient {
         value: impl Into<Vec<u8>>,
     ) -> Result<u64, EtcdError> {
         let response = self
-            .call("put a key", self.grpc().put(key, value, None))
+            .await_response("put a key", self.grpc().put(key, value, None))
             .await?;
         Ok(store_revision(response.header()))
     }
 
     /// Reads a key linearizably.
     pub(in crate::agent) async fn get(&self, key: &str) -> Result<ReadResult, EtcdError> {
-        let response = self.call("read a key", self.grpc().get(key, None)).await?;
+        let response = self
+            .await_response("read a key", self.grpc().get(key, None))
+            .await?;
         Ok(ReadResult {
             value: response.kvs().first().map(|entry| entry.value().to_vec()),
             revision: store_revision(response.header()),
         })
     }
 
-    /// Lists all keys with this prefix, sorted. They are read in pages, all at the revision of the first page, so that the list is
-    /// consistent.
+    /// Lists all keys with this prefix, sorted. They are read in pages, all at the revision of the first page, so that
+    /// the list is consistent.
     pub(in crate::agent) async fn list_keys(&self, prefix: &str) -> Result<Vec<String>, EtcdError> {
         let mut keys = Vec::new();
-        let mut start_key = prefix.as_bytes().to_vec();
-        let mut revision = NEWEST_REVISION;
+        let mut next_page = Some(PageStart::first(prefix));
 
-        loop {
-            let page = self.read_page_of_keys(prefix, start_key, revision).await?;
+        while let Some(start) = next_page {
+            let page = self.read_page_of_keys(prefix, &start).await?;
             for entry in page.kvs() {
                 keys.push(String::from_utf8_lossy(entry.key()).into_owned());
             }
-
-            // The first page is read at the newest revision, and its header says which one that is. Later pages use the same.
-            if revision == NEWEST_REVISION
-                && let Some(header) = page.header()
-            {
-                revision = header.revision();
-            }
-            match page.kvs().last() {
-                Some(last) if page.more() => start_key = next_possible_key(last.key()),
-                _ => return Ok(keys),
-            }
+            next_page = start.after(&page);
         }
+        Ok(keys)
     }
 
-    /// Reads up to [`KEYS_PER_PAGE`] keys with this prefix, from `start_key` on, without their values.
+    /// Reads up to [`KEYS_PER_PAGE`] keys with this prefix, without their values.
     async fn read_page_of_keys(
         &self,
         prefix: &str,
-        start_key: Vec<u8>,
-        revision: i64,
+        start: &PageStart,
     ) -> Result<GetResponse, EtcdError> {
         let options = GetOptions::new()
             .with_range(range_end(prefix))
             .with_keys_only()
             .with_limit(KEYS_PER_PAGE)
-            .with_revision(revision);
-        self.call("list keys", self.grpc().get(start_key, Some(options)))
-            .await
+            .with_revision(start.revision);
+        self.await_response(
+            "list keys",
+            self.grpc().get(start.key.clone(), Some(options)),
+        )
+        .await
     }
 
     /// Makes the store larger by writing this many entries below [`FILL_PREFIX`], several in parallel.
@@ -104,7 +131,7 @@ impl EtcdClient {
     async fn put_fill_entry(&self, index: u32, value_size: usize) -> Result<(), EtcdError> {
         let key = format!("{FILL_PREFIX}{index:08}");
         let value = vec![b'x'; value_size];
-        self.call("put an entry", self.grpc().put(key, value, None))
+        self.await_response("put an entry", self.grpc().put(key, value, None))
             .await?;
         Ok(())
     }

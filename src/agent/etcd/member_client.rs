@@ -32,15 +32,8 @@ impl EtcdClient {
         call_timeout: Duration,
     ) -> Result<Self, EtcdError> {
         let endpoint = format!("https://{address}");
-        let mut tls = TlsOptions::new()
-            .ca_certificate(Certificate::from_pem(&credentials.ca))
-            .identity(Identity::from_pem(&credentials.cert, &credentials.key));
-        // The gRPC client would take the brackets of an IPv6 address for a part of the server's name.
-        if let Some(host) = parse_address(address) {
-            tls = tls.domain_name(host.to_string());
-        }
         let options = ConnectOptions::new()
-            .with_tls(tls)
+            .with_tls(tls_options(address, credentials))
             .with_connect_timeout(call_timeout);
 
         let connection = etcd_client::Client::connect([&endpoint], Some(options)).await;
@@ -61,7 +54,9 @@ impl EtcdClient {
 
     /// Asks the member for its status. Unlike most other calls, a learner answers this one too.
     pub(in crate::agent) async fn status(&self) -> Result<MemberStatus, EtcdError> {
-        let status = self.call("read the status", self.grpc().status()).await?;
+        let status = self
+            .await_response("read the status", self.grpc().status())
+            .await?;
         let header = status.header();
 
         Ok(MemberStatus {
@@ -93,7 +88,7 @@ impl EtcdClient {
         let hashed_revision = requested_revision.unwrap_or(newest_revision);
 
         let response = self
-            .call(
+            .await_response(
                 "read the hash of the data",
                 self.grpc().hash_kv(hashed_revision),
             )
@@ -110,7 +105,7 @@ impl EtcdClient {
     pub(super) async fn catch_up(&self) -> Result<i64, EtcdError> {
         let options = GetOptions::new().with_count_only();
         let response = self
-            .call(
+            .await_response(
                 "read linearizably",
                 self.grpc().get(NONEXISTENT_KEY, Some(options)),
             )
@@ -125,7 +120,7 @@ impl EtcdClient {
     }
 
     /// Awaits etcd's response for at most the client's timeout. `operation`, such as "put a key", is named in the error.
-    pub(super) async fn call<T>(
+    pub(super) async fn await_response<T>(
         &self,
         operation: &'static str,
         response: impl Future<Output = Result<T, etcd_client::Error>>,
@@ -135,5 +130,18 @@ impl EtcdClient {
             Ok(Err(error)) => Err(EtcdError::new(operation, &self.endpoint, &error)),
             Err(_elapsed) => Err(EtcdError::timed_out(operation, &self.endpoint)),
         }
+    }
+}
+
+/// The TLS settings for a connection to the member at `IP:PORT`.
+fn tls_options(address: &str, credentials: &Credentials) -> TlsOptions {
+    let options = TlsOptions::new()
+        .ca_certificate(Certificate::from_pem(&credentials.ca))
+        .identity(Identity::from_pem(&credentials.cert, &credentials.key));
+
+    // The gRPC client would take the brackets of an IPv6 address for a part of the server's name.
+    match parse_address(address) {
+        Some(ip) => options.domain_name(ip.to_string()),
+        None => options,
     }
 }

@@ -57,27 +57,28 @@ impl EtcdClient {
         let mut grpc = self.grpc();
         match change {
             MemberChange::Add { peer_url, learner } => {
-                let mut options = MemberAddOptions::new();
-                if *learner {
-                    options = options.with_is_learner();
-                }
+                let options = if *learner {
+                    MemberAddOptions::new().with_is_learner()
+                } else {
+                    MemberAddOptions::new()
+                };
                 let add = grpc.member_add([peer_url.as_str()], Some(options));
-                let response = self.call("add a member", add).await?;
+                let response = self.await_response("add a member", add).await?;
                 Ok(sorted_members(response.member_list()))
             }
             MemberChange::Promote { id } => {
                 let promote = grpc.member_promote(id.0);
-                let response = self.call("promote a member", promote).await?;
+                let response = self.await_response("promote a member", promote).await?;
                 Ok(sorted_members(response.members()))
             }
             MemberChange::Remove { id } => {
                 let remove = grpc.member_remove(id.0);
-                let response = self.call("remove a member", remove).await?;
+                let response = self.await_response("remove a member", remove).await?;
                 Ok(sorted_members(response.members()))
             }
             MemberChange::Update { id, peer_url } => {
                 let update = grpc.member_update(id.0, [peer_url.clone()]);
-                let response = self.call("update a member", update).await?;
+                let response = self.await_response("update a member", update).await?;
                 Ok(sorted_members(response.members()))
             }
         }
@@ -85,7 +86,7 @@ impl EtcdClient {
 
     /// Reads the member list as this member holds it, which may be out of date: the client crate cannot ask for a linearizable one.
     async fn read_member_list(&self) -> Result<MemberListResponse, EtcdError> {
-        self.call("read the member list", self.grpc().member_list())
+        self.await_response("read the member list", self.grpc().member_list())
             .await
     }
 }

@@ -15,43 +15,76 @@ const MAX_BUCKET_SECONDS: f64 = 86_400.0;
 /// A metric that is missing or invalid counts as zero, because etcd's versions differ, and a member that has not started has
 /// only a few.
 pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
-    let mut metrics = EtcdMetrics::default();
-    let mut fsync_buckets = Vec::new();
-    let mut connections_by_peer: BTreeMap<MemberId, f64> = BTreeMap::new();
+    let lines = MetricLines::parse(text);
+    let fsyncs = lines.count(&format!("{}_count", metric::FSYNC));
+    let fsync_buckets = lines.buckets(&format!("{}_bucket", metric::FSYNC));
+    let connections_by_peer = lines.connections_by_peer();
 
-    for line in text.lines().filter_map(MetricLine::parse) {
-        match line.name {
-            // This has a line for each peer, whose id is in the label `Remote`.
-            metric::ACTIVE_PEERS => {
-                if let Some(peer) = line.parse_label("Remote") {
-                    connections_by_peer.insert(peer, line.value);
-                }
-            }
-            // These two have a line for each peer too, and are added up.
-            metric::PEER_SENT => {
-                metrics.peer_sent_bytes = metrics.peer_sent_bytes.saturating_add(line.count());
-            }
-            metric::PEER_RECEIVED => {
-                metrics.peer_received_bytes =
-                    metrics.peer_received_bytes.saturating_add(line.count());
-            }
-            metric::DB_SIZE => metrics.db_size = line.count(),
-            LEADER_CHANGES => metrics.leader_changes = line.count(),
-            PROPOSALS => metrics.proposals = line.count(),
-            // The durations of fsync are a histogram, whose lines have these suffixes.
-            _ if line.has_name(metric::FSYNC, "_bucket") => fsync_buckets.extend(line.to_bucket()),
-            _ if line.has_name(metric::FSYNC, "_count") => metrics.fsyncs = line.count(),
-            _ => {}
+    EtcdMetrics {
+        db_size: lines.count(metric::DB_SIZE),
+        leader_changes: lines.count(LEADER_CHANGES),
+        proposals: lines.count(PROPOSALS),
+        peer_sent_bytes: lines.sum_over_peers(metric::PEER_SENT),
+        peer_received_bytes: lines.sum_over_peers(metric::PEER_RECEIVED),
+        active_peers: connected_peers(&connections_by_peer).collect(),
+        // This tells a missing metric from a member without a connected peer: `active_peers` is empty for both.
+        lacks_active_peers: connections_by_peer.is_empty(),
+        fsyncs,
+        fsync_p99: percentile_99(&fsync_buckets, fsyncs),
+    }
+}
+
+fn connected_peers(
+    connections_by_peer: &BTreeMap<MemberId, f64>,
+) -> impl Iterator<Item = MemberId> {
+    connections_by_peer
+        .iter()
+        .filter(|(_, connections)| **connections > 0.0)
+        .map(|(peer, _)| *peer)
+}
+
+/// The valid lines of etcd's own metrics.
+struct MetricLines<'a> {
+    lines: Vec<MetricLine<'a>>,
+}
+
+impl<'a> MetricLines<'a> {
+    fn parse(text: &'a str) -> Self {
+        Self {
+            lines: text.lines().filter_map(MetricLine::parse).collect(),
         }
     }
 
-    // `active_peers` is empty both if the metric is missing and if no peer is connected. This flag distinguishes the two.
-    metrics.lacks_active_peers = connections_by_peer.is_empty();
-    connections_by_peer.retain(|_, connections| *connections > 0.0);
-    metrics.active_peers = connections_by_peer.into_keys().collect();
+    fn named(&self, name: &str) -> impl Iterator<Item = &MetricLine<'a>> {
+        self.lines.iter().filter(move |line| line.name == name)
+    }
 
-    metrics.fsync_p99 = percentile_99(&fsync_buckets, metrics.fsyncs);
-    metrics
+    /// The value of a metric that has a single line; 0 if it is missing.
+    fn count(&self, name: &str) -> u64 {
+        self.named(name).last().map_or(0, MetricLine::count)
+    }
+
+    /// The total of a metric that has a line for each peer.
+    fn sum_over_peers(&self, name: &str) -> u64 {
+        self.named(name)
+            .map(MetricLine::count)
+            .fold(0, u64::saturating_add)
+    }
+
+    fn buckets(&self, name: &str) -> Vec<Bucket> {
+        self.named(name).filter_map(MetricLine::to_bucket).collect()
+    }
+
+    /// Reads the lines of [`metric::ACTIVE_PEERS`], each of which has a peer's id in the label `Remote`.
+    fn connections_by_peer(&self) -> BTreeMap<MemberId, f64> {
+        let mut connections = BTreeMap::new();
+        for line in self.named(metric::ACTIVE_PEERS) {
+            if let Some(peer) = line.parse_label("Remote") {
+                connections.insert(peer, line.value);
+            }
+        }
+        connections
+    }
 }
 
 /// `name{labels} value`.
@@ -75,10 +108,6 @@ impl<'a> MetricLine<'a> {
             labels: labels.trim_end_matches('}'),
             value: value.parse().ok()?,
         })
-    }
-
-    fn has_name(&self, base_name: &str, suffix: &str) -> bool {
-        self.name.strip_prefix(base_name) == Some(suffix)
     }
 
     /// Interprets this line as a bucket of a histogram, whose upper bound is in the label `le`. Returns `None` if the
@@ -125,30 +154,33 @@ struct Bucket {
     count: u64,
 }
 
-/// Estimates the 99th percentile of a Prometheus histogram of `total` values, as the upper bound of the smallest bucket that
-/// includes 99 % of them. `None` if there are no values, or no finite buckets.
+/// Estimates the 99th percentile of a Prometheus histogram of `total` values, as the upper bound of the smallest bucket
+/// that includes 99 % of them. `None` if there are no values, or no finite buckets.
 fn percentile_99(buckets: &[Bucket], total: u64) -> Option<f64> {
     if total == 0 {
         return None;
     }
 
-    let mut finite_buckets: Vec<&Bucket> = buckets
-        .iter()
-        .filter(|bucket| bucket.upper_bound.is_finite())
-        .collect();
-    finite_buckets.sort_by(|left, right| left.upper_bound.total_cmp(&right.upper_bound));
-
     let required_count = total - total / 100;
-    for bucket in &finite_buckets {
+    let sorted_buckets = sorted_finite_buckets(buckets);
+    for bucket in &sorted_buckets {
         if bucket.count >= required_count {
             return Some(bucket.upper_bound);
         }
     }
 
     // Only the bucket `+Inf` has enough values. JSON has no infinity, so twice the largest finite bound stands for it.
-    finite_buckets
-        .last()
-        .map(|largest| largest.upper_bound * 2.0)
+    let largest = sorted_buckets.last()?;
+    Some(largest.upper_bound * 2.0)
+}
+
+fn sorted_finite_buckets(buckets: &[Bucket]) -> Vec<&Bucket> {
+    let mut finite: Vec<&Bucket> = buckets
+        .iter()
+        .filter(|bucket| bucket.upper_bound.is_finite())
+        .collect();
+    finite.sort_by(|left, right| left.upper_bound.total_cmp(&right.upper_bound));
+    finite
 }
 
 #[cfg(test)]

@@ -13,9 +13,10 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde_json::Value;
 use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use super::probe_connection::{connect_directly, with_probe_timeout};
+use super::probe_connection::{ANY_SOURCE, connect_directly, with_probe_timeout};
 use super::{InspectError, kubeadm_files, retry};
 use crate::agent::api_credentials::{ADMIN_CONF, ApiAccess};
 use crate::agent::etcd::EtcdAccess;
@@ -37,20 +38,31 @@ pub(super) fn collect_urls(
     files: &BTreeMap<String, InspectedFile>,
 ) -> BTreeSet<AdvertisedUrl> {
     let mut urls: BTreeSet<_> = member_urls.into_iter().map(etcd_url).collect();
-
-    if let Some(pod) = kubeadm_files::manifest(files, "etcd")
-        && let Some(annotated) = annotation(pod, ETCD_ANNOTATION)
-    {
-        urls.extend(annotated.split(',').map(str::to_owned).map(etcd_url));
+    if let Some(pod) = kubeadm_files::manifest(files, "etcd") {
+        urls.extend(urls_of_etcd_pod(pod));
     }
-
     if let Some(pod) = kubeadm_files::manifest(files, "kube-apiserver") {
-        if let Some(endpoint) = annotation(pod, API_SERVER_ANNOTATION) {
-            urls.insert(api_server_url(endpoint));
-        }
-        if let Some(endpoint) = service_endpoint(pod) {
-            urls.insert(api_server_url(&endpoint.to_string()));
-        }
+        urls.extend(urls_of_api_server_pod(pod));
+    }
+    urls
+}
+
+fn urls_of_etcd_pod(pod: &Value) -> Vec<AdvertisedUrl> {
+    let Some(list) = annotation(pod, ETCD_ANNOTATION) else {
+        return Vec::new();
+    };
+    list.split(',')
+        .map(|url| etcd_url(url.to_owned()))
+        .collect()
+}
+
+fn urls_of_api_server_pod(pod: &Value) -> Vec<AdvertisedUrl> {
+    let mut urls = Vec::new();
+    if let Some(endpoint) = annotation(pod, API_SERVER_ANNOTATION) {
+        urls.push(api_server_url(endpoint));
+    }
+    if let Some(endpoint) = service_endpoint(pod) {
+        urls.push(api_server_url(&endpoint.to_string()));
     }
     urls
 }
@@ -173,18 +185,31 @@ async fn handshake(url: &str, tls: Arc<ClientConfig>) -> Result<IpAddr, InspectE
     // An IPv6 address stands in brackets.
     let host = host_in_url.trim_matches(['[', ']']);
 
-    let addresses = resolve(host).await.map_err(io::Error::other)?;
-    let Some(&address) = addresses.first() else {
-        return Err(InspectError::missing(format!("an address of {host}")));
-    };
-    let any_source_address = None;
-    let tcp_stream = connect_directly(SocketAddr::new(address, port), any_source_address).await?;
-
+    let address = resolve_first_address(host).await?;
+    let stream = connect_directly(SocketAddr::new(address, port), ANY_SOURCE).await?;
     if uri.scheme_str() == Some("https") {
-        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let mut tls_stream = TlsConnector::from(tls).connect(name, tcp_stream).await?;
-        // Only the handshake is tested, so it is no error if the server has closed the connection already.
-        let _ = tls_stream.shutdown().await;
+        check_tls_handshake(stream, host, tls).await?;
     }
     Ok(address)
+}
+
+async fn resolve_first_address(host: &str) -> Result<IpAddr, InspectError> {
+    let addresses = resolve(host).await.map_err(io::Error::other)?;
+    match addresses.first() {
+        Some(address) => Ok(*address),
+        None => Err(InspectError::missing(format!("an address of {host}"))),
+    }
+}
+
+/// Checks that the server at the other end of `stream` has a valid certificate for `host`.
+async fn check_tls_handshake(
+    stream: TcpStream,
+    host: &str,
+    tls: Arc<ClientConfig>,
+) -> io::Result<()> {
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    let mut tls_stream = TlsConnector::from(tls).connect(name, stream).await?;
+    // Only the handshake is tested, so it is no error if the server has closed the connection already.
+    let _ = tls_stream.shutdown().await;
+    Ok(())
 }

@@ -9,7 +9,9 @@ use rcgen::PublicKeyData;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer};
 use sha2::{Digest, Sha256};
-use x509_parser::prelude::{AttributeTypeAndValue, GeneralName, ParsedExtension, X509Certificate};
+use x509_parser::prelude::{
+    AttributeTypeAndValue, GeneralName, KeyIdentifier, ParsedExtension, X509Certificate,
+};
 use x509_parser::public_key::PublicKey;
 use x509_parser::time::ASN1Time;
 
@@ -29,7 +31,7 @@ pub(super) fn parse_certificates(
     let mut certificates = Vec::new();
     for der in CertificateDer::pem_slice_iter(pem) {
         let der = der.map_err(InspectError::invalid_pem)?;
-        let (_, certificate) =
+        let (_trailing_bytes, certificate) =
             x509_parser::parse_x509_certificate(&der).map_err(InspectError::invalid_pem)?;
         certificates.push(describe_certificate(&certificate, written)?);
     }
@@ -112,13 +114,18 @@ fn add_extension(certificate: &mut Certificate, extension: &ParsedExtension<'_>)
             let names = alternatives.general_names.iter().filter_map(describe_name);
             certificate.alt_names.extend(names);
         }
-        ParsedExtension::SubjectKeyIdentifier(id) => certificate.key_id = Some(fingerprint(id.0)),
+        ParsedExtension::SubjectKeyIdentifier(id) => {
+            certificate.key_id = Some(fingerprint_key_id(id));
+        }
         ParsedExtension::AuthorityKeyIdentifier(authority) => {
-            let id = authority.key_identifier.as_ref();
-            certificate.issuer_key_id = id.map(|id| fingerprint(id.0));
+            certificate.issuer_key_id = authority.key_identifier.as_ref().map(fingerprint_key_id);
         }
         _ => {}
     }
+}
+
+fn fingerprint_key_id(KeyIdentifier(bytes): &KeyIdentifier<'_>) -> String {
+    fingerprint(bytes)
 }
 
 fn add_usage_if(is_allowed: bool, usage: &str, certificate: &mut Certificate) {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use tokio::process::Command;
 
-use crate::agent::etcd_log::{POD_LOGS_DIR, file_name, list_dir};
+use crate::agent::etcd_log::{POD_LOGS_DIR, list_container_logs};
 use crate::event::failure::{ComponentFacts, ProcessState, Program};
 use crate::event::{Collected, NotCollected};
 use crate::sys::fold::{FoldedLine, FoldedLog};
@@ -52,13 +52,10 @@ pub(super) async fn inspect_components(since: Timestamp) -> BTreeMap<Program, Co
 /// Collects the kubelet's state, and what it has written to the systemd journal since the given time.
 async fn inspect_kubelet(since: Timestamp) -> ComponentFacts {
     let since_flag = format!("--since=@{}", since.as_second());
-    let journal = run_for_output(&[
+    let journal = run_for_output(
         "journalctl",
-        "--unit=kubelet",
-        "--output=cat",
-        "--quiet",
-        &since_flag,
-    ])
+        &["--unit=kubelet", "--output=cat", "--quiet", &since_flag],
+    )
     .await;
 
     ComponentFacts {
@@ -74,12 +71,10 @@ async fn kubelet_state() -> Collected<ProcessState> {
         return Ok(state);
     }
 
-    let unit = run_for_output(&[
+    let unit = run_for_output(
         "systemctl",
-        "show",
-        "kubelet",
-        "--property=ActiveState,ExecMainStatus",
-    ])
+        &["show", "kubelet", "--property=ActiveState,ExecMainStatus"],
+    )
     .await?;
     if unit.contains("ActiveState=inactive") {
         return Ok(ProcessState::NotStarted);
@@ -109,21 +104,31 @@ async fn container_state(program: Program) -> Collected<ProcessState> {
     }
 
     let name_flag = format!("--name=^{}$", program.as_str());
-    let ps_output =
-        run_for_output(&["crictl", "ps", "--all", "--latest", "--quiet", &name_flag]).await?;
+    let ps_output = run_for_output(
+        "crictl",
+        &["ps", "--all", "--latest", "--quiet", &name_flag],
+    )
+    .await?;
     let container_id = ps_output.trim();
     if container_id.is_empty() {
         return Ok(ProcessState::NotStarted);
     }
 
+    read_exit_state(container_id).await
+}
+
+/// Asks `crictl` how a container that has no process has exited. In any other state, it counts as not started.
+async fn read_exit_state(container_id: &str) -> Collected<ProcessState> {
     let template_flag = "--template={{.status.state}} {{.status.exitCode}}";
-    let status = run_for_output(&[
+    let status = run_for_output(
         "crictl",
-        "inspect",
-        "--output=go-template",
-        template_flag,
-        container_id,
-    ])
+        &[
+            "inspect",
+            "--output=go-template",
+            template_flag,
+            container_id,
+        ],
+    )
     .await?;
 
     match status.trim().strip_prefix("CONTAINER_EXITED ") {
@@ -157,36 +162,42 @@ pub(super) fn find_process_state(name: &str) -> Option<ProcessState> {
 /// Reads the lines that the containers of a static pod have logged since the given time, sorted by time. The kubelet
 /// keeps only the logs of the last two containers.
 fn read_pod_logs(program: Program, since: Timestamp) -> io::Result<Vec<String>> {
-    let pod_prefix = format!("kube-system_{}-", program.as_str());
-    let mut pods = list_dir(Path::new(POD_LOGS_DIR));
-    pods.retain(|pod| file_name(pod).starts_with(&pod_prefix));
-
-    let log_files = pods
-        .iter()
-        .flat_map(|pod| list_dir(&pod.join(program.as_str())));
-
     let mut lines = Vec::new();
-    for path in log_files {
-        let reader = BufReader::new(fs::File::open(path)?);
-        for line in reader.lines().map_while(Result::ok) {
-            if let Some((time, text)) = split_container_line(&line)
-                && time >= since
-            {
-                lines.push((time, text.to_owned()));
-            }
-        }
+    for path in list_container_logs(Path::new(POD_LOGS_DIR), program.as_str()) {
+        lines.extend(read_container_log(&path, since)?);
     }
 
-    lines.sort_by_key(|(time, _)| *time);
-    Ok(lines.into_iter().map(|(_, text)| text).collect())
+    lines.sort_by_key(|line| line.time);
+    Ok(lines.into_iter().map(|line| line.text).collect())
 }
 
-/// Splits a line of a container's log into its time and its text. containerd writes each line as `TIME stderr F TEXT`.
-fn split_container_line(line: &str) -> Option<(Timestamp, &str)> {
-    let (time, rest) = line.split_once(' ')?;
-    let (_stream, rest) = rest.split_once(' ')?;
-    let (_tag, text) = rest.split_once(' ')?;
-    Some((time.parse().ok()?, text))
+/// Reads the lines that a container has logged since the given time, up to the first line that cannot be read.
+fn read_container_log(path: &Path, since: Timestamp) -> io::Result<Vec<ContainerLine>> {
+    let reader = BufReader::new(fs::File::open(path)?);
+    let lines = reader
+        .lines()
+        .map_while(Result::ok)
+        .filter_map(|line| ContainerLine::parse(&line))
+        .filter(|line| line.time >= since);
+    Ok(lines.collect())
+}
+
+struct ContainerLine {
+    time: Timestamp,
+    text: String,
+}
+
+impl ContainerLine {
+    /// Parses a line of a container's log, which containerd writes as `TIME stderr F TEXT`.
+    fn parse(line: &str) -> Option<Self> {
+        let (time, rest) = line.split_once(' ')?;
+        let (_stream, rest) = rest.split_once(' ')?;
+        let (_tag, text) = rest.split_once(' ')?;
+        Some(Self {
+            time: time.parse().ok()?,
+            text: text.to_owned(),
+        })
+    }
 }
 
 /// Condenses a log: drops unimportant lines, shortens long ones, merges repetitions, and keeps the last [`MAX_LINES`].
@@ -208,7 +219,8 @@ fn shorten(line: &str) -> &str {
     }
 
     let start = &line[..line.floor_char_boundary(MAX_LINE_BYTES)];
-    start.rsplit_once([' ', ',']).map_or("", |(words, _)| words)
+    let end_of_last_word = start.rfind([' ', ',']).unwrap_or(0);
+    &start[..end_of_last_word]
 }
 
 /// Returns whether a log line may help to explain a failure. Indented lines (stack traces and help texts) do not, and
@@ -228,18 +240,15 @@ fn is_worth_keeping(line: &str) -> bool {
 }
 
 /// Runs a command and returns its standard output. Fails if the command fails or takes longer than [`COMMAND_TIMEOUT`].
-async fn run_for_output(argv: &[&str]) -> Collected<String> {
-    let program = argv[0];
+async fn run_for_output(program: &str, args: &[&str]) -> Collected<String> {
     let mut command = Command::new(program);
-    command
-        .args(&argv[1..])
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
+    command.args(args).stdin(Stdio::null()).kill_on_drop(true);
 
-    let output = timeout(COMMAND_TIMEOUT, command.output())
-        .await
-        .map_err(|_| NotCollected(format!("{program} did not end in time")))?
-        .map_err(|error| NotCollected(format!("{program}: {error}")))?;
+    let output = match timeout(COMMAND_TIMEOUT, command.output()).await {
+        Ok(Ok(output)) => output,
+        Ok(Err(error)) => return Err(NotCollected(format!("{program}: {error}"))),
+        Err(_elapsed) => return Err(NotCollected(format!("{program} did not end in time"))),
+    };
 
     if !output.status.success() {
         let errors = String::from_utf8_lossy(&output.stderr);

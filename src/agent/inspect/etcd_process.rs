@@ -10,6 +10,7 @@ use procfs::net::TcpState;
 use procfs::process::{FDTarget, MountInfo, MountInfos, Process};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use super::InspectError;
@@ -44,19 +45,8 @@ impl EtcdProcess {
         let MountInfos(node_mounts) = Process::myself()?.mountinfo()?;
 
         let open_files = self.open_files()?;
-        let database = open_files.iter().find(|path| path.ends_with("snap/db"));
-        let log = open_files
-            .iter()
-            .find(|path| path.extension().is_some_and(|extension| extension == "wal"));
-
-        let mut storage = Vec::new();
-        for path in [database, log] {
-            let file = path
-                .and_then(|path| locate_file(path, &container_mounts, &node_mounts))
-                .ok_or_else(|| InspectError::missing("an open database or log of etcd"))?;
-            storage.push(file);
-        }
-        Ok(storage)
+        locate_database_and_log(&open_files, &container_mounts, &node_mounts)
+            .ok_or_else(|| InspectError::missing("an open database or log of etcd"))
     }
 
     /// Tests on each socket on which etcd listens whether it serves a client that has no certificate.
@@ -77,7 +67,7 @@ impl EtcdProcess {
     fn listening_addresses(&self) -> Result<BTreeSet<SocketAddr>, InspectError> {
         let inodes = self.socket_inodes()?;
         let mut sockets = self.process.tcp()?;
-        // a kernel without IPv6 has no such table
+        // A kernel without IPv6 has no such table.
         sockets.extend(self.process.tcp6().unwrap_or_default());
 
         let listening = sockets
@@ -112,6 +102,25 @@ impl EtcdProcess {
     }
 }
 
+/// Describes where etcd's database and write-ahead log are stored. `None` unless both are among the `open_files` and
+/// can be located.
+fn locate_database_and_log(
+    open_files: &[PathBuf],
+    container_mounts: &[MountInfo],
+    node_mounts: &[MountInfo],
+) -> Option<Vec<StoredFile>> {
+    let database = open_files.iter().find(|path| path.ends_with("snap/db"))?;
+    let log = open_files.iter().find(|path| is_write_ahead_log(path))?;
+    Some(vec![
+        locate_file(database, container_mounts, node_mounts)?,
+        locate_file(log, container_mounts, node_mounts)?,
+    ])
+}
+
+fn is_write_ahead_log(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "wal")
+}
+
 /// Describes where a file in etcd's container is stored: on which kind of file system, and, if it is in a volume, under which path
 /// on the node. `None` if no mount contains it.
 fn locate_file(
@@ -119,13 +128,7 @@ fn locate_file(
     container_mounts: &[MountInfo],
     node_mounts: &[MountInfo],
 ) -> Option<StoredFile> {
-    // The mount with the longest matching path holds the file. If several have the same path, the last one hides the
-    // others, and `max_by_key` returns the last.
-    let mount = container_mounts
-        .iter()
-        .filter(|mount| path.starts_with(&mount.mount_point))
-        .max_by_key(|mount| mount.mount_point.as_os_str().len())?;
-
+    let mount = find_mount_of(path, container_mounts)?;
     let is_volume = mount.mount_point != Path::new("/");
     let node_path = if is_volume {
         find_on_node(path, mount, node_mounts)
@@ -138,6 +141,15 @@ fn locate_file(
         node_path: node_path.map(|path| path.display().to_string()),
         file_system: mount.fs_type.clone(),
     })
+}
+
+/// Finds the mount that holds a file: the one with the longest matching path. If several have the same path, the last
+/// hides the others, and `max_by_key` returns the last.
+fn find_mount_of<'a>(path: &Path, mounts: &'a [MountInfo]) -> Option<&'a MountInfo> {
+    mounts
+        .iter()
+        .filter(|mount| path.starts_with(&mount.mount_point))
+        .max_by_key(|mount| mount.mount_point.as_os_str().len())
 }
 
 /// Translates the `path` of a file in a container, where it is below the mount `volume`, into its path on the node. `None` if the
@@ -171,13 +183,7 @@ fn replace_prefix(path: &Path, old_prefix: &Path, new_prefix: &Path) -> Option<P
 /// Tests whether etcd serves a client without a certificate on one of its sockets, over HTTP and over HTTPS. The connections come
 /// from [`PROBE_SOURCE`], so that their refusals can be recognised in etcd's log.
 async fn probe_listener(address: SocketAddr) -> Result<Listener, InspectError> {
-    // A socket that listens on all addresses is reached through localhost.
-    let ip = if address.ip().is_unspecified() {
-        IpAddr::V4(Ipv4Addr::LOCALHOST)
-    } else {
-        address.ip().to_canonical()
-    };
-    let target = SocketAddr::new(ip, address.port());
+    let target = reachable_address(address);
     let mut served_schemes = Vec::new();
 
     let http_stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
@@ -185,11 +191,8 @@ async fn probe_listener(address: SocketAddr) -> Result<Listener, InspectError> {
         served_schemes.push("http");
     }
 
-    let connector = TlsConnector::from(Arc::new(tls::anonymous_client()));
-    let tcp_stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
-    if let Ok(https_stream) = connector.connect(ServerName::from(ip), tcp_stream).await
-        && is_served(https_stream, target).await
-    {
+    let https_stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
+    if is_served_over_tls(https_stream, target).await {
         served_schemes.push("https");
     }
 
@@ -197,6 +200,28 @@ async fn probe_listener(address: SocketAddr) -> Result<Listener, InspectError> {
         address,
         served_anonymously: served_schemes.into_iter().map(str::to_owned).collect(),
     })
+}
+
+/// The address at which a listening socket is reached. For a socket that listens on all addresses, that is localhost.
+fn reachable_address(listener: SocketAddr) -> SocketAddr {
+    let ip = if listener.ip().is_unspecified() {
+        IpAddr::V4(Ipv4Addr::LOCALHOST)
+    } else {
+        listener.ip().to_canonical()
+    };
+    SocketAddr::new(ip, listener.port())
+}
+
+/// Whether etcd serves a request over this connection after a TLS handshake without a client certificate.
+async fn is_served_over_tls(stream: TcpStream, target: SocketAddr) -> bool {
+    let connector = TlsConnector::from(Arc::new(tls::anonymous_client()));
+    match connector
+        .connect(ServerName::from(target.ip()), stream)
+        .await
+    {
+        Ok(tls_stream) => is_served(tls_stream, target).await,
+        Err(_) => false,
+    }
 }
 
 /// Whether etcd answers a request over this connection with 200. A successful handshake proves nothing: with TLS 1.3, a client

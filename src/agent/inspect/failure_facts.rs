@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use nix::ifaddrs::InterfaceAddress;
 
 use super::component_logs::{find_process_state, inspect_components};
 use super::kubeadm_files::{read_kubeadm_files, written_at};
-use super::probe_connection::connect_directly;
+use super::probe_connection::{ANY_SOURCE, connect_directly};
 use crate::agent::etcd::EtcdAccess;
 use crate::agent::etcd_calls::{READ_TIMEOUT, create_client};
 use crate::agent::node_layout::NodeLayout;
@@ -75,8 +76,7 @@ async fn connect(host: &str, port: u16) -> ConnectionResult {
         return ConnectionResult::UnknownName;
     };
 
-    let any_source_address = None;
-    let attempt = connect_directly(SocketAddr::new(address, port), any_source_address);
+    let attempt = connect_directly(SocketAddr::new(address, port), ANY_SOURCE);
     match timeout(CONNECT_TIMEOUT, attempt).await {
         Ok(Ok(_stream)) => ConnectionResult::Open,
         Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => ConnectionResult::Refused,
@@ -91,8 +91,10 @@ async fn find_address(host: &str) -> Option<IpAddr> {
         return Some(address);
     }
 
-    let addresses = timeout(CONNECT_TIMEOUT, resolve(host)).await.ok()?.ok()?;
-    addresses.first().copied()
+    match timeout(CONNECT_TIMEOUT, resolve(host)).await {
+        Ok(Ok(addresses)) => addresses.first().copied(),
+        Ok(Err(_)) | Err(_) => None,
+    }
 }
 
 /// Asks the node's etcd member for its member list and its status. The member answers from its local copy of the list,
@@ -117,15 +119,22 @@ async fn read_members_and_status(
 
 /// Returns the IPv4 and IPv6 addresses of all network interfaces of this node.
 fn interface_addresses() -> Vec<IpAddr> {
-    let interfaces = nix::ifaddrs::getifaddrs().into_iter().flatten();
-    let mut addresses = Vec::new();
+    let Ok(interfaces) = nix::ifaddrs::getifaddrs() else {
+        return Vec::new();
+    };
+    interfaces
+        .filter_map(|interface| ip_address_of(&interface))
+        .collect()
+}
 
-    for address in interfaces.filter_map(|interface| interface.address) {
-        addresses.extend(address.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip())));
-        addresses.extend(address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())));
+/// Returns `None` if the entry has another kind of address, such as a MAC address.
+fn ip_address_of(interface: &InterfaceAddress) -> Option<IpAddr> {
+    let address = interface.address?;
+    if let Some(v4) = address.as_sockaddr_in() {
+        return Some(IpAddr::V4(v4.ip()));
     }
-
-    addresses
+    let v6 = address.as_sockaddr_in6()?;
+    Some(IpAddr::V6(v6.ip()))
 }
 
 /// Returns the paths of the files that existed before kubeadm was started. Folders are left out.
@@ -140,16 +149,19 @@ fn older_kubeadm_files(files: &BTreeMap<String, InspectedFile>) -> Vec<String> {
 /// Returns the paths of the entries in `folder` that were written before `time`. The list is empty if the folder cannot
 /// be read.
 fn list_entries_older_than(folder: &str, time: Timestamp) -> Vec<String> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let Ok(entries) = fs::read_dir(folder) else {
+        return Vec::new();
+    };
 
-    entries
-        .filter(|entry| {
-            entry
-                .metadata()
-                .is_ok_and(|metadata| is_older(written_at(&metadata), time))
-        })
-        .map(|entry| entry.path().display().to_string())
-        .collect()
+    let mut paths = Vec::new();
+    for entry in entries.flatten() {
+        if let Ok(metadata) = entry.metadata()
+            && is_older(written_at(&metadata), time)
+        {
+            paths.push(entry.path().display().to_string());
+        }
+    }
+    paths
 }
 
 /// Returns whether `written` is known to be before `time`. The Unix epoch stands for an unknown time, since some file

@@ -67,24 +67,28 @@ fn list_kubeadm_paths(layout: &NodeLayout) -> Result<Vec<String>, InspectError> 
     Ok(paths)
 }
 
-/// Describes a file or a folder; `None` if it does not exist. It counts as new if it was written at or after `kubeadm_start`.
-/// Content that cannot be parsed is no error, but is described as invalid.
+/// Describes a file or a folder; `None` if it does not exist. It counts as new if it was written at or after
+/// `kubeadm_start`.
 pub(super) fn read_entry(
     path: &str,
     kubeadm_start: Timestamp,
 ) -> Result<Option<InspectedFile>, InspectError> {
     let metadata = match fs::metadata(path) {
+        Ok(metadata) => metadata,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        result => result.map_err(InspectError::reading(path))?,
+        Err(source) => {
+            return Err(InspectError::Read {
+                path: path.into(),
+                source,
+            });
+        }
     };
     let written = written_at(&metadata);
 
     let content = if metadata.is_dir() {
         FileContent::Folder
     } else {
-        let bytes = fs::read(path).map_err(InspectError::reading(path))?;
-        parse_content(path, &bytes, written)
-            .unwrap_or_else(|error| FileContent::Invalid(first_line(&error)))
+        read_content(path, written)?
     };
 
     Ok(Some(InspectedFile {
@@ -95,18 +99,37 @@ pub(super) fn read_entry(
     }))
 }
 
+/// Reads and parses a file that was last changed at `written`. Content that cannot be parsed is described as invalid.
+fn read_content(path: &str, written: Timestamp) -> Result<FileContent, InspectError> {
+    let bytes = fs::read(path).map_err(InspectError::reading(path))?;
+    match parse_content(path, &bytes, written) {
+        Ok(content) => Ok(content),
+        Err(error) => Ok(FileContent::Invalid(first_line(&error))),
+    }
+}
+
 /// Lists the entries of the folder that is at `default_path` in kubeadm's default configuration. The returned paths
 /// also begin with `default_path`, even if the node's `layout` has moved the folder. The list is empty if the folder
 /// does not exist.
 fn list_folder(default_path: &str, layout: &NodeLayout) -> Result<Vec<String>, InspectError> {
     let folder = layout.locate(default_path);
     let entries = match fs::read_dir(&folder) {
+        Ok(entries) => entries,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        result => result.map_err(InspectError::reading(&folder))?,
+        Err(source) => {
+            return Err(InspectError::Read {
+                path: folder.into(),
+                source,
+            });
+        }
     };
-    entries
-        .map(|entry| Ok(format!("{default_path}/{}", entry?.file_name().display())))
-        .collect()
+
+    let mut paths = Vec::new();
+    for entry in entries {
+        let name = entry?.file_name();
+        paths.push(format!("{default_path}/{}", name.display()));
+    }
+    Ok(paths)
 }
 
 /// Returns when a file was last changed, or when a folder was created. Returns the Unix epoch if the file system does
@@ -117,9 +140,10 @@ pub(super) fn written_at(metadata: &Metadata) -> Timestamp {
     } else {
         metadata.modified()
     };
-    time.ok()
-        .and_then(|time| Timestamp::try_from(time).ok())
-        .unwrap_or_default()
+    match time {
+        Ok(time) => Timestamp::try_from(time).unwrap_or(Timestamp::UNIX_EPOCH),
+        Err(_) => Timestamp::UNIX_EPOCH,
+    }
 }
 
 /// Parses a file that kubeadm has written, in the format that its name indicates. Of a key, only a fingerprint is kept. The

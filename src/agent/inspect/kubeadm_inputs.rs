@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 use tokio::process::Command;
 
 use super::InspectError;
@@ -42,10 +42,10 @@ impl NodeConfig {
     /// The name of the Node object, chosen as kubeadm does: the kubelet's `hostname-override`, or else `nodeRegistration.name`, in
     /// lower case. `None` if the configuration leaves it to the host name.
     pub(super) fn name(&self) -> Option<String> {
-        let name = self
-            .kubelet_args()
-            .remove("hostname-override")
-            .or_else(|| as_string(&self.node["nodeRegistration"]["name"]))?;
+        let name = match self.kubelet_args().remove("hostname-override") {
+            Some(overriding_name) => overriding_name,
+            None => as_string(&self.node["nodeRegistration"]["name"])?,
+        };
         if name.is_empty() {
             return None;
         }
@@ -54,24 +54,31 @@ impl NodeConfig {
 
     /// The settings of this node in its `InitConfiguration` or `JoinConfiguration` that the invariants compare with the result.
     pub(super) fn settings(&self) -> NodeSettings {
-        let registration = &self.node["nodeRegistration"];
-        // A `JoinConfiguration` has the endpoint below `controlPlane`, an `InitConfiguration` at the top.
-        let endpoint_parent = self.node.get("controlPlane").unwrap_or(&self.node);
-        let endpoint = &endpoint_parent["localAPIEndpoint"];
-        // An empty list means no taints, but without a list, kubeadm sets its default taint.
-        let taints = registration
-            .get("taints")
-            .filter(|taints| taints.is_array());
-        let skipped_phases = self.node["skipPhases"].as_array().into_iter().flatten();
-
         NodeSettings {
-            advertise_address: as_string(&endpoint["advertiseAddress"]),
-            cri_socket: as_string(&registration["criSocket"]),
-            taints: taints.map(describe_taints),
+            advertise_address: as_string(&self.local_api_endpoint()["advertiseAddress"]),
+            cri_socket: as_string(&self.node["nodeRegistration"]["criSocket"]),
+            taints: self.taint_list().map(describe_taints),
             kubelet_args: self.kubelet_args(),
-            skipped_phases: skipped_phases.filter_map(as_string).collect(),
+            skipped_phases: self.skipped_phases().collect(),
             health_check_timeout: self.health_check_timeout(),
         }
+    }
+
+    /// A `JoinConfiguration` has this setting below `controlPlane`, an `InitConfiguration` at the top.
+    fn local_api_endpoint(&self) -> &Value {
+        let parent = self.node.get("controlPlane").unwrap_or(&self.node);
+        &parent["localAPIEndpoint"]
+    }
+
+    /// An empty list means no taints, but without a list, kubeadm sets its default taint.
+    fn taint_list(&self) -> Option<&Value> {
+        let taints = &self.node["nodeRegistration"]["taints"];
+        taints.is_array().then_some(taints)
+    }
+
+    fn skipped_phases(&self) -> impl Iterator<Item = String> {
+        let phases = self.node["skipPhases"].as_array().into_iter().flatten();
+        phases.filter_map(as_string)
     }
 
     /// How long kubeadm waits for the control plane's components, if that is configured. It is a setting of the node in v1beta4,
@@ -81,17 +88,11 @@ impl NodeConfig {
             .or_else(|| as_string(&self.cluster["apiServer"]["timeoutForControlPlane"]))
     }
 
-    /// The `kubeletExtraArgs` by name. They are a map in v1beta3, and a list of names and values in v1beta4.
+    /// The `kubeletExtraArgs` by name. Entries whose name or value is not a string are left out.
     fn kubelet_args(&self) -> BTreeMap<String, String> {
         match &self.node["nodeRegistration"]["kubeletExtraArgs"] {
-            Value::Object(args) => args
-                .iter()
-                .filter_map(|(name, value)| Some((name.clone(), as_string(value)?)))
-                .collect(),
-            Value::Array(args) => args
-                .iter()
-                .filter_map(|arg| Some((as_string(&arg["name"])?, as_string(&arg["value"])?)))
-                .collect(),
+            Value::Object(map) => parse_v1beta3_args(map),
+            Value::Array(list) => parse_v1beta4_args(list),
             _ => BTreeMap::new(),
         }
     }
@@ -109,6 +110,30 @@ impl NodeConfig {
         patches.sort_by(|left, right| left.file.cmp(&right.file));
         Ok(patches)
     }
+}
+
+/// Parses arguments of the form `{node-ip: 10.0.0.1}`.
+fn parse_v1beta3_args(map: &Map<String, Value>) -> BTreeMap<String, String> {
+    let mut args = BTreeMap::new();
+    for (name, value) in map {
+        if let Some(value) = as_string(value) {
+            args.insert(name.clone(), value);
+        }
+    }
+    args
+}
+
+/// Parses arguments of the form `[{name: node-ip, value: 10.0.0.1}]`.
+fn parse_v1beta4_args(list: &[Value]) -> BTreeMap<String, String> {
+    let mut args = BTreeMap::new();
+    for arg in list {
+        if let Some(name) = as_string(&arg["name"])
+            && let Some(value) = as_string(&arg["value"])
+        {
+            args.insert(name, value);
+        }
+    }
+    args
 }
 
 fn find_document(documents: &[Value], kind: &str) -> Option<Value> {
@@ -145,11 +170,13 @@ fn patch_kind(file_name: &str) -> Option<PatchKind> {
     let stem = file_name
         .strip_suffix(".yaml")
         .or_else(|| file_name.strip_suffix(".json"))?;
-    Some(match stem.rsplit_once('+') {
-        Some((_, "json")) => PatchKind::Json,
-        Some((_, "merge")) => PatchKind::Merge,
-        _ => PatchKind::Strategic,
-    })
+    if stem.ends_with("+json") {
+        Some(PatchKind::Json)
+    } else if stem.ends_with("+merge") {
+        Some(PatchKind::Merge)
+    } else {
+        Some(PatchKind::Strategic)
+    }
 }
 
 /// Asks the kubeadm that is on the node now for its version, since an upgrade or the workflow may have replaced it. `None` if it

@@ -15,6 +15,9 @@ use crate::sys::wait::timeout;
 /// Timeout of one attempt to connect and get an answer.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// For [`connect_directly`]: the kernel chooses the address from which the connection comes.
+pub(super) const ANY_SOURCE: Option<Ipv4Addr> = None;
+
 /// Connects to `target`, bypassing joinder's proxy between kubeadm and etcd. If `source` is given and `target` is an IPv4 address,
 /// the connection comes from that address.
 pub(super) async fn connect_directly(
@@ -26,13 +29,7 @@ pub(super) async fn connect_directly(
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
 
-    // The rule that redirects to the proxy skips sockets with this mark. A missing permission is no error, because a process
-    // that may not set marks cannot have installed that rule either.
-    if let Err(error) = SockRef::from(&socket).set_mark(BYPASS_MARK)
-        && error.kind() != io::ErrorKind::PermissionDenied
-    {
-        return Err(error);
-    }
+    exempt_from_proxy(&socket)?;
     if let Some(source) = source
         && target.is_ipv4()
     {
@@ -45,14 +42,24 @@ pub(super) async fn connect_directly(
     Ok(stream)
 }
 
+/// Marks a socket so that the rule that redirects to the proxy skips it.
+fn exempt_from_proxy(socket: &TcpSocket) -> io::Result<()> {
+    match SockRef::from(socket).set_mark(BYPASS_MARK) {
+        // A process that may not set marks cannot have installed that rule either.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        result => result,
+    }
+}
+
 /// Awaits a probe, and fails with an error that names `target` if it takes longer than [`PROBE_TIMEOUT`].
 pub(super) async fn with_probe_timeout<T>(
     target: impl Display,
     probe: impl Future<Output = Result<T, InspectError>>,
 ) -> Result<T, InspectError> {
-    timeout(PROBE_TIMEOUT, probe)
-        .await
-        .map_err(|_| InspectError::ProbeTimeout {
+    match timeout(PROBE_TIMEOUT, probe).await {
+        Ok(result) => result,
+        Err(_elapsed) => Err(InspectError::ProbeTimeout {
             target: target.to_string(),
-        })?
+        }),
+    }
 }

@@ -63,25 +63,24 @@ async fn read_register(member: &MemberConnection, key: String, node: &str) -> Cl
     }
 }
 
-/// Summarises keys of the form `FOLDER/NUMBER`: for each `FOLDER/`, the first and last number of each range of consecutive numbers.
-/// Other keys are ignored.
+/// Summarises numbered keys by folder: `a/1, a/2, a/3, b/7` gives `{"a/": [(1, 3)], "b/": [(7, 7)]}`. Other keys are
+/// ignored.
 fn group_into_ranges<'a>(keys: impl Iterator<Item = &'a str>) -> BTreeMap<String, Vec<(u64, u64)>> {
-    let mut numbers_by_prefix: BTreeMap<String, Vec<u64>> = BTreeMap::new();
-    for key in keys {
-        if let Some((folder, name)) = key.rsplit_once('/')
-            && let Ok(number) = name.parse()
-        {
-            numbers_by_prefix
-                .entry(format!("{folder}/"))
-                .or_default()
-                .push(number);
-        }
+    let mut numbers_by_folder: BTreeMap<String, Vec<u64>> = BTreeMap::new();
+    for (folder, number) in keys.filter_map(split_numbered_key) {
+        numbers_by_folder.entry(folder).or_default().push(number);
     }
 
-    numbers_by_prefix
+    numbers_by_folder
         .into_iter()
-        .map(|(prefix, numbers)| (prefix, consecutive_ranges(numbers)))
+        .map(|(folder, numbers)| (folder, consecutive_ranges(numbers)))
         .collect()
+}
+
+/// Splits `own/a/7` into `own/a/` and 7.
+fn split_numbered_key(key: &str) -> Option<(String, u64)> {
+    let (folder, name) = key.rsplit_once('/')?;
+    Some((format!("{folder}/"), name.parse().ok()?))
 }
 
 /// Sorts numbers, and returns the first and last of each range without gaps: `1, 2, 3, 7` gives `(1, 3), (7, 7)`.

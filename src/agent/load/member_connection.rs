@@ -118,12 +118,7 @@ impl MemberConnection {
             return Ok(current.clone());
         }
 
-        // The files are read again for each connection, because the CA may have been replaced.
-        let access = self.access.on_this_node();
-        check_port(&access.address).await?;
-        let credentials = Credentials::load(&access)?;
-        let client = EtcdClient::new(&access.address, &credentials, CALL_TIMEOUT).await?;
-
+        let client = self.open_client().await?;
         state.opened_count += 1;
         let connection = NumberedClient {
             client,
@@ -131,6 +126,14 @@ impl MemberConnection {
         };
         state.current = Some(connection.clone());
         Ok(connection)
+    }
+
+    async fn open_client(&self) -> Result<EtcdClient, MemberError> {
+        // The files are read again for each connection, because the CA may have been replaced.
+        let access = self.access.on_this_node();
+        check_port(&access.address).await?;
+        let credentials = Credentials::load(&access)?;
+        Ok(EtcdClient::new(&access.address, &credentials, CALL_TIMEOUT).await?)
     }
 
     /// Forgets the connection on which a call has failed, unless another call has replaced it already.

@@ -28,37 +28,60 @@ pub(in crate::agent) async fn run_client(load: &LoadSpec, responder: &Responder)
     let mut ticks = interval(load.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
-    let mut open_calls = JoinSet::new();
+    let mut open_calls = OpenCalls::new();
     let mut call_number = load.first_number;
-    let mut last_start = Instant::now();
     loop {
         ticks.tick().await;
-        // Remove the calls that have ended, so that only open ones are counted.
-        while open_calls.try_join_next().is_some() {}
-        if !may_start_call(open_calls.len(), last_start.elapsed()) {
-            continue;
+        open_calls.remove_ended();
+        if open_calls.has_room() {
+            open_calls.start(call_and_report(
+                caller.clone(),
+                call_number,
+                responder.clone(),
+            ));
+            call_number += 1;
         }
-
-        last_start = Instant::now();
-        let caller = caller.clone();
-        let responder = responder.clone();
-        open_calls.spawn(async move {
-            let call = caller.call(call_number).await;
-            responder.send(CallResult::ClientCall { call });
-        });
-        call_number += 1;
     }
 }
 
-/// Whether another call may start while `open_calls` have not ended. Their number is limited. Close to the limit, calls start at a
-/// slower rate, so that there are still new ones when all others hang.
-fn may_start_call(open_calls: usize, since_last_start: Duration) -> bool {
-    let max_open_calls = usize::try_from(MAX_CALLS_IN_FLIGHT).unwrap_or(usize::MAX);
-    let free_slots = max_open_calls.saturating_sub(open_calls);
-    match free_slots {
-        0 => false,
-        1..=RESERVED_SLOTS => since_last_start >= RESERVED_SLOT_INTERVAL,
-        _ => true,
+async fn call_and_report(caller: Arc<Caller>, call_number: u64, responder: Responder) {
+    let call = caller.call(call_number).await;
+    responder.send(CallResult::ClientCall { call });
+}
+
+/// The calls that a client has started.
+struct OpenCalls {
+    tasks: JoinSet<()>,
+    last_start: Instant,
+}
+
+impl OpenCalls {
+    fn new() -> Self {
+        Self {
+            tasks: JoinSet::new(),
+            last_start: Instant::now(),
+        }
+    }
+
+    fn remove_ended(&mut self) {
+        while self.tasks.try_join_next().is_some() {}
+    }
+
+    /// Whether another call may start. The number of open calls is limited. Close to the limit, calls start at a slower
+    /// rate, so that there are still new calls when all others hang.
+    fn has_room(&self) -> bool {
+        let max_open_calls = usize::try_from(MAX_CALLS_IN_FLIGHT).unwrap_or(usize::MAX);
+        let free_slots = max_open_calls.saturating_sub(self.tasks.len());
+        match free_slots {
+            0 => false,
+            1..=RESERVED_SLOTS => self.last_start.elapsed() >= RESERVED_SLOT_INTERVAL,
+            _ => true,
+        }
+    }
+
+    fn start(&mut self, call: impl Future<Output = ()> + Send + 'static) {
+        self.last_start = Instant::now();
+        self.tasks.spawn(call);
     }
 }
 

@@ -44,15 +44,16 @@ pub(in crate::agent) fn parse_key(pem: &[u8]) -> Result<KeyPair, KeyError> {
         PrivateKeyDer::Pkcs1(key) => {
             KeyPair::try_from(&to_pkcs8(RSA_ALGORITHM, key.secret_pkcs1_der()))
         }
-        PrivateKeyDer::Sec1(key) => {
-            // The curve is not read from the key. Instead, both curves that kubeadm uses are tried.
-            let der = key.secret_sec1_der();
-            KeyPair::try_from(&to_pkcs8(P256_ALGORITHM, der))
-                .or_else(|_| KeyPair::try_from(&to_pkcs8(P384_ALGORITHM, der)))
-        }
+        PrivateKeyDer::Sec1(key) => parse_sec1_key(key.secret_sec1_der()),
         _ => return Err(KeyError::UnknownFormat),
     };
     Ok(key_pair?)
+}
+
+/// Parses an ECDSA key. Its curve is not read from the key; instead, both curves that kubeadm uses are tried.
+fn parse_sec1_key(der: &[u8]) -> Result<KeyPair, rcgen::Error> {
+    KeyPair::try_from(&to_pkcs8(P256_ALGORITHM, der))
+        .or_else(|_| KeyPair::try_from(&to_pkcs8(P384_ALGORITHM, der)))
 }
 
 /// Converts a key to PKCS#8, which is the DER sequence of the version 0, the encoded `algorithm` and the key (RFC 5208, 5).
@@ -64,12 +65,10 @@ fn to_pkcs8(algorithm: &[u8], key: &[u8]) -> PrivatePkcs8KeyDer<'static> {
 
 /// Encodes one DER value: its tag, the length of its content, and the content.
 fn encode_der(tag: u8, content: &[u8]) -> Vec<u8> {
-    [
-        [tag].as_slice(),
-        encode_der_length(content.len()).as_slice(),
-        content,
-    ]
-    .concat()
+    let mut encoded = vec![tag];
+    encoded.extend(encode_der_length(content.len()));
+    encoded.extend(content);
+    encoded
 }
 
 /// Encodes a length in DER. Below 128, it is a single byte. Otherwise the first byte says how many bytes follow, and those hold

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use rustls::pki_types::ServerName;
-use rustls::server::Acceptor;
+use rustls::server::{Accepted, Acceptor};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
@@ -31,44 +31,36 @@ impl ClientHello {
     /// Reads from kubeadm's connection until the first message of its TLS handshake is complete. The bytes are kept, so
     /// that [`Self::put_back`] can replay them.
     pub(super) async fn read(kubeadm: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
-        let mut acceptor = Acceptor::default();
+        let mut parser = Acceptor::default();
         let mut bytes = Vec::new();
         loop {
-            let mut buffer = vec![0; READ_CHUNK_BYTES];
-            let length = kubeadm.read(&mut buffer).await?;
-            if length == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
+            let chunk = read_chunk(kubeadm).await?;
+            bytes.extend(&chunk);
+            if let Some(complete_message) = feed_parser(&mut parser, &chunk)? {
+                return Ok(Self::new(bytes, &complete_message));
             }
+        }
+    }
 
-            let mut unread = &buffer[..length];
-            bytes.extend(unread);
-            while !unread.is_empty() {
-                acceptor.read_tls(&mut unread)?;
-            }
-
-            let accepted = acceptor
-                .accept()
-                .map_err(|(error, _alert)| io::Error::other(error))?;
-            if let Some(accepted) = accepted {
-                let hello = accepted.client_hello();
-                let mut protocols = hello.alpn().into_iter().flatten();
-                return Ok(Self {
-                    bytes,
-                    server_name: hello.server_name().map(str::to_owned),
-                    offers_http2: protocols.any(|protocol| protocol == HTTP2_PROTOCOL),
-                });
-            }
+    fn new(bytes: Vec<u8>, parsed: &Accepted) -> Self {
+        let hello = parsed.client_hello();
+        let mut protocols = hello.alpn().into_iter().flatten();
+        Self {
+            bytes,
+            server_name: hello.server_name().map(str::to_owned),
+            offers_http2: protocols.any(|protocol| protocol == HTTP2_PROTOCOL),
         }
     }
 
     /// Returns the name that kubeadm expects in the server's certificate: the server name that it has sent, or else the
     /// IP address that it has connected to.
     pub(super) fn expected_name(&self, address: SocketAddr) -> ServerName<'static> {
-        let name = self.server_name.clone().map(ServerName::try_from);
-        match name {
-            Some(Ok(name)) => name,
-            _ => address.ip().into(),
+        if let Some(sent_name) = &self.server_name
+            && let Ok(valid_name) = ServerName::try_from(sent_name.clone())
+        {
+            return valid_name;
         }
+        address.ip().into()
     }
 
     /// Wraps kubeadm's connection so that reading from it yields this message again, followed by the rest of the
@@ -80,6 +72,28 @@ impl ClientHello {
         let (reader, writer) = tokio::io::split(kubeadm);
         tokio::io::join(Cursor::new(self.bytes).chain(reader), writer)
     }
+}
+
+/// Reads the next bytes of a connection. Its end is an error.
+async fn read_chunk(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
+    let mut chunk = vec![0; READ_CHUNK_BYTES];
+    let length = stream.read(&mut chunk).await?;
+    if length == 0 {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+    chunk.truncate(length);
+    Ok(chunk)
+}
+
+/// Gives the parser the next bytes of a TLS handshake. Returns the client's first message once that is complete.
+fn feed_parser(parser: &mut Acceptor, chunk: &[u8]) -> io::Result<Option<Accepted>> {
+    let mut unread = chunk;
+    while !unread.is_empty() {
+        parser.read_tls(&mut unread)?;
+    }
+    parser
+        .accept()
+        .map_err(|(error, _alert)| io::Error::other(error))
 }
 
 /// Tells kubeadm that the API server cannot be reached, by sending a fatal TLS alert.
@@ -102,14 +116,16 @@ where
     K: AsyncRead + AsyncWrite + Unpin,
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let kubeadm_tls = TlsAcceptor::from(Arc::new(tls.as_api_server(&name)?))
+    let server_config = tls.as_api_server(&name)?;
+    let kubeadm_tls = TlsAcceptor::from(Arc::new(server_config))
         .accept(kubeadm)
         .await
         .map_err(ConnectionError::KubeadmHandshake)?;
 
-    let (_, session) = kubeadm_tls.get_ref();
+    let (_stream, session) = kubeadm_tls.get_ref();
     let kubeadm_certificate = session.peer_certificates().unwrap_or_default().first();
-    let api_server_tls = TlsConnector::from(Arc::new(tls.as_kubeadm(kubeadm_certificate)?))
+    let client_config = tls.as_kubeadm(kubeadm_certificate)?;
+    let api_server_tls = TlsConnector::from(Arc::new(client_config))
         .connect(name, api_server)
         .await
         .map_err(ConnectionError::ServerHandshake)?;

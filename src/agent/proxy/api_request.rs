@@ -8,8 +8,10 @@ use crate::event::ApiRequest;
 
 /// An object in Kubernetes' protobuf encoding begins with these bytes.
 const PROTOBUF_MAGIC: &[u8] = b"k8s\0";
-/// The fields that lead to an object's name: `raw` of the envelope, `metadata`, and `name`.
-const PROTOBUF_PATH_TO_NAME: [u64; 3] = [2, 1, 1];
+/// The numbers of the nested fields that lead to an object's name: `raw` of the envelope, `metadata`, and `name`.
+const RAW_OBJECT_FIELD: u64 = 2;
+const METADATA_FIELD: u64 = 1;
+const NAME_FIELD: u64 = 1;
 /// The wire type of strings and nested messages.
 const LENGTH_DELIMITED: u64 = 2;
 
@@ -29,7 +31,22 @@ pub(super) fn name_request(method: &Method, uri: &Uri, body: &[u8]) -> ApiReques
     };
 
     let is_collection = name_segments.is_empty();
-    let verb = match *method {
+    let name = if is_collection {
+        find_object_name(body)
+    } else {
+        Some(name_segments.join("/"))
+    };
+
+    ApiRequest {
+        verb: rbac_verb(method, uri, is_collection).to_owned(),
+        resource: (*resource).to_owned(),
+        name,
+    }
+}
+
+/// The verb by which RBAC knows a request. `is_collection` says that the URL does not name a single object.
+fn rbac_verb(method: &Method, uri: &Uri, is_collection: bool) -> &'static str {
+    match *method {
         Method::GET if is_watch(uri) => "watch",
         Method::GET if is_collection => "list",
         Method::POST => "create",
@@ -38,17 +55,6 @@ pub(super) fn name_request(method: &Method, uri: &Uri, body: &[u8]) -> ApiReques
         Method::DELETE if is_collection => "deletecollection",
         Method::DELETE => "delete",
         _ => "get",
-    };
-    let name = if is_collection {
-        find_object_name(body)
-    } else {
-        Some(name_segments.join("/"))
-    };
-
-    ApiRequest {
-        verb: verb.to_owned(),
-        resource: (*resource).to_owned(),
-        name,
     }
 }
 
@@ -75,18 +81,23 @@ fn is_watch(uri: &Uri) -> bool {
 /// Returns the `metadata.name` of the Kubernetes object in a request body, which is protobuf or JSON. Returns `None` if
 /// the body cannot be parsed, or if it leaves it to the API server to generate a name.
 fn find_object_name(body: &[u8]) -> Option<String> {
-    let name = if let Some(envelope) = body.strip_prefix(PROTOBUF_MAGIC) {
-        // Descend through the nested messages, down to the name.
-        let mut field = envelope;
-        for field_number in PROTOBUF_PATH_TO_NAME {
-            field = find_protobuf_field(field, field_number)?;
-        }
-        String::from_utf8_lossy(field).into_owned()
-    } else {
-        let object: Value = serde_json::from_slice(body).ok()?;
-        object["metadata"]["name"].as_str()?.to_owned()
+    let name = match body.strip_prefix(PROTOBUF_MAGIC) {
+        Some(envelope) => find_name_in_protobuf(envelope)?,
+        None => find_name_in_json(body)?,
     };
     (!name.is_empty()).then_some(name)
+}
+
+fn find_name_in_json(body: &[u8]) -> Option<String> {
+    let object: Value = serde_json::from_slice(body).ok()?;
+    object["metadata"]["name"].as_str().map(str::to_owned)
+}
+
+fn find_name_in_protobuf(envelope: &[u8]) -> Option<String> {
+    let object = find_protobuf_field(envelope, RAW_OBJECT_FIELD)?;
+    let metadata = find_protobuf_field(object, METADATA_FIELD)?;
+    let name = find_protobuf_field(metadata, NAME_FIELD)?;
+    Some(String::from_utf8_lossy(name).into_owned())
 }
 
 /// Returns the content of the field with this `number` in a protobuf message.
@@ -95,6 +106,7 @@ fn find_object_name(body: &[u8]) -> Option<String> {
 /// enough here, because no other type comes before the fields that lead to an object's name.
 fn find_protobuf_field(mut message: &[u8], number: u64) -> Option<&[u8]> {
     loop {
+        // A field consists of a tag, a length and the content. The tag's lowest three bits are the type.
         let tag = take_varint(&mut message)?;
         let wire_type = tag & 0b111;
         let field_number = tag >> 3;

@@ -82,17 +82,24 @@ pub(super) async fn send_chunk(
     destination: &mut SendStream<Bytes>,
 ) -> Result<(), Error> {
     while !chunk.is_empty() {
-        destination.reserve_capacity(chunk.len());
-        let capacity = match poll_fn(|context| destination.poll_capacity(context)).await {
-            Some(granted) => granted?,
-            // The stream is closed.
-            None => return Err(Reason::CANCEL.into()),
-        };
-
-        let part = chunk.split_to(capacity.min(chunk.len()));
+        let allowed_bytes = wait_for_capacity(destination, chunk.len()).await?;
+        let part = chunk.split_to(allowed_bytes);
         destination.send_data(part, MORE_FOLLOWS)?;
     }
     Ok(())
+}
+
+/// Waits until HTTP/2's flow control allows more to be sent, and returns how many of the `wanted_bytes` it allows.
+async fn wait_for_capacity(
+    stream: &mut SendStream<Bytes>,
+    wanted_bytes: usize,
+) -> Result<usize, Error> {
+    stream.reserve_capacity(wanted_bytes);
+    let Some(granted) = poll_fn(|context| stream.poll_capacity(context)).await else {
+        // The stream is closed.
+        return Err(Reason::CANCEL.into());
+    };
+    Ok(granted?.min(wanted_bytes))
 }
 
 /// Ends an HTTP/2 stream, with these trailers or else with an empty frame.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::{ClientConfig, ServerConfig};
 use thiserror::Error;
@@ -52,7 +53,7 @@ impl ProxyTls {
     pub(super) fn issue(ca_dir: &Path, member_address: IpAddr) -> Result<Self, CertificateError> {
         let authority = read_authority(ca_dir)?;
 
-        // Go sends no server name when it connects to an address, so each address needs its own certificate
+        // Go sends no server name when it connects to an address, so each address needs its own certificate.
         let member = authority.issue(&CertificateSpec {
             addresses: vec![member_address],
             ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
@@ -74,7 +75,9 @@ pub(super) struct ApiTls {
 
 /// Signing with an RSA key takes milliseconds, which would delay the first call of each connection. Clones share the list.
 #[derive(Clone, Default)]
-pub(super) struct IssuedCertificates(Arc<Mutex<Vec<SignedSpec>>>);
+pub(super) struct IssuedCertificates {
+    cache: Arc<Mutex<Vec<SignedSpec>>>,
+}
 
 struct SignedSpec {
     ca_cert: String,
@@ -83,16 +86,19 @@ struct SignedSpec {
 }
 
 impl SignedSpec {
-    /// Returns whether this cached certificate can be used instead of signing `spec` with `authority`. That is the case
-    /// if it is recent, comes from the same CA, and differs from `spec` only in its period of validity.
-    fn can_be_reused_for(&self, spec: &CertificateSpec, authority: &Authority) -> bool {
-        let with_same_times = CertificateSpec {
+    /// Returns whether this cached certificate can be used instead of signing the `wanted` one with `authority`.
+    fn can_be_reused_for(&self, wanted: &CertificateSpec, authority: &Authority) -> bool {
+        let wanted_with_cached_times = CertificateSpec {
             not_before: self.spec.not_before,
             not_after: self.spec.not_after,
-            ..spec.clone()
+            ..wanted.clone()
         };
-        let is_recent = spec.not_after < self.spec.not_after + MAX_AGE_FOR_REUSE;
-        is_recent && with_same_times == self.spec && self.ca_cert == authority.cert()
+        let differs_only_in_times = wanted_with_cached_times == self.spec;
+        // All certificates have the same lifetime, so the difference between their ends is the age of the cached one.
+        let is_recent = wanted.not_after < self.spec.not_after + MAX_AGE_FOR_REUSE;
+        let has_same_ca = self.ca_cert == authority.cert();
+
+        differs_only_in_times && is_recent && has_same_ca
     }
 }
 
@@ -103,7 +109,7 @@ impl IssuedCertificates {
         authority: &Authority,
         spec: CertificateSpec,
     ) -> Result<IssuedCertificate, PkiError> {
-        let mut cache = lock(&self.0);
+        let mut cache = lock(&self.cache);
         if let Some(signed) = cache
             .iter()
             .find(|signed| signed.can_be_reused_for(&spec, authority))
@@ -145,26 +151,36 @@ impl ApiTls {
         &self,
         name: &ServerName<'_>,
     ) -> Result<ServerConfig, CertificateError> {
-        let issued = self.issued.find_or_issue(
-            &self.authority,
-            CertificateSpec {
-                // the library recognizes an address among the names
-                dns_names: vec![name.to_str().into_owned()],
-                ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
-            },
-        )?;
-        let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes())?;
-
-        let roots = tls::trusted_roots(self.authority.cert().as_bytes())?;
-        let verifier = WebPkiClientVerifier::builder(Arc::new(roots))
-            .allow_unauthenticated()
-            .build()?;
+        let identity = self.server_identity(name)?;
         let mut config = ServerConfig::builder()
-            .with_client_cert_verifier(verifier)
+            .with_client_cert_verifier(self.optional_client_verifier()?)
             .with_single_cert(identity.chain, identity.key)
             .map_err(TlsError::from)?;
         config.alpn_protocols = vec![HTTP2_PROTOCOL.to_vec()];
         Ok(config)
+    }
+
+    /// Returns a certificate from the cluster's CA for the server `name`, together with its key.
+    fn server_identity(&self, name: &ServerName<'_>) -> Result<Identity, CertificateError> {
+        let spec = CertificateSpec {
+            // The name may also be an IP address, which the certificate library recognises.
+            dns_names: vec![name.to_str().into_owned()],
+            ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
+        };
+        let issued = self.issued.find_or_issue(&self.authority, spec)?;
+        Ok(Identity::from_pem(
+            issued.cert.as_bytes(),
+            issued.key.as_bytes(),
+        )?)
+    }
+
+    /// Returns a verifier that accepts clients with a certificate from the cluster's CA, and clients without any.
+    fn optional_client_verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, CertificateError> {
+        let roots = tls::trusted_roots(self.authority.cert().as_bytes())?;
+        let verifier = WebPkiClientVerifier::builder(Arc::new(roots))
+            .allow_unauthenticated()
+            .build()?;
+        Ok(verifier)
     }
 
     /// Returns the TLS settings with which the proxy appears to the API server as kubeadm. If kubeadm has `presented` a
@@ -199,7 +215,7 @@ fn read_authority(ca_dir: &Path) -> Result<Authority, CertificateError> {
 ///
 /// Returns `None` if the certificate cannot be parsed, has no common name, or has more than one organization.
 fn with_same_subject(certificate: &CertificateDer<'_>) -> Option<CertificateSpec> {
-    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
+    let (_trailing_bytes, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let subject = parsed.subject();
     let user = subject.iter_common_name().next()?.as_str().ok()?;
 
@@ -217,7 +233,7 @@ fn with_same_subject(certificate: &CertificateDer<'_>) -> Option<CertificateSpec
 
 fn server_config(issued: &IssuedCertificate) -> Result<ServerConfig, TlsError> {
     let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes())?;
-    // no client authentication: etcd decides who may connect
+    // The proxy does not authenticate its clients, because etcd decides who may connect.
     let mut config = ServerConfig::builder()
         .with_no_client_auth()
         .with_single_cert(identity.chain, identity.key)?;

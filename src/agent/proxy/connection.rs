@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use h2::server::SendResponse;
+use h2::server::{Connection, SendResponse};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 
 use super::proxied_call::{CallContext, CallEnd, ProxyState, handle_call};
-use crate::sys::wait::timeout;
+use crate::sys::wait::{timeout, wait_for_all};
 
 /// After kubeadm's connection has ended, how long to wait for the server's answers to open calls.
 const ORPHANED_CALLS_TIMEOUT: Duration = Duration::from_secs(30);
@@ -51,25 +51,13 @@ where
     };
     let mut calls = OpenCalls::default();
 
-    // Start each new call, until one of the two connections ends.
-    let closed_by = loop {
-        tokio::select! {
-            accepted = kubeadm_connection.accept() => match accepted {
-                Some(Ok((request, respond))) => {
-                    calls.tasks.spawn(handle_call(request, respond, context.clone()));
-                }
-                Some(Err(_)) | None => break ClosedBy::Kubeadm,
-            },
-            Some(ended_call) = calls.tasks.join_next() => {
-                if let Ok(CallEnd::ServerConnectionBroken(stream)) = ended_call {
-                    calls.unanswered_streams.push(stream);
-                    break ClosedBy::Server;
-                }
-            }
-            _ = server_connection_task.join_next() => break ClosedBy::Server,
-        }
-    };
-
+    let closed_by = calls
+        .accept_until_closed(
+            &mut kubeadm_connection,
+            &mut server_connection_task,
+            &context,
+        )
+        .await;
     match closed_by {
         ClosedBy::Server => calls.finish_without_server().await,
         ClosedBy::Kubeadm => {
@@ -90,6 +78,32 @@ struct OpenCalls {
 }
 
 impl OpenCalls {
+    /// Starts a task for each new call of kubeadm, until kubeadm's connection or that to the server ends.
+    async fn accept_until_closed(
+        &mut self,
+        kubeadm_connection: &mut Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
+        server_connection_task: &mut JoinSet<Result<(), h2::Error>>,
+        context: &CallContext,
+    ) -> ClosedBy {
+        loop {
+            tokio::select! {
+                accepted = kubeadm_connection.accept() => {
+                    let Some(Ok((request, respond))) = accepted else {
+                        return ClosedBy::Kubeadm;
+                    };
+                    self.tasks.spawn(handle_call(request, respond, context.clone()));
+                }
+                Some(ended_call) = self.tasks.join_next() => {
+                    if let Ok(CallEnd::ServerConnectionBroken(stream)) = ended_call {
+                        self.unanswered_streams.push(stream);
+                        return ClosedBy::Server;
+                    }
+                }
+                _ = server_connection_task.join_next() => return ClosedBy::Server,
+            }
+        }
+    }
+
     /// After the connection to the server has ended, gives the calls a short time to end and be reported. The streams of those that got
     /// no answer are kept, because dropping one would send kubeadm a reset that the server did not send.
     async fn finish_without_server(&mut self) {
@@ -105,7 +119,6 @@ impl OpenCalls {
 
     /// After kubeadm's connection has ended, waits a limited time for the server's answers, because they show what the server has done.
     async fn finish_without_kubeadm(&mut self) {
-        let all_ended = async { while self.tasks.join_next().await.is_some() {} };
-        let _ = timeout(ORPHANED_CALLS_TIMEOUT, all_ended).await;
+        let _ = timeout(ORPHANED_CALLS_TIMEOUT, wait_for_all(&mut self.tasks)).await;
     }
 }

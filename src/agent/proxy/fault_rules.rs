@@ -116,8 +116,10 @@ impl ActiveFault {
 
     /// Returns whether this fault has not begun to count calls yet, and will begin once the server has executed `call`.
     fn waits_for(&self, call: &CallName) -> bool {
-        let since = self.fault.since.as_ref();
-        !self.has_begun_counting && since.is_some_and(|since| since.selects(call))
+        match &self.fault.since {
+            Some(awaited_call) => !self.has_begun_counting && awaited_call.selects(call),
+            None => false,
+        }
     }
 
     pub(super) fn name(&self) -> &str {
@@ -143,11 +145,13 @@ impl ActiveFault {
 
 /// The faults of the node's proxies. Clones share them.
 #[derive(Clone, Default)]
-pub(in crate::agent) struct FaultRules(Arc<Mutex<Vec<ActiveFault>>>);
+pub(in crate::agent) struct FaultRules {
+    faults: Arc<Mutex<Vec<ActiveFault>>>,
+}
 
 impl FaultRules {
     pub(in crate::agent) fn add(&self, fault: CallFault) {
-        lock(&self.0).push(ActiveFault {
+        lock(&self.faults).push(ActiveFault {
             has_begun_counting: fault.since.is_none(),
             fault,
             matching_calls: 0,
@@ -168,7 +172,7 @@ impl FaultRules {
     /// Ends the faults for which `matches` is true, releases the calls that they hold, and returns those faults.
     fn remove_matching(&self, matches: impl Fn(&CallFault) -> bool) -> Vec<CallFault> {
         let mut removed = Vec::new();
-        for active in lock(&self.0).extract_if(.., |active| matches(&active.fault)) {
+        for active in lock(&self.faults).extract_if(.., |active| matches(&active.fault)) {
             active.removed.cancel();
             removed.push(active.fault);
         }
@@ -176,14 +180,16 @@ impl FaultRules {
     }
 
     /// Returns whether some fault begins to count calls once the server has executed `call`. If so,
-    /// [`Self::note_executed`] must be called before kubeadm gets the answer.
+    /// [`Self::start_counting_after`] must be called before kubeadm gets the answer.
     pub(super) fn would_start_counting(&self, call: &CallName) -> bool {
-        lock(&self.0).iter().any(|active| active.waits_for(call))
+        lock(&self.faults)
+            .iter()
+            .any(|active| active.waits_for(call))
     }
 
     /// Records that the server has executed `call`. The faults that were waiting for such a call begin to count.
-    pub(super) fn note_executed(&self, call: &CallName) {
-        for active in lock(&self.0).iter_mut() {
+    pub(super) fn start_counting_after(&self, call: &CallName) {
+        for active in lock(&self.faults).iter_mut() {
             if active.waits_for(call) {
                 active.has_begun_counting = true;
             }
@@ -192,7 +198,7 @@ impl FaultRules {
 
     /// Whether a fault may hold or drop the answer to such a call.
     pub(super) fn may_change_answer(&self, call: &CallName, endpoint: &str) -> bool {
-        lock(&self.0)
+        lock(&self.faults)
             .iter()
             .any(|active| active.counts_calls_of(call, endpoint, CallStage::Answer))
     }
@@ -209,7 +215,7 @@ impl FaultRules {
         stage: CallStage,
     ) -> Vec<ActiveFault> {
         let mut applying = Vec::new();
-        for active in lock(&self.0).iter_mut() {
+        for active in lock(&self.faults).iter_mut() {
             if !active.counts_calls_of(call, endpoint, stage) {
                 continue;
             }
@@ -273,10 +279,10 @@ mod tests {
                 .len()
         };
 
-        rules.note_executed(&"list pods".into());
+        rules.start_counting_after(&"list pods".into());
         assert_eq!([count(), count()], [0, 0]);
 
-        rules.note_executed(&"get nodes/cp2".into());
+        rules.start_counting_after(&"get nodes/cp2".into());
         assert_eq!([count(), count()], [1, 0]);
     }
 

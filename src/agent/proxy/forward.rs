@@ -40,19 +40,9 @@ impl Outcome {
         }
     }
 
-    /// The outcome of a call that has failed between the proxy and the server: either the server has reset the call's HTTP/2 stream, or the whole
-    /// connection is broken.
-    ///
-    /// kubeadm must see the same as without the proxy. So after a reset, `reset_kubeadm_stream` is called with the server's reason.
-    pub(super) fn from_server_error(
-        error: &Error,
-        reset_kubeadm_stream: impl FnOnce(Reason),
-    ) -> Self {
-        if error.is_reset()
-            && let Some(reason) = error.reason()
-        {
-            reset_kubeadm_stream(reason);
-        }
+    /// The outcome of a call that has failed between the proxy and the server: either the server has reset the call's
+    /// HTTP/2 stream, or the whole connection is broken.
+    fn from_server_error(error: &Error) -> Self {
         Self {
             code: None,
             message: error.to_string(),
@@ -115,24 +105,46 @@ pub(super) async fn forward_streaming(
 ) -> Outcome {
     let (pending_response, send_request_body) = match start_request(request, sender).await {
         Ok(started) => started,
-        Err(error) => {
-            return Outcome::from_server_error(&error, |reason| respond.send_reset(reason));
-        }
+        Err(error) => return pass_on_server_error(&error, respond),
     };
 
     let forward_response = async {
         match pending_response.await {
             Ok(response) => stream_response(server, response, respond).await,
-            Err(error) => Outcome::from_server_error(&error, |reason| respond.send_reset(reason)),
+            Err(error) => pass_on_server_error(&error, respond),
         }
     };
+    run_with_side_task(forward_response, send_request_body).await
+}
 
-    // Both run together. The call is over when the response has ended, so if the request ends first, the response is still awaited.
-    tokio::pin!(forward_response);
+/// Runs two futures together until `main` ends. `side_task` may end earlier, and is dropped if it has not.
+async fn run_with_side_task<T>(
+    main: impl Future<Output = T>,
+    side_task: impl Future<Output = ()>,
+) -> T {
+    tokio::pin!(main);
     tokio::select! {
         biased;
-        outcome = &mut forward_response => outcome,
-        () = send_request_body => forward_response.await,
+        result = &mut main => result,
+        () = side_task => main.await,
+    }
+}
+
+/// Ends a call that has failed between the proxy and the server before kubeadm has got the headers of a response. If
+/// the server has reset the call's stream, kubeadm's stream is reset too.
+pub(super) fn pass_on_server_error(error: &Error, respond: &mut SendResponse<Bytes>) -> Outcome {
+    if let Some(reason) = reset_reason(error) {
+        respond.send_reset(reason);
+    }
+    Outcome::from_server_error(error)
+}
+
+/// The reason with which the server has reset a call's stream. `None` for other errors, such as a broken connection.
+fn reset_reason(error: &Error) -> Option<Reason> {
+    if error.is_reset() {
+        error.reason()
+    } else {
+        None
     }
 }
 
@@ -195,7 +207,11 @@ async fn stream_body(
             read_abandoned_response(from_server, outcome_in_headers).await
         }
         Err(Interruption::ServerFailed(error)) => {
-            Outcome::from_server_error(&error, |reason| to_kubeadm.send_reset(reason))
+            // kubeadm must see the same as without the proxy.
+            if let Some(reason) = reset_reason(&error) {
+                to_kubeadm.send_reset(reason);
+            }
+            Outcome::from_server_error(&error)
         }
     }
 }
@@ -211,31 +227,29 @@ async fn forward_body(
     from_server: &mut RecvStream,
     to_kubeadm: &mut SendStream<Bytes>,
 ) -> Result<Option<HeaderMap>, Interruption> {
-    loop {
-        // kubeadm may reset the stream while the server is silent.
-        let received = tokio::select! {
-            received = from_server.data() => received,
-            _ = poll_fn(|context| to_kubeadm.poll_reset(context)) => {
-                return Err(Interruption::KubeadmGaveUp);
-            }
-        };
-        let chunk = match received {
-            Some(Ok(chunk)) => chunk,
-            Some(Err(error)) => return Err(Interruption::ServerFailed(error)),
-            None => {
-                return from_server
-                    .trailers()
-                    .await
-                    .map_err(Interruption::ServerFailed);
-            }
-        };
-
+    while let Some(chunk) = next_chunk(from_server, to_kubeadm).await? {
         let length = chunk.len();
         if send_chunk(chunk, to_kubeadm).await.is_err() {
             return Err(Interruption::KubeadmGaveUp);
         }
         // This lets the server send as many bytes again.
         let _ = from_server.flow_control().release_capacity(length);
+    }
+
+    from_server
+        .trailers()
+        .await
+        .map_err(Interruption::ServerFailed)
+}
+
+/// Waits for the next chunk of the server's response, or `None` at its end. kubeadm may reset its stream meanwhile.
+async fn next_chunk(
+    from_server: &mut RecvStream,
+    to_kubeadm: &mut SendStream<Bytes>,
+) -> Result<Option<Bytes>, Interruption> {
+    tokio::select! {
+        received = from_server.data() => received.transpose().map_err(Interruption::ServerFailed),
+        _ = poll_fn(|context| to_kubeadm.poll_reset(context)) => Err(Interruption::KubeadmGaveUp),
     }
 }
 

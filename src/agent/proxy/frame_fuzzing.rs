@@ -102,7 +102,7 @@ fn choose_faults(byte: u8) -> FaultRules {
 
 async fn send_and_close(mut connection: DuplexStream, frames: &[u8], delay: Duration) {
     sleep(delay).await;
-    // the proxy may have closed it, which is a valid answer to invalid frames
+    // The proxy may have closed the connection, which is a valid answer to invalid frames.
     let _ = connection.write_all(frames).await;
     sleep(CLOSE_DELAY).await;
 }

@@ -50,19 +50,25 @@ fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
 /// Decodes escapes such as `%0A` in a gRPC message or a URL path. A `%` that is not followed by two hexadecimal digits
 /// is kept as it is.
 pub(super) fn percent_decode(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-
-    for part in parts {
-        if let Some((digits, rest)) = part.split_at_checked(2)
-            && let Ok(byte) = u8::from_str_radix(digits, 16)
-        {
+    let mut bytes = Vec::new();
+    let mut rest = text;
+    while let Some((before, after_percent)) = rest.split_once('%') {
+        bytes.extend(before.as_bytes());
+        if let Some((byte, after_escape)) = split_hex_byte(after_percent) {
             bytes.push(byte);
-            bytes.extend(rest.as_bytes());
+            rest = after_escape;
         } else {
             bytes.push(b'%');
-            bytes.extend(part.as_bytes());
+            rest = after_percent;
         }
     }
+    bytes.extend(rest.as_bytes());
     String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// Splits `0Atext` into the byte `0x0a` and `text`.
+fn split_hex_byte(text: &str) -> Option<(u8, &str)> {
+    let (digits, rest) = text.split_at_checked(2)?;
+    let byte = u8::from_str_radix(digits, 16).ok()?;
+    Some((byte, rest))
 }

@@ -81,8 +81,13 @@ pub(super) fn group_path() -> Option<&'static str> {
 /// Returns a value for `PATH` in which the wrapper script comes first, so that `kubeadm` enters its control group when
 /// it starts. Returns `None` while that group does not exist.
 pub(in crate::agent) fn path_with_kubeadm_wrapper(usual_path: &str) -> Option<String> {
+    if !Path::new(SCRIPT_DIR).exists() {
+        return None;
+    }
     // A node that was killed still has the script, but not the group.
-    let exists = Path::new(SCRIPT_DIR).exists()
-        && group_path().is_some_and(|path| Path::new(CGROUP_ROOT).join(path).exists());
-    exists.then(|| format!("{SCRIPT_DIR}:{usual_path}"))
+    let group_dir = Path::new(CGROUP_ROOT).join(group_path()?);
+    if !group_dir.exists() {
+        return None;
+    }
+    Some(format!("{SCRIPT_DIR}:{usual_path}"))
 }

@@ -16,7 +16,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tokio_util::sync::CancellationToken;
 
 use super::api_connection::{self, ClientHello, fail_handshake};
-use super::certificates::{ApiTls, IssuedCertificates, ProxyTls};
+use super::certificates::{ApiTls, CertificateError, IssuedCertificates, ProxyTls};
 use super::connection::forward_calls;
 use super::connection_error::ConnectionError;
 use super::fault_rules::{CallAction, FaultRules};
@@ -58,27 +58,20 @@ pub(in crate::agent) async fn serve(
 ) -> Result<(), ProxyError> {
     let server = traffic.server();
     // kubeadm's connections to an API server are recognised by its cgroup, which exists until this function returns.
-    let (ca_dir, _kubeadm_cgroup) = match server {
-        Server::Etcd => (ETCD_CA_DIR, None),
-        Server::ApiServer => (CLUSTER_CA_DIR, Some(KubeadmCgroup::create()?)),
+    let _kubeadm_cgroup = match server {
+        Server::Etcd => None,
+        Server::ApiServer => Some(KubeadmCgroup::create()?),
     };
 
-    let listener = TcpListener::bind((traffic.loopback(), 0))
+    let any_port = 0;
+    let listener = TcpListener::bind((traffic.loopback(), any_port))
         .await
         .map_err(ProxyError::Listen)?;
     let port = listener.local_addr().map_err(ProxyError::Listen)?.port();
     redirect::install(&traffic, port).await?;
     publish(CallResult::ProxyStarted { port });
 
-    let proxy = Proxy {
-        certificates: IssuedCertificates::default(),
-        ca_dir: ca_dir.into(),
-        state: ProxyState {
-            traffic: Arc::new(traffic),
-            faults,
-            publish,
-        },
-    };
+    let proxy = Proxy::new(traffic, faults, publish);
     let serving_result = tokio::select! {
         () = stop.cancelled() => Ok(()),
         Err(error) = proxy.accept_connections(&listener) => Err(ProxyError::Accept(error)),
@@ -114,13 +107,29 @@ pub(super) struct Proxy {
 }
 
 impl Proxy {
+    fn new(traffic: Traffic, faults: FaultRules, publish: Publisher) -> Self {
+        let ca_dir = match traffic.server() {
+            Server::Etcd => ETCD_CA_DIR,
+            Server::ApiServer => CLUSTER_CA_DIR,
+        };
+        Self {
+            certificates: IssuedCertificates::default(),
+            ca_dir: ca_dir.into(),
+            state: ProxyState {
+                traffic: Arc::new(traffic),
+                faults,
+                publish,
+            },
+        }
+    }
+
     /// Accepts kubeadm's connections, and handles each in its own task. Only returns if accepting fails.
     async fn accept_connections(&self, listener: &TcpListener) -> io::Result<()> {
         let mut connections = JoinSet::new();
         loop {
             tokio::select! {
                 accepted = listener.accept() => {
-                    let (kubeadm, _) = accepted?;
+                    let (kubeadm, _client_address) = accepted?;
                     connections.spawn(self.clone().handle_connection(kubeadm));
                 }
                 // Free the task of a connection that has ended.
@@ -137,20 +146,19 @@ impl Proxy {
         let _ = kubeadm.set_nodelay(true);
 
         let connect_result = connect_without_redirect(address).await;
-        let result = if let Some(api_servers) = &self.state.traffic.api_servers {
-            self.forward_to_api_server(api_servers, kubeadm, connect_result, address)
-                .await
-        } else {
-            match connect_result {
+        let result = match &self.state.traffic.api_servers {
+            Some(api_servers) => {
+                self.forward_to_api_server(api_servers, kubeadm, connect_result, address)
+                    .await
+            }
+            None => match connect_result {
                 Ok(etcd) => self.forward_over_tls(kubeadm, etcd, address).await,
                 Err(error) => Err(error),
-            }
+            },
         };
         if let Err(error) = result {
-            (self.state.publish)(CallResult::ProxyConnectionFailed {
-                endpoint: address.to_string(),
-                reason: error.to_string(),
-            });
+            self.state
+                .report_connection_failure(address.to_string(), error.to_string());
         }
     }
 
@@ -173,7 +181,7 @@ impl Proxy {
         let hello = ClientHello::read(&mut kubeadm)
             .await
             .map_err(ConnectionError::KubeadmHandshake)?;
-        let mut api_server = match connect_result {
+        let api_server = match connect_result {
             Ok(api_server) => api_server,
             Err(error) => {
                 fail_handshake(&mut kubeadm).await;
@@ -181,38 +189,32 @@ impl Proxy {
             }
         };
 
-        let name = hello.expected_name(address);
-        let offers_http2 = hello.offers_http2;
-        let mut kubeadm = hello.put_back(kubeadm);
-        let load_result = ApiTls::load(
-            api_servers.authority.as_ref(),
-            Path::new(&self.locate_ca()),
-            self.certificates.clone(),
-        );
-        let tls = match load_result {
+        let tls = match self.load_api_tls(api_servers) {
             Ok(tls) => tls,
             Err(error) => {
-                let _ = copy_bidirectional(&mut kubeadm, &mut api_server).await;
+                copy_unchanged(hello.put_back(kubeadm), api_server).await;
                 return Err(ConnectionError::NotRecorded(error));
             }
         };
-        if !offers_http2 {
-            let _ = copy_bidirectional(&mut kubeadm, &mut api_server).await;
+        if !hello.offers_http2 {
+            copy_unchanged(hello.put_back(kubeadm), api_server).await;
             return Ok(());
         }
 
-        let handshakes = api_connection::make_handshakes(&tls, name, kubeadm, api_server);
-        let (kubeadm_tls, api_server_tls) = timeout(CONNECT_TIMEOUT, handshakes)
-            .await
-            .map_err(|_| ConnectionError::HandshakeTimeout)??;
-        forward_calls(
-            kubeadm_tls,
-            api_server_tls,
-            &address.to_string(),
-            &self.state,
-        )
-        .await?;
+        let name = hello.expected_name(address);
+        let handshakes =
+            api_connection::make_handshakes(&tls, name, hello.put_back(kubeadm), api_server);
+        let (kubeadm_tls, server_tls) = with_handshake_timeout(handshakes).await?;
+        forward_calls(kubeadm_tls, server_tls, &address.to_string(), &self.state).await?;
         Ok(())
+    }
+
+    fn load_api_tls(&self, api_servers: &ApiServers) -> Result<ApiTls, CertificateError> {
+        ApiTls::load(
+            api_servers.authority.as_ref(),
+            Path::new(&self.locate_ca()),
+            self.certificates.clone(),
+        )
     }
 
     /// Returns the folder that holds the CA on this node, which kubeadm's configuration may have moved from its
@@ -235,13 +237,26 @@ impl Proxy {
     {
         let tls = ProxyTls::issue(Path::new(&self.locate_ca()), member.ip())?;
         let handshakes = make_handshakes(tls, kubeadm, etcd, member.ip());
-        let (kubeadm_tls, etcd_tls) = match timeout(CONNECT_TIMEOUT, handshakes).await {
-            Ok(result) => result?,
-            Err(_elapsed) => return Err(ConnectionError::HandshakeTimeout),
-        };
-
+        let (kubeadm_tls, etcd_tls) = with_handshake_timeout(handshakes).await?;
         forward_calls(kubeadm_tls, etcd_tls, &member.to_string(), &self.state).await?;
         Ok(())
+    }
+}
+
+/// Copies the encrypted bytes in both directions, until the connections end.
+async fn copy_unchanged(
+    mut kubeadm: impl AsyncRead + AsyncWrite + Unpin,
+    mut server: impl AsyncRead + AsyncWrite + Unpin,
+) {
+    let _ = copy_bidirectional(&mut kubeadm, &mut server).await;
+}
+
+async fn with_handshake_timeout<T>(
+    handshakes: impl Future<Output = Result<T, ConnectionError>>,
+) -> Result<T, ConnectionError> {
+    match timeout(CONNECT_TIMEOUT, handshakes).await {
+        Ok(result) => result,
+        Err(_elapsed) => Err(ConnectionError::HandshakeTimeout),
     }
 }
 
@@ -281,10 +296,10 @@ fn original_destination(stream: &TcpStream) -> Option<SocketAddr> {
 }
 
 async fn connect_without_redirect(address: SocketAddr) -> Result<TcpStream, ConnectionError> {
-    timeout(CONNECT_TIMEOUT, connect_with_bypass_mark(address))
-        .await
-        .map_err(|_| ConnectionError::ConnectTimeout)?
-        .map_err(ConnectionError::Connect)
+    match timeout(CONNECT_TIMEOUT, connect_with_bypass_mark(address)).await {
+        Ok(result) => result.map_err(ConnectionError::Connect),
+        Err(_elapsed) => Err(ConnectionError::ConnectTimeout),
+    }
 }
 
 /// Connects to `address` with a socket that carries [`BYPASS_MARK`], so that the connection is not redirected back to

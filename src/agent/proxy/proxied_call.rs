@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use super::api_request::name_request;
 use super::body::{END_OF_STREAM, MORE_FOLLOWS, RequestBody, read_body, send_last_chunk};
 use super::fault_rules::{ActiveFault, CallAction, CallStage, FaultRules};
-use super::forward::{BufferedResponse, Outcome, forward_streaming};
+use super::forward::{BufferedResponse, Outcome, forward_streaming, pass_on_server_error};
 use super::grpc::{GrpcStatus, method_name, status_response};
 use super::redirect;
 use super::traffic::Traffic;
@@ -27,6 +27,9 @@ use crate::sys::wait::timeout;
 /// How long the end of kubeadm's connection may take to be noticed here; a call that was held waits this much longer.
 const DISCONNECT_DETECTION_TIME: Duration = Duration::from_millis(100);
 
+/// For [`ProxiedCall::refuse`]: the fault names no status code.
+const DEFAULT_STATUS: Option<u16> = None;
+
 /// Receives calls and what faults did to them.
 pub(super) type Publisher = Arc<dyn Fn(CallResult) + Send + Sync>;
 
@@ -36,6 +39,13 @@ pub(super) struct ProxyState {
     pub(super) traffic: Arc<Traffic>,
     pub(super) faults: FaultRules,
     pub(super) publish: Publisher,
+}
+
+impl ProxyState {
+    /// Tells the host that something has gone wrong with kubeadm's connection to `endpoint`.
+    pub(super) fn report_connection_failure(&self, endpoint: String, reason: String) {
+        (self.publish)(CallResult::ProxyConnectionFailed { endpoint, reason });
+    }
 }
 
 /// What all calls on one connection share.
@@ -64,7 +74,7 @@ pub(super) async fn handle_call(
     let began = Stamp::now();
     let server = context.proxy.traffic.server();
     let Ok((name, request)) = name_call(server, request).await else {
-        // kubeadm has given up before it had sent all of it.
+        // kubeadm has given up before it had sent the whole request.
         return CallEnd::Finished;
     };
 
@@ -148,40 +158,33 @@ impl ProxiedCall {
         request: Request<RequestBody>,
         request_faults: &[ActiveFault],
     ) -> Outcome {
-        let not_seen_message = format!("{} did not see it", self.name.server());
         for fault in request_faults {
             match fault.action() {
-                CallAction::Refuse => {
-                    self.refuse(request, fault, None).await;
-                    return Outcome::not_forwarded(&not_seen_message);
-                }
+                CallAction::Refuse => return self.refuse(request, fault, DEFAULT_STATUS).await,
                 CallAction::RefuseWith { status } => {
-                    self.refuse(request, fault, Some(status)).await;
-                    return Outcome::not_forwarded(&not_seen_message);
+                    return self.refuse(request, fault, Some(status)).await;
                 }
-                CallAction::RefuseConnections => {
-                    return self.refuse_connections(fault, &not_seen_message).await;
-                }
-                _ => {}
+                CallAction::RefuseConnections => return self.refuse_connections(fault).await,
+                CallAction::Hold { .. } | CallAction::Delay { .. } | CallAction::DropAnswer => {}
             }
         }
-        for fault in request_faults {
-            if fault.holds(CallStage::Request) {
-                self.hold_request(fault).await;
-                if self.has_kubeadm_given_up().await {
-                    return Outcome::not_forwarded(&format!(
-                        "{not_seen_message}: kubeadm had given up"
-                    ));
-                }
+
+        for fault in faults_that_hold(request_faults, CallStage::Request) {
+            self.hold_request(fault).await;
+            if self.has_kubeadm_given_up().await {
+                let message = format!("{}: kubeadm had given up", self.not_seen_message());
+                return Outcome::not_forwarded(&message);
             }
         }
 
         match BufferedResponse::fetch(request, self.context.sender.clone()).await {
             Ok(response) => self.answer_with_faults(response, request_faults).await,
-            Err(error) => {
-                Outcome::from_server_error(&error, |reason| self.respond.send_reset(reason))
-            }
+            Err(error) => pass_on_server_error(&error, &mut self.respond),
         }
+    }
+
+    fn not_seen_message(&self) -> String {
+        format!("{} did not see it", self.name.server())
     }
 
     /// Passes the server's response on to kubeadm, and disturbs it on purpose: first faults may delay it, then hold it back, and
@@ -202,10 +205,8 @@ impl ProxiedCall {
         }
 
         let answer_faults = self.count_answer_and_find_faults(&outcome);
-        for fault in &answer_faults {
-            if fault.holds(CallStage::Answer) {
-                self.hold_answer(fault, &outcome).await;
-            }
+        for fault in faults_that_hold(&answer_faults, CallStage::Answer) {
+            self.hold_answer(fault, &outcome).await;
         }
         if let Some(fault) = find_fault(&answer_faults, CallAction::DropAnswer) {
             self.drop_answer(fault, &outcome).await;
@@ -228,7 +229,7 @@ impl ProxiedCall {
         let faults = &self.context.proxy.faults;
         let endpoint = &self.context.endpoint;
         let applying = faults.count_and_find_faults(&self.name, endpoint, CallStage::Answer);
-        faults.note_executed(&self.name);
+        faults.start_counting_after(&self.name);
         applying
     }
 
@@ -239,7 +240,7 @@ impl ProxiedCall {
         request: Request<RequestBody>,
         fault: &ActiveFault,
         status: Option<u16>,
-    ) {
+    ) -> Outcome {
         // The request is read to its end first, because an earlier answer would make it fail with another error.
         request.into_body().discard().await;
 
@@ -253,18 +254,15 @@ impl ProxiedCall {
         self.record_fault_effect("refused", fault);
 
         let message = format!("refused by joinder's fault {:?}", fault.name());
-        match server {
-            Server::Etcd => {
-                let code = status.map_or(GrpcStatus::UNAVAILABLE, u32::from);
-                let response = status_response(code, &message);
-                let _ = self.respond.send_response(response, END_OF_STREAM);
-            }
-            Server::ApiServer => drop(send_api_error(&mut self.respond, status, &message).await),
-        }
+        let _ = match server {
+            Server::Etcd => send_etcd_error(&mut self.respond, status, &message),
+            Server::ApiServer => send_api_error(&mut self.respond, status, &message).await,
+        };
+        Outcome::not_forwarded(&self.not_seen_message())
     }
 
     /// Breaks this call's connection, and lets the kernel refuse all others until the fault ends.
-    async fn refuse_connections(&mut self, fault: &ActiveFault, not_seen_message: &str) -> Outcome {
+    async fn refuse_connections(&mut self, fault: &ActiveFault) -> Outcome {
         let proxy = &self.context.proxy;
         match redirect::refuse_connections(&proxy.traffic, fault.rule()).await {
             Ok(()) => {
@@ -273,10 +271,10 @@ impl ProxiedCall {
                     format!("{call} lost its connection, and new connections are refused");
                 self.report_fault_to_host(fault, description);
             }
-            Err(error) => (proxy.publish)(CallResult::ProxyConnectionFailed {
-                endpoint: self.context.endpoint.clone(),
-                reason: format!("new connections cannot be refused: {error}"),
-            }),
+            Err(error) => {
+                let reason = format!("new connections cannot be refused: {error}");
+                proxy.report_connection_failure(self.context.endpoint.clone(), reason);
+            }
         }
         if fault.removed.is_cancelled() {
             // The fault has ended while its rule was being added, so the rule must be removed here.
@@ -286,7 +284,7 @@ impl ProxiedCall {
         self.record_fault_effect("its connection broken", fault);
         Outcome {
             is_connection_broken: true,
-            ..Outcome::not_forwarded(not_seen_message)
+            ..Outcome::not_forwarded(&self.not_seen_message())
         }
     }
 
@@ -374,6 +372,17 @@ impl ProxiedCall {
     }
 }
 
+/// Answers kubeadm with an error, as etcd does. `code` is the gRPC status, `Unavailable` by default.
+fn send_etcd_error(
+    respond: &mut SendResponse<Bytes>,
+    code: Option<u16>,
+    message: &str,
+) -> Result<(), h2::Error> {
+    let code = code.map_or(GrpcStatus::UNAVAILABLE, u32::from);
+    respond.send_response(status_response(code, message), END_OF_STREAM)?;
+    Ok(())
+}
+
 /// Answers kubeadm with an error in a `Status` object, as the API server does. `code` is the HTTP status, 500 by
 /// default.
 ///
@@ -400,6 +409,10 @@ async fn send_api_error(
 
     let mut body = respond.send_response(response, MORE_FOLLOWS)?;
     send_last_chunk(object.to_string().into(), &mut body).await
+}
+
+fn faults_that_hold(faults: &[ActiveFault], stage: CallStage) -> Vec<&ActiveFault> {
+    faults.iter().filter(|fault| fault.holds(stage)).collect()
 }
 
 fn find_fault(faults: &[ActiveFault], action: CallAction) -> Option<&ActiveFault> {

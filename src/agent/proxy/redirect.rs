@@ -60,20 +60,7 @@ pub(super) async fn refuse_connections(
     traffic: &Traffic,
     fault: &CallFault,
 ) -> Result<(), NftError> {
-    let addresses: Vec<String> = fault
-        .endpoints
-        .iter()
-        .filter_map(|endpoint| endpoint.parse::<SocketAddr>().ok())
-        .map(|endpoint| endpoint.ip().to_string())
-        .collect();
-    let action = if addresses.is_empty() {
-        "reject with tcp reset".to_owned()
-    } else {
-        let family = nft_family(traffic);
-        let addresses = addresses.join(", ");
-        format!("{family} daddr {{ {addresses} }} reject with tcp reset")
-    };
-
+    let action = format_reject_action(traffic, &fault.endpoints);
     let chain = format_chain(
         &refusal_chain(fault),
         "filter hook output priority -150",
@@ -82,6 +69,22 @@ pub(super) async fn refuse_connections(
     );
     let table = refusal_table(traffic.server());
     apply_rules(&format!("table {table} {{\n{chain}}}")).await
+}
+
+/// Returns the `nft` action that resets connections to the addresses of these `IP:PORT`s, or, without any, to all.
+fn format_reject_action(traffic: &Traffic, endpoints: &[String]) -> String {
+    let addresses: Vec<String> = endpoints
+        .iter()
+        .filter_map(|endpoint| endpoint.parse::<SocketAddr>().ok())
+        .map(|endpoint| endpoint.ip().to_string())
+        .collect();
+    if addresses.is_empty() {
+        return "reject with tcp reset".to_owned();
+    }
+
+    let family = nft_family(traffic);
+    let addresses = addresses.join(", ");
+    format!("{family} daddr {{ {addresses} }} reject with tcp reset")
 }
 
 /// Removes the rule that [`refuse_connections`] has added for this fault, if it exists.
@@ -128,24 +131,32 @@ fn format_chain(name: &str, chain_type: &str, traffic: &Traffic, action: &str) -
 /// Returns the `nft` conditions that select kubeadm's packets to etcd or to the API servers. A packet belongs to the
 /// traffic if it meets any one of them.
 fn match_conditions(traffic: &Traffic) -> Vec<String> {
-    let Some(api_servers) = &traffic.api_servers else {
-        // Besides kubeadm, only the API server and joinder call etcd, and they use the loopback address.
-        let family = nft_family(traffic);
-        let loopback = if traffic.is_ipv6 {
-            "::1"
-        } else {
-            "127.0.0.0/8"
-        };
-        return vec![format!(
-            "tcp dport {ETCD_CLIENT_PORT} {family} daddr != {loopback} meta mark != {BYPASS_MARK}"
-        )];
-    };
+    match &traffic.api_servers {
+        Some(api_servers) => api_server_conditions(&api_servers.ports),
+        None => vec![etcd_condition(traffic)],
+    }
+}
 
-    let ports: Vec<String> = api_servers.ports.iter().map(u16::to_string).collect();
+/// Returns the `nft` condition that selects kubeadm's packets to etcd. Besides kubeadm, only the API server and joinder
+/// call etcd, and they use the loopback address or set [`BYPASS_MARK`].
+fn etcd_condition(traffic: &Traffic) -> String {
+    let family = nft_family(traffic);
+    let loopback = if traffic.is_ipv6 {
+        "::1"
+    } else {
+        "127.0.0.0/8"
+    };
+    format!("tcp dport {ETCD_CLIENT_PORT} {family} daddr != {loopback} meta mark != {BYPASS_MARK}")
+}
+
+/// Returns the `nft` conditions that select packets from kubeadm's cgroup to these ports.
+///
+/// A condition must name the cgroup's depth. Older kernels count that from the machine's root, which a node cannot see.
+/// So there is a condition for each possible depth, and only the right one matches.
+fn api_server_conditions(ports: &[u16]) -> Vec<String> {
+    let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
     let ports = ports.join(", ");
     let group = group_path().unwrap_or_default();
-    // kubeadm's packets are recognised by its cgroup. Older kernels count the group's level from the machine's root, which a
-    // node cannot see. So there is a condition for each possible level, and only the right one matches.
     (1..=MAX_CGROUP_DEPTH)
         .map(|level| format!("tcp dport {{ {ports} }} socket cgroupv2 level {level} \"{group}\""))
         .collect()
@@ -153,7 +164,7 @@ fn match_conditions(traffic: &Traffic) -> Vec<String> {
 
 /// Removes a table if it exists.
 async fn remove_table(table: &str) -> Result<(), NftError> {
-    // add it first: deleting a table that does not exist is an error
+    // The table is added first, because deleting a table that does not exist is an error.
     apply_rules(&format!("add table {table}\ndelete table {table}\n")).await
 }
 
