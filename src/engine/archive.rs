@@ -27,7 +27,9 @@ pub struct TarBuilder {
 
 /// A finished archive. Large files, mainly joinder itself, stay on disk until they are sent: sending to many nodes in parallel must not
 /// need many copies in memory.
-pub struct Tar(Vec<Segment>);
+pub struct Tar {
+    segments: Vec<Segment>,
+}
 
 enum Segment {
     Bytes(Bytes),
@@ -68,17 +70,23 @@ impl TarBuilder {
         self.builder
             .append_data(&mut header, relative_path, io::empty())?;
 
-        // The bytes so far become one segment of the archive, and the file's content the next.
-        let bytes_before_file = std::mem::take(self.builder.get_mut());
-        self.finished_segments
-            .push(Segment::Bytes(bytes_before_file.into()));
+        self.finish_segment();
         self.finished_segments.push(Segment::File { file, size });
+        self.pad_to_full_block(size);
+        Ok(())
+    }
 
-        // tar fills the last block of a file with zeros.
-        for _ in size..size.next_multiple_of(TAR_BLOCK_BYTES) {
+    /// Moves the bytes that were built so far into a segment of their own.
+    fn finish_segment(&mut self) {
+        let bytes = std::mem::take(self.builder.get_mut());
+        self.finished_segments.push(Segment::Bytes(bytes.into()));
+    }
+
+    /// Appends the zeros with which tar fills the last block of a file of this size.
+    fn pad_to_full_block(&mut self, file_size: u64) {
+        for _ in file_size..file_size.next_multiple_of(TAR_BLOCK_BYTES) {
             self.builder.get_mut().push(0);
         }
-        Ok(())
     }
 
     /// Adds a folder, and the folders above it that are still missing.
@@ -104,7 +112,7 @@ impl TarBuilder {
     pub fn finish(self) -> io::Result<Tar> {
         let mut segments = self.finished_segments;
         segments.push(Segment::Bytes(self.builder.into_inner()?.into()));
-        Ok(Tar(segments))
+        Ok(Tar { segments })
     }
 
     /// Adds an entry for each folder above the relative `path`, unless the archive already has one.
@@ -125,7 +133,9 @@ impl TarBuilder {
 
 impl From<Vec<u8>> for Tar {
     fn from(bytes: Vec<u8>) -> Self {
-        Self(vec![Segment::Bytes(bytes.into())])
+        Self {
+            segments: vec![Segment::Bytes(bytes.into())],
+        }
     }
 }
 
@@ -138,7 +148,7 @@ impl Tar {
 
     /// The bytes of the archive in chunks. Local files are read as the stream advances.
     pub fn into_stream(self) -> impl Stream<Item = io::Result<Bytes>> + Send {
-        stream::iter(self.0).flat_map(|segment| match segment {
+        stream::iter(self.segments).flat_map(|segment| match segment {
             Segment::Bytes(bytes) => stream::iter([Ok(bytes)]).left_stream(),
             Segment::File { file, size } => {
                 let reader = tokio::fs::File::from_std(file).take(size);
@@ -150,7 +160,7 @@ impl Tar {
     /// The whole archive in memory. Fails if one of its local files cannot be read.
     pub fn into_bytes(self) -> io::Result<Vec<u8>> {
         let mut archive = Vec::new();
-        for segment in self.0 {
+        for segment in self.segments {
             match segment {
                 Segment::Bytes(bytes) => archive.extend(bytes),
                 Segment::File { file, size } => {
@@ -170,7 +180,7 @@ pub(crate) fn fixed_header(kind: EntryType, mode: u32, size: u64) -> Header {
     header.set_size(size);
     header.set_uid(0);
     header.set_gid(0);
-    // some programs treat 0 as "no time"
+    // Some programs treat 0 as "no time".
     header.set_mtime(1);
     header
 }

@@ -88,17 +88,12 @@ impl DockerEngine {
         let listener_pid = peer_pid(&stream);
         drop(stream);
 
-        let api = Docker::connect_with_unix(
-            socket_path,
-            REQUEST_TIMEOUT_SECONDS,
-            bollard::API_DEFAULT_VERSION,
-        )
-        .map_err(with_action(CONNECT_ACTION, &endpoint.address))?
-        .with_request_modifier(login::correct_auth_header)
-        .negotiate_version()
-        .await
-        .map_err(with_action(CONNECT_ACTION, &endpoint.address))?;
-
+        let client = create_api_client(socket_path)
+            .map_err(with_action(CONNECT_ACTION, &endpoint.address))?;
+        let api = client
+            .negotiate_version()
+            .await
+            .map_err(with_action(CONNECT_ACTION, &endpoint.address))?;
         let version = api.client_version();
         if (version.major_version, version.minor_version) < MIN_API_VERSION {
             return Err(endpoint.error(EngineErrorKind::TooOld, format!("it speaks API {version}")));
@@ -121,6 +116,24 @@ impl DockerEngine {
         let mtu = bridge.options?.remove_entry(MTU_OPTION)?;
         Some(HashMap::from([mtu]))
     }
+}
+
+fn create_api_client(socket_path: &str) -> Result<Docker, ApiError> {
+    let client = Docker::connect_with_unix(
+        socket_path,
+        REQUEST_TIMEOUT_SECONDS,
+        bollard::API_DEFAULT_VERSION,
+    )?;
+    Ok(client.with_request_modifier(login::correct_auth_header))
+}
+
+/// Converts the error of a failed build, and appends the end of the build's output. The engine's own message only names
+/// the failed step, not the reason.
+fn build_error(api_error: ApiError, output: &str) -> EngineError {
+    let mut error = EngineError::from(api_error);
+    let end_of_output = last_lines(output, BUILD_OUTPUT_LINES);
+    error.message = format!("{}\n{end_of_output}", error.message);
+    error
 }
 
 /// Returns the id of the process at the other end of a socket. Returns `None` if it is unknown, which includes a
@@ -215,7 +228,7 @@ impl ContainerEngine for DockerEngine {
     async fn stop_container(&self, name: &str, grace: Duration) -> Result<()> {
         let grace_seconds = i32::try_from(grace.as_secs()).unwrap_or(i32::MAX);
         let options = query::StopContainerOptions {
-            // Docker's name for the time until it kills the container
+            // `t` is the time until Docker kills the container.
             t: Some(grace_seconds),
             ..Default::default()
         };
@@ -241,7 +254,7 @@ impl ContainerEngine for DockerEngine {
     async fn remove_container(&self, name: &str) -> Result<()> {
         let options = query::RemoveContainerOptions {
             force: true,
-            // also its anonymous volumes
+            // `v` also removes the container's anonymous volumes.
             v: true,
             link: false,
         };
@@ -298,7 +311,7 @@ impl ContainerEngine for DockerEngine {
 
     async fn exec_exit_code(&self, id: &str) -> Result<Option<i64>> {
         let exec = self.api.inspect_exec(id).await?;
-        // some engines report the exit code 0 while the process runs
+        // Some engines report the exit code 0 while the process runs.
         if exec.running == Some(true) {
             return Ok(None);
         }
@@ -401,16 +414,8 @@ impl ContainerEngine for DockerEngine {
 
         let mut output = String::new();
         while let Some(reply) = replies.next().await {
-            match reply {
-                Ok(progress) => output.push_str(&progress.stream.unwrap_or_default()),
-                Err(api_error) => {
-                    // The engine's error only names the failed step. The reason is at the end of the output.
-                    let mut error = EngineError::from(api_error);
-                    let end_of_output = last_lines(&output, BUILD_OUTPUT_LINES);
-                    error.message = format!("{}\n{end_of_output}", error.message);
-                    return Err(error);
-                }
-            }
+            let progress = reply.map_err(|error| build_error(error, &output))?;
+            output.push_str(&progress.stream.unwrap_or_default());
         }
         Ok(output)
     }

@@ -47,9 +47,8 @@ struct Machine {
 }
 
 impl Machine {
-    /// Decides whether the joinder process that has created a Docker object, its owner, still runs. `owner` is the label that
-    /// identifies the process, `labels` are all labels of the object, and `has_active_container` says whether a container of
-    /// that owner is not stopped.
+    /// Decides whether the joinder process that has created a Docker object, its owner, still runs. `owner` is the
+    /// label that identifies the process, and `labels` are all labels of the object.
     ///
     /// This machine's process table is asked first. But several machines may share one Docker engine, so its answer is
     /// corrected by what the labels say about the owner's machine.
@@ -57,32 +56,42 @@ impl Machine {
         let Ok(owner_process) = owner.parse::<Owner>() else {
             return Liveness::Unknown(Uncertainty::Unidentified);
         };
-        let origin = self.origin_of(labels);
-
-        // A clone of this machine can have the same fingerprint. So a restart is only assumed if this machine has
-        // booted since the object was created, and all containers of the owner are stopped, as they would be after a
-        // restart.
-        let was_machine_restarted =
-            origin == Origin::ThisMachine && self.has_booted_after(labels) && !has_active_container;
 
         match owner_process.liveness() {
-            // The owner ran under another boot id, but on this machine. The restart has ended it.
-            Liveness::Unknown(Uncertainty::OtherKernel) if was_machine_restarted => Liveness::Ended,
-            // The boot id matches, and the owner is not running here. But virtual machines that are resumed from one
-            // snapshot share their boot id, so the owner may still be running on the machine that created the object.
-            Liveness::Ended if origin == Origin::OtherMachine => {
+            // The owner ran under another boot id. If that was on this machine, the restart has ended it.
+            Liveness::Unknown(Uncertainty::OtherKernel)
+                if self.was_restarted_since_creating(labels, has_active_container) =>
+            {
+                Liveness::Ended
+            }
+            // Virtual machines that are resumed from one snapshot share their boot id. So the owner may still be
+            // running on the machine that created the object.
+            Liveness::Ended if self.origin_of(labels) == Origin::OtherMachine => {
                 Liveness::Unknown(Uncertainty::OtherKernel)
             }
             liveness => liveness,
         }
     }
 
+    /// Whether this machine has created the object with these labels, and was restarted since.
+    ///
+    /// A clone of this machine can have the same fingerprint. So all containers of the object's owner must be stopped
+    /// too, as they would be after a restart.
+    fn was_restarted_since_creating(&self, labels: &Labels, has_active_container: bool) -> bool {
+        self.origin_of(labels) == Origin::ThisMachine
+            && self.has_booted_after(labels)
+            && !has_active_container
+    }
+
     /// On which machine an object with these labels was created, according to the fingerprint in them.
     fn origin_of(&self, labels: &Labels) -> Origin {
-        match (labels.get(label::MACHINE), &self.fingerprint) {
-            (Some(labelled), Some(local)) if labelled == local => Origin::ThisMachine,
-            (Some(_), Some(_)) => Origin::OtherMachine,
-            _ => Origin::Unknown,
+        let Some(creator) = labels.get(label::MACHINE) else {
+            return Origin::Unknown;
+        };
+        match &self.fingerprint {
+            Some(own) if own == creator => Origin::ThisMachine,
+            Some(_) => Origin::OtherMachine,
+            None => Origin::Unknown,
         }
     }
 

@@ -36,16 +36,15 @@ pub async fn call_with_timeout<T>(
     match timeout(limit, call).await {
         Ok(Err(error)) if !error.has_action() => Err(error.with_action(action, target)),
         Ok(result) => result,
-        Err(_elapsed) => {
-            // `timeout` multiplies the limit by the factor of `--patience`, the flag for slow machines. The message does the same.
-            let time_waited = extend_by_patience(limit);
-            let message = format!(
-                "no answer from the engine in {}",
-                human_duration(time_waited)
-            );
-            Err(EngineError::new(EngineErrorKind::TimedOut, message).with_action(action, target))
-        }
+        Err(_elapsed) => Err(timeout_error(limit).with_action(action, target)),
     }
+}
+
+fn timeout_error(limit: Duration) -> EngineError {
+    // `timeout` has multiplied the limit by the factor of `--patience`, the flag for slow machines.
+    let time_waited = human_duration(extend_by_patience(limit));
+    let message = format!("no answer from the engine in {time_waited}");
+    EngineError::new(EngineErrorKind::TimedOut, message)
 }
 
 /// Adds a timeout to each call of another engine.

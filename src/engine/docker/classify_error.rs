@@ -42,46 +42,61 @@ pub(super) fn with_action(
 /// either way.
 pub(super) fn ignore_not_found<T>(removal: Result<T, ApiError>) -> Result<()> {
     match removal.map_err(EngineError::from) {
-        Err(error) if !error.has_kind(EngineErrorKind::NotFound) => Err(error),
-        _ => Ok(()),
+        Ok(_) => Ok(()),
+        Err(error) if error.has_kind(EngineErrorKind::NotFound) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 
-/// Classifies an error response of the engine. Many errors only have the status 500, so most are recognised by their text, as
-/// Docker 20.10, Docker 28 and Podman 5 word it.
+/// Classifies an error response of the engine. Many errors only have the status 500, so most are recognised by their
+/// text, as Docker 20.10, Docker 28 and Podman 5 word it.
 fn classify_response(status: u16, message: &str) -> EngineErrorKind {
-    const NOT_FOUND: &[&str] = &["No such", "no such", "not found", "Could not find the file"];
-    const NAME_CONFLICT: &[&str] = &[
+    if is_not_found(status, message) {
+        EngineErrorKind::NotFound
+    } else if is_name_taken(status, message) {
+        EngineErrorKind::NameTaken
+    } else if is_port_taken(message) {
+        EngineErrorKind::PortTaken
+    } else if is_subnet_taken(message) {
+        EngineErrorKind::SubnetTaken
+    } else {
+        EngineErrorKind::Other
+    }
+}
+
+fn is_not_found(status: u16, message: &str) -> bool {
+    const PHRASES: &[&str] = &["No such", "no such", "not found", "Could not find the file"];
+    status == StatusCode::NOT_FOUND && contains_any(message, PHRASES)
+}
+
+fn is_name_taken(status: u16, message: &str) -> bool {
+    const DOCKER_PHRASES: &[&str] = &[
         "is already in use by container",
         "network with name",
         "already exists",
     ];
-    const PORT_TAKEN: &[&str] = &["port is already allocated", "address already in use"];
-    const SUBNET_TAKEN: &[&str] = &[
+    let is_taken_in_docker =
+        status == StatusCode::CONFLICT && contains_any(message, DOCKER_PHRASES);
+    let is_taken_in_podman = message.contains("that name is already in use");
+    is_taken_in_docker || is_taken_in_podman
+}
+
+fn is_port_taken(message: &str) -> bool {
+    const PHRASES: &[&str] = &["port is already allocated", "address already in use"];
+    // This is about the container's IP address, although it reads like the error for a port.
+    let is_ip_address_taken = message.contains("Address already in use, requested ip");
+    contains_any(message, PHRASES) && !is_ip_address_taken
+}
+
+fn is_subnet_taken(message: &str) -> bool {
+    const PHRASES: &[&str] = &[
         "Pool overlaps",
         "overlaps with existing",
         "non-overlapping IPv4 address pool",
         "invalid pool request",
         "is already used on the host",
     ];
-
-    let is_name_taken_in_docker =
-        status == StatusCode::CONFLICT && contains_any(message, NAME_CONFLICT);
-    let is_name_taken_in_podman = message.contains("that name is already in use");
-    // This is about the container's IP address, although it reads like the error for a port.
-    let is_ip_address_taken = message.contains("Address already in use, requested ip");
-
-    if status == StatusCode::NOT_FOUND && contains_any(message, NOT_FOUND) {
-        EngineErrorKind::NotFound
-    } else if is_name_taken_in_docker || is_name_taken_in_podman {
-        EngineErrorKind::NameTaken
-    } else if contains_any(message, PORT_TAKEN) && !is_ip_address_taken {
-        EngineErrorKind::PortTaken
-    } else if contains_any(message, SUBNET_TAKEN) {
-        EngineErrorKind::SubnetTaken
-    } else {
-        EngineErrorKind::Other
-    }
+    contains_any(message, PHRASES)
 }
 
 pub(super) fn contains_any(message: &str, phrases: &[&str]) -> bool {

@@ -82,14 +82,17 @@ impl Endpoint {
 
     /// The path of the engine's Unix socket. For any other kind of address, the error says what to change.
     pub(super) fn socket_path(&self) -> Result<&str, EngineError> {
-        if let Some(path) = self.address.strip_prefix("unix://") {
-            return Ok(path);
-        }
+        self.address
+            .strip_prefix("unix://")
+            .ok_or_else(|| self.unsupported_address_error())
+    }
 
+    /// The error for an address that does not begin with `unix://`. Its hint says what to change.
+    fn unsupported_address_error(&self) -> EngineError {
         if self.address.starts_with('/') {
             let message = "this is a path, not an address".to_owned();
             let hint = format!("write it as unix://{}", self.address);
-            return Err(self.error(EngineErrorKind::Other, message).with_hint(hint));
+            return self.error(EngineErrorKind::Other, message).with_hint(hint);
         }
 
         let remedy = match &self.source {
@@ -100,9 +103,8 @@ impl Endpoint {
             "only unix:// sockets are supported, because nodes must share joinder's clock";
         let hint =
             format!("run joinder on the engine's machine, or use this machine's engine: {remedy}");
-        Err(self
-            .error(EngineErrorKind::Other, message.to_owned())
-            .with_hint(hint))
+        self.error(EngineErrorKind::Other, message.to_owned())
+            .with_hint(hint)
     }
 
     /// Builds the error for a failed connection to this engine. If a Docker context has selected the engine, the error names that

@@ -2,7 +2,7 @@
 
 use bollard::container::LogOutput;
 use bollard::exec::{CreateExecOptions, ResizeExecOptions, StartExecOptions, StartExecResults};
-use futures_util::StreamExt;
+use futures_util::{StreamExt, TryStreamExt};
 
 use super::DockerEngine;
 use crate::engine::api::{Exec, OutputChunk, Pipe};
@@ -49,10 +49,8 @@ impl DockerEngine {
         };
 
         let container_name = container.to_owned();
-        let chunks = output.map(move |chunk| match chunk {
-            Ok(chunk) => Ok(convert_chunk(chunk)),
-            Err(error) => Err(EngineError::from(error)
-                .with_action("follow a command in container", &container_name)),
+        let chunks = output.map_ok(convert_chunk).map_err(move |error| {
+            EngineError::from(error).with_action("follow a command in container", &container_name)
         });
         Ok(Exec {
             id,

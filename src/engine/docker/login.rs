@@ -80,11 +80,15 @@ impl Registry {
         Self(name.to_owned())
     }
 
+    fn name(&self) -> &str {
+        &self.0
+    }
+
     pub(super) fn login_command(&self) -> String {
-        if self.0 == DOCKER_HUB {
+        if self.name() == DOCKER_HUB {
             "docker login".to_owned()
         } else {
-            format!("docker login {}", self.0)
+            format!("docker login {}", self.name())
         }
     }
 
@@ -124,32 +128,17 @@ impl Registry {
             Err(error) => return Err(ConfigError::Io(error).in_file(config_path)),
         };
 
-        match docker_credential::get_credential_from_reader(contents.as_slice(), &self.0) {
+        match docker_credential::get_credential_from_reader(contents.as_slice(), self.name()) {
             Ok(credential) => Ok(Some(self.to_api_credentials(credential))),
-            Err(CredentialRetrievalError::NoCredentialConfigured) => Ok(None),
-            Err(CredentialRetrievalError::HelperFailure { stdout, .. })
-                if stdout.contains(HELPER_HAS_NOTHING) =>
-            {
-                Ok(None)
-            }
-            Err(CredentialRetrievalError::HelperCommunicationError) => {
-                Err(LoginError::HelperMissing(config_path))
-            }
-            Err(
-                CredentialRetrievalError::HelperFailure { .. }
-                | CredentialRetrievalError::MalformedHelperResponse,
-            ) => Err(LoginError::HelperFailed(config_path)),
-            Err(CredentialRetrievalError::ConfigReadError) => {
-                Err(ConfigError::diagnose(&contents).in_file(config_path))
-            }
-            Err(_) => Err(ConfigError::DamagedLogin.in_file(config_path)),
+            Err(error) if means_not_logged_in(&error) => Ok(None),
+            Err(error) => Err(explain_error(&error, config_path, &contents)),
         }
     }
 
     /// Converts a stored credential for Docker's API. Also registers its secrets, so that they are masked in all output.
     fn to_api_credentials(&self, credential: DockerCredential) -> DockerCredentials {
         let only_server = DockerCredentials {
-            serveraddress: Some(self.0.clone()),
+            serveraddress: Some(self.name().to_owned()),
             ..DockerCredentials::default()
         };
 
@@ -171,6 +160,37 @@ impl Registry {
                 }
             }
         }
+    }
+}
+
+fn means_not_logged_in(error: &CredentialRetrievalError) -> bool {
+    match error {
+        CredentialRetrievalError::NoCredentialConfigured => true,
+        CredentialRetrievalError::HelperFailure { stdout, .. } => {
+            stdout.contains(HELPER_HAS_NOTHING)
+        }
+        _ => false,
+    }
+}
+
+/// Converts an error of the crate `docker_credential` about the `config.json` that has these `contents`.
+fn explain_error(
+    error: &CredentialRetrievalError,
+    config_path: PathBuf,
+    contents: &[u8],
+) -> LoginError {
+    match error {
+        CredentialRetrievalError::HelperCommunicationError => {
+            LoginError::HelperMissing(config_path)
+        }
+        CredentialRetrievalError::HelperFailure { .. }
+        | CredentialRetrievalError::MalformedHelperResponse => {
+            LoginError::HelperFailed(config_path)
+        }
+        CredentialRetrievalError::ConfigReadError => {
+            ConfigError::diagnose(contents).in_file(config_path)
+        }
+        _ => ConfigError::DamagedLogin.in_file(config_path),
     }
 }
 

@@ -51,14 +51,12 @@ impl DockerEngine {
 
         let login_problem = match stored_login {
             Ok(Some(credentials)) => {
-                let result = self.pull_once(name, Some(credentials), on_progress).await;
-                let Err(error) = result else {
-                    return Ok(());
-                };
-                if !is_login_refusal(&error) {
-                    return Err(error);
+                match self.pull_once(name, Some(credentials), on_progress).await {
+                    Err(error) if is_login_refusal(&error) => {
+                        format!("with your login: {}", mask(&error.message))
+                    }
+                    success_or_other_error => return success_or_other_error,
                 }
-                format!("with your login: {}", mask(&error.message))
             }
             Ok(None) => "you are not logged in".to_owned(),
             Err(error) => error.to_string(),
@@ -106,11 +104,9 @@ impl DockerEngine {
         let mut state = PullState::new();
 
         loop {
-            // The time counts from the last change, since some versions of Docker repeat their message while a download hangs.
-            let idle_deadline = state.last_change + idle_timeout();
             let next_message = tokio::select! {
                 received = messages.try_next() => received?,
-                () = sleep_until(idle_deadline), if state.is_waiting_for_registry() => return Err(idle_error()),
+                () = state.wait_until_stalled() => return Err(idle_error()),
             };
             let Some(message) = next_message else {
                 return Ok(());
@@ -162,6 +158,15 @@ impl PullState {
             bytes: BTreeMap::new(),
             last_change: Instant::now(),
         }
+    }
+
+    /// Returns once the registry has sent no new data for [`IDLE_TIMEOUT`]. Waits forever if no data is expected.
+    async fn wait_until_stalled(&self) {
+        if !self.is_waiting_for_registry() {
+            return std::future::pending().await;
+        }
+        // The time counts from the last change, as some versions of Docker repeat their message while a download hangs.
+        sleep_until(self.last_change + idle_timeout()).await;
     }
 
     /// Whether the engine is waiting for data from the registry. Only then is a lack of progress a problem: unpacking a layer can

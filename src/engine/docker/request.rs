@@ -1,6 +1,7 @@
 //! Translates joinder's specifications into requests to Docker's API.
 
 use std::collections::{BTreeMap, HashMap};
+use std::net::IpAddr;
 
 use bollard::models::{
     ContainerCreateBody, DeviceMapping, EndpointIpamConfig, EndpointSettings, HostConfig,
@@ -82,22 +83,16 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         HostConfig::default()
     };
     let devices = spec.devices.iter().map(|path| device_mapping(path));
-    let tmpfs_without_options = spec.tmpfs.iter().map(|path| (path.clone(), String::new()));
     let volumes = spec
         .volumes
         .iter()
         .map(|path| anonymous_volume(path, &spec.labels));
-    let hosts: Vec<String> = spec
-        .hosts
-        .iter()
-        .map(|(name, address)| format!("{name}:{address}"))
-        .collect();
 
     HostConfig {
-        extra_hosts: non_empty(&hosts),
+        extra_hosts: non_empty(&host_entries(&spec.hosts)),
         cap_add: non_empty(&spec.capabilities),
         devices: Some(devices.collect()),
-        tmpfs: Some(tmpfs_without_options.collect()),
+        tmpfs: Some(tmpfs_mounts(&spec.tmpfs)),
         mounts: Some(volumes.collect()),
         binds: non_empty(&spec.binds),
         port_bindings: Some(loopback_bindings(&spec.ports)),
@@ -126,10 +121,26 @@ fn unconfined_host_config() -> HostConfig {
         // the container's root to another user.
         init: Some(false),
         userns_mode: Some("host".into()),
-        // kubelet and systemd must see the same cgroup root
+        // The kubelet and systemd must see the same cgroup root.
         cgroupns_mode: Some(HostConfigCgroupnsModeEnum::PRIVATE),
         ..Default::default()
     }
+}
+
+/// Formats entries for a container's `/etc/hosts` as `NAME:ADDRESS`.
+fn host_entries(hosts: &BTreeMap<String, IpAddr>) -> Vec<String> {
+    hosts
+        .iter()
+        .map(|(name, address)| format!("{name}:{address}"))
+        .collect()
+}
+
+/// Maps each path to its mount options, which are left empty.
+fn tmpfs_mounts(paths: &[String]) -> HashMap<String, String> {
+    paths
+        .iter()
+        .map(|path| (path.clone(), String::new()))
+        .collect()
 }
 
 fn device_mapping(path: &str) -> DeviceMapping {

@@ -68,10 +68,6 @@ impl From<models::ContainerSummary> for Container {
         let networks = summary
             .network_settings
             .and_then(|settings| settings.networks);
-        let ports = summary.ports.unwrap_or_default();
-        let published_ports = ports
-            .into_iter()
-            .filter_map(|port| Some((port.private_port, port.public_port?)));
 
         Self {
             id: summary.id.unwrap_or_default(),
@@ -81,9 +77,20 @@ impl From<models::ContainerSummary> for Container {
             state: text_or_empty(summary.state.as_ref()),
             exit_code: None,
             address: networks.and_then(first_address),
-            ports: published_ports.collect(),
+            ports: published_ports(&summary.ports.unwrap_or_default()),
         }
     }
+}
+
+/// Maps each container port that is published to its host port.
+fn published_ports(ports: &[models::PortSummary]) -> BTreeMap<u16, u16> {
+    let mut published = BTreeMap::new();
+    for port in ports {
+        if let Some(host_port) = port.public_port {
+            published.insert(port.private_port, host_port);
+        }
+    }
+    published
 }
 
 impl From<models::ContainerInspectResponse> for Container {
@@ -155,16 +162,18 @@ fn active_address(endpoint: &EndpointSettings) -> Option<Ipv4Addr> {
 
 impl From<models::Network> for Network {
     fn from(network: models::Network) -> Self {
-        let pools = network.ipam.and_then(|ipam| ipam.config);
-        let mut subnets = pools.into_iter().flatten().filter_map(|pool| pool.subnet);
-        let ipv4_subnet = subnets.find(|subnet| !subnet.contains(':'));
-
         Self {
             name: network.name.unwrap_or_default(),
             labels: sorted_labels(network.labels),
-            subnet: ipv4_subnet,
+            subnet: network.ipam.and_then(first_ipv4_subnet),
         }
     }
+}
+
+fn first_ipv4_subnet(ipam: models::Ipam) -> Option<String> {
+    let mut subnets = ipam.config?.into_iter().filter_map(|pool| pool.subnet);
+    // Only an IPv6 subnet contains colons.
+    subnets.find(|subnet| !subnet.contains(':'))
 }
 
 impl From<models::Volume> for Volume {
