@@ -63,6 +63,7 @@ impl ApiRequest {
         let target = target.trim_start();
         let (resource, name) = match target.split_once('/') {
             Some((resource, name)) if !resource.is_empty() => (resource, Some(name)),
+            // A path such as `/healthz` is not split.
             _ => (target, None),
         };
 
@@ -73,17 +74,26 @@ impl ApiRequest {
         })
     }
 
-    /// Without a name all objects are selected, and a name that ends in `*` selects those that begin so.
+    /// Whether a workflow that writes this request means `request`.
     fn selects(&self, request: &Self) -> bool {
-        let is_name_selected = match (&self.name, &request.name) {
-            (None, _) => true,
-            (Some(_), None) => false,
-            (Some(wanted), Some(name)) => match wanted.strip_suffix('*') {
-                Some(prefix) => name.starts_with(prefix),
-                None => wanted == name,
-            },
+        self.verb == request.verb
+            && self.resource == request.resource
+            && self.selects_name(request.name.as_deref())
+    }
+
+    /// Without a name of its own, this selects all objects. A name such as `etcd-*` selects those that begin with
+    /// `etcd-`.
+    fn selects_name(&self, name: Option<&str>) -> bool {
+        let Some(pattern) = &self.name else {
+            return true;
         };
-        self.verb == request.verb && self.resource == request.resource && is_name_selected
+        let Some(name) = name else {
+            return false;
+        };
+        match pattern.strip_suffix('*') {
+            Some(prefix) => name.starts_with(prefix),
+            None => name == pattern,
+        }
     }
 }
 
@@ -108,7 +118,10 @@ impl fmt::Display for CallName {
 
 impl From<&str> for CallName {
     fn from(text: &str) -> Self {
-        ApiRequest::split(text).map_or_else(|| Self::Etcd(text.to_owned()), Self::Api)
+        match ApiRequest::split(text) {
+            Some(request) => Self::Api(request),
+            None => Self::Etcd(text.to_owned()),
+        }
     }
 }
 

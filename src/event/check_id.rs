@@ -71,48 +71,32 @@ impl CheckId {
             };
         }
 
-        Self::parse_expectation(name)
-            .or_else(|| Self::parse_invariant(name))
-            .unwrap_or_else(|| Self::Other(name.to_owned()))
+        if let Some(expectation) = Self::parse_expectation(name) {
+            return expectation;
+        }
+        if let Some(invariant) = Self::parse_invariant(name) {
+            return invariant;
+        }
+        Self::Other(name.to_owned())
     }
 
     /// Reads `KEY` or `KEY SUBJECT`; `None` if the first word is not the key of an expectation.
     fn parse_expectation(name: &str) -> Option<Self> {
-        match name.split_once(' ') {
-            Some((key, subject)) => Some(Self::expectation_of(
-                ExpectationKey::from_name(key)?,
-                subject,
-            )),
-            None => ExpectationKey::from_name(name).map(Self::from),
-        }
+        let Some((first_word, subject)) = name.split_once(' ') else {
+            return ExpectationKey::from_name(name).map(Self::from);
+        };
+        let key = ExpectationKey::from_name(first_word)?;
+        Some(Self::expectation_of(key, subject))
     }
 
-    /// Reads the title of an invariant: a name in kebab case, which may follow a label with its number, as in `I2 same-list` or
-    /// `one-leader`. Returns `None` for any other text.
+    /// Reads the title of an invariant, with a number as in `I2 same-list`, or without as in `one-leader`. Returns
+    /// `None` for any other text.
     fn parse_invariant(title: &str) -> Option<Self> {
         let (number, name) = match title.split_once(' ') {
-            Some((label, name)) => {
-                let digits = label.strip_prefix('I')?;
-                let Ok(number) = digits.parse() else {
-                    return None;
-                };
-                (Some(number), name)
-            }
+            Some((label, name)) => (Some(parse_invariant_label(label)?), name),
             None => (None, title),
         };
-
-        let is_kebab_case =
-            !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '-');
-        if !is_kebab_case {
-            return None;
-        }
-
-        // a label such as `I02` or `I+2` parses too, but would be displayed as `I2`
-        let invariant = Self::invariant(number, name);
-        if invariant.to_string() != title {
-            return None;
-        }
-        Some(invariant)
+        is_kebab_case(name).then(|| Self::invariant(number, name))
     }
 
     /// The key of the expectation; `None` if this is another kind of check.
@@ -147,6 +131,18 @@ impl CheckId {
     }
 }
 
+/// Reads the number in a label such as `I2`.
+fn parse_invariant_label(label: &str) -> Option<u8> {
+    let digits = label.strip_prefix('I')?;
+    let number: u8 = digits.parse().ok()?;
+    // `I02` and `I+2` are refused, because they would be displayed as `I2`.
+    (number.to_string() == digits).then_some(number)
+}
+
+fn is_kebab_case(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '-')
+}
+
 impl fmt::Display for CheckId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {
@@ -164,7 +160,7 @@ impl fmt::Display for CheckId {
             Self::BesidesKnownBug => BESIDES_KNOWN_BUG_NAME.to_owned(),
             Self::Other(name) => name.clone(),
         };
-        // `pad` honours a width in the format string
+        // `pad` honours a width in the format string.
         f.pad(&text)
     }
 }

@@ -33,22 +33,33 @@ impl ClusterFacts {
     pub fn lacks_quorum(&self) -> bool {
         match self.of(ETCD) {
             Some(facts) => !facts.contains(HAS_QUORUM),
-            None => self.0.values().flatten().any(|facts| facts.contains(RUNS)),
+            None => self.has_running_node(),
         }
+    }
+
+    fn has_running_node(&self) -> bool {
+        let Self(facts_by_source) = self;
+        let mut answers = facts_by_source.values().flatten();
+        answers.any(|facts| facts.contains(RUNS))
     }
 }
 
 /// Whether `source` can report this fact at all.
 pub(crate) fn is_possible(source: &str, fact: &str) -> bool {
+    forms_of(source).iter().any(|form| matches_form(form, fact))
+}
+
+/// Whether a fact such as `cp2 is a voter` has a form such as `NODE is a voter`.
+fn matches_form(form: &str, fact: &str) -> bool {
+    let parts: Vec<&str> = form.split(' ').collect();
     let words: Vec<&str> = fact.split(' ').collect();
-    forms_of(source).iter().any(|form| {
-        let parts: Vec<&str> = form.split(' ').collect();
-        parts.len() == words.len()
-            && parts
-                .iter()
-                .zip(&words)
-                .all(|(part, word)| matches_part(part, word))
-    })
+    if parts.len() != words.len() {
+        return false;
+    }
+    parts
+        .iter()
+        .zip(&words)
+        .all(|(part, word)| matches_part(part, word))
 }
 
 fn matches_part(part: &str, word: &str) -> bool {

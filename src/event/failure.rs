@@ -143,9 +143,14 @@ impl NodeFacts {
 
     /// Whether the peer URL of `member` leads to this node.
     pub(crate) fn has_member(&self, member: &Member) -> bool {
-        member.peer_addresses().any(|address| {
-            let is_own = self.addresses.contains(&address) && !address.is_loopback();
-            is_own || Some(address) == self.advertised_address
-        })
+        member
+            .peer_addresses()
+            .any(|address| self.is_reached_at(address))
+    }
+
+    /// Whether an address leads to this node. Every node has the loopback addresses, so they count only if advertised.
+    fn is_reached_at(&self, address: IpAddr) -> bool {
+        let is_on_interface = self.addresses.contains(&address) && !address.is_loopback();
+        is_on_interface || Some(address) == self.advertised_address
     }
 }

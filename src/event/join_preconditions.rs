@@ -81,44 +81,47 @@ impl Default for JoinTimeouts {
 }
 
 impl fmt::Display for JoinPreconditions {
-    /// Describes the state of etcd before a join, from which its result is predicted, as in `3 voters, 1 down, 2 join in parallel`. A
-    /// stale learner is one that an earlier join has left and that nobody will promote. The joiners are the nodes that are about to join.
+    /// Describes the state of etcd before a join, as in `3 voters, 1 down, 2 join in parallel`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
-        write!(f, "{} voter{plural}", self.voters)?;
+        let mut parts = vec![format!("{} voter{plural}", self.voters)];
+
         if self.down_voters > 0 {
-            write!(f, ", {} down", self.down_voters)?;
+            parts.push(format!("{} down", self.down_voters));
         }
         if self.stale_learners > 0 {
-            write!(
-                f,
-                ", {} stale learner, limit {}",
+            parts.push(format!(
+                "{} stale learner, limit {}",
                 self.stale_learners, self.max_learners
-            )?;
+            ));
         }
-
         if let Some(membership) = self.membership.describe() {
-            write!(f, ", {membership}")?;
+            parts.push(membership);
         }
         if self.has_nospace_alarm {
-            write!(f, ", alarm NOSPACE")?;
+            parts.push("alarm NOSPACE".to_owned());
         }
-
         if self.joiners > 1 {
-            let order = if self.in_parallel {
-                "in parallel"
-            } else {
-                "one after the other"
-            };
-            write!(f, ", {} join {order}", self.joiners)?;
+            parts.push(self.describe_joiners());
         }
-        Ok(())
+        f.write_str(&parts.join(", "))
+    }
+}
+
+impl JoinPreconditions {
+    fn describe_joiners(&self) -> String {
+        let order = if self.in_parallel {
+            "in parallel"
+        } else {
+            "one after the other"
+        };
+        format!("{} join {order}", self.joiners)
     }
 }
 
 impl ExistingMembership {
-    /// Describes the etcd member that a node still has from an earlier join when it joins again, as part of a sentence; `None` if it
-    /// has no such member. That member has either never started, or has run and then had its data deleted (`Wiped`).
+    /// Describes the etcd member that a joining node has left from an earlier join, as part of a sentence. Returns
+    /// `None` if there is no such member.
     fn describe(self) -> Option<String> {
         match self {
             Self::Nothing => None,
@@ -127,23 +130,31 @@ impl ExistingMembership {
                 is_learner,
                 followed_leader,
                 in_sync,
-            } => {
-                let role = if is_learner { "named learner" } else { "voter" };
-                let mut details = vec![format!(
-                    "a {role} left by the joining node whose data is lost"
-                )];
-
-                // whether it knew the leader and had caught up before that; facts that are unknown are left out
-                if let Some(followed_leader) = followed_leader {
-                    details.push(describe_leader_knowledge(followed_leader).to_owned());
-                }
-                if is_learner && let Some(in_sync) = in_sync {
-                    details.push(if in_sync { "in sync" } else { "behind" }.to_owned());
-                }
-                Some(details.join(", "))
-            }
+            } => Some(describe_wiped_member(is_learner, followed_leader, in_sync)),
         }
     }
+}
+
+/// Describes a member whose data was deleted, and how it stood before that. Facts that are unknown are left out.
+fn describe_wiped_member(
+    is_learner: bool,
+    followed_leader: Option<bool>,
+    in_sync: Option<bool>,
+) -> String {
+    let role = if is_learner { "named learner" } else { "voter" };
+    let mut parts = vec![format!(
+        "a {role} left by the joining node whose data is lost"
+    )];
+
+    if let Some(followed_leader) = followed_leader {
+        parts.push(describe_leader_knowledge(followed_leader).to_owned());
+    }
+    // Being in sync only matters for a learner, whose promotion depends on it.
+    if is_learner && let Some(in_sync) = in_sync {
+        let progress = if in_sync { "in sync" } else { "behind" };
+        parts.push(progress.to_owned());
+    }
+    parts.join(", ")
 }
 
 /// Says whether the current leader remembers how far a member's log had come. It does so only for members that have followed it.

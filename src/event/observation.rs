@@ -1,7 +1,7 @@
 //! What a member or a node reported at one moment.
 
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -141,7 +141,10 @@ pub(crate) fn describe_members(members: &[Member]) -> String {
 
 /// The address in a URL such as `https://10.213.0.2:2380`, or in an endpoint such as `[fd00::2]:2379`.
 pub(crate) fn parse_address(url: &str) -> Option<IpAddr> {
-    let without_scheme = url.split_once("://").map_or(url, |(_scheme, rest)| rest);
+    let without_scheme = match url.split_once("://") {
+        Some((_scheme, rest)) => rest,
+        None => url,
+    };
     let host = match without_scheme.strip_prefix('[') {
         Some(bracketed) => bracketed.split(']').next()?,
         None => without_scheme.split([':', '/']).next()?,
@@ -149,21 +152,27 @@ pub(crate) fn parse_address(url: &str) -> Option<IpAddr> {
     host.parse().ok()
 }
 
-/// The address that the node with this one has on its second interface, if it has two: 10.214.7.11 for 10.213.7.11.
+/// Returns the address of a node's second network interface, given that of its first: `10.214.7.11` for `10.213.7.11`,
+/// and `fd00:10:214:7::11` for `fd00:10:213:7::11`.
 pub(crate) fn second_address(first: IpAddr) -> IpAddr {
     match first {
-        IpAddr::V4(first) => {
-            let [_, range, subnet, host] = first.octets();
-            [10, if range == 214 { 215 } else { 214 }, subnet, host].into()
-        }
-        // It has the same digits.
-        IpAddr::V6(first) => {
-            let mut segments = first.segments();
-            segments[1] = 0x10;
-            segments[2] = if segments[2] == 0x214 { 0x215 } else { 0x214 };
-            segments.into()
-        }
+        IpAddr::V4(first) => IpAddr::V4(second_ipv4_address(first)),
+        IpAddr::V6(first) => IpAddr::V6(second_ipv6_address(first)),
     }
+}
+
+/// Second interfaces are in `10.214.0.0/16`. If the first interface is there already, they are in `10.215.0.0/16`.
+fn second_ipv4_address(first: Ipv4Addr) -> Ipv4Addr {
+    let [_, first_range, subnet, host] = first.octets();
+    let second_range = if first_range == 214 { 215 } else { 214 };
+    Ipv4Addr::new(10, second_range, subnet, host)
+}
+
+/// A node's IPv6 address has the same digits as its IPv4 address, so this is [`second_ipv4_address`] in hexadecimal.
+fn second_ipv6_address(first: Ipv6Addr) -> Ipv6Addr {
+    let [prefix, _, first_range, subnet, a, b, c, host] = first.segments();
+    let second_range = if first_range == 0x214 { 0x215 } else { 0x214 };
+    Ipv6Addr::new(prefix, 0x10, second_range, subnet, a, b, c, host)
 }
 
 /// A member's own status.
@@ -232,19 +241,22 @@ impl EtcdSample {
     /// Whether this sample shows a change since the previous one: in the member list, in the member's role, version or alarms, or in
     /// whether it answers. The Raft index and the database size grow all the time, and do not count.
     pub fn differs_from(&self, previous: &Self) -> bool {
-        let has_same_status = match (&self.status, &previous.status) {
-            (Some(new), Some(old)) => {
-                new.has_same_raft_role(old)
-                    && new.version == old.version
-                    && new.errors == old.errors
+        !self.has_same_status_as(previous)
+            || self.members != previous.members
+            || self.error.is_some() != previous.error.is_some()
+    }
+
+    /// Whether both samples show the same role, version and alarms of the member, or both have no status.
+    fn has_same_status_as(&self, other: &Self) -> bool {
+        match (&self.status, &other.status) {
+            (Some(own), Some(other)) => {
+                own.has_same_raft_role(other)
+                    && own.version == other.version
+                    && own.errors == other.errors
             }
             (None, None) => true,
             _ => false,
-        };
-
-        !has_same_status
-            || self.members != previous.members
-            || self.error.is_some() != previous.error.is_some()
+        }
     }
 }
 

@@ -12,27 +12,30 @@ impl EventRecord {
     /// records are then masked even where such a value appears without a name that gives it away.
     #[must_use]
     pub fn mask_secrets(self) -> Self {
-        if let Event::CaseStarted {
-            vars,
-            matrix_values,
-            ..
-        } = &self.event
-        {
-            for (name, value) in vars.iter().chain(matrix_values) {
-                secret::remember_variable(name, value);
-            }
-            secret::remember_from(&self.event);
-        }
+        remember_secrets_of_case(&self.event);
 
-        match secret::mask_data(&self.event) {
-            Some(masked_event) => Self {
-                event: masked_event,
-                ..self
-            },
-            // it contains no secret
-            None => self,
-        }
+        let Some(event) = secret::mask_data(&self.event) else {
+            // There is nothing that can be masked.
+            return self;
+        };
+        Self { event, ..self }
     }
+}
+
+/// If a case starts with this event, adds the secrets in its variables and its workflow to the known secrets.
+fn remember_secrets_of_case(event: &Event) {
+    let Event::CaseStarted {
+        vars,
+        matrix_values,
+        ..
+    } = event
+    else {
+        return;
+    };
+    for (name, value) in vars.iter().chain(matrix_values) {
+        secret::remember_variable(name, value);
+    }
+    secret::remember_from(event);
 }
 
 impl CasePlan {
@@ -47,7 +50,8 @@ impl CasePlan {
     }
 }
 
-/// The cluster, single nodes and a `join` can each have documents, under the key `kubeadm`.
+/// Replaces the masks in each string under the key `kubeadm`, at any depth. A workflow's cluster, its nodes and a
+/// `join` can each have kubeadm's configuration there.
 fn replace_masks_in_documents(value: &mut Value) {
     if let Some(Value::String(documents)) = value.get_mut("kubeadm") {
         *documents = documents.replace(MASK, "redacted");

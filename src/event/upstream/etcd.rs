@@ -69,22 +69,20 @@ impl EtcdRules {
     /// Older versions need all voters. Since etcd-io/etcd#21667 (3.5.30, 3.6.11, 3.7.0), the quorum of the cluster with the new member
     /// is enough.
     pub fn connections_needed(&self, voters: usize) -> usize {
-        let Version {
-            major,
-            minor,
-            patch,
-            ..
-        } = self.version;
-        let needs_only_quorum = matches!(
-            (major, minor, patch),
-            (3, 5, 30..) | (3, 6, 11..) | (3, 7.., _) | (4.., _, _)
-        );
-
-        // a single voter could never reach the quorum of two
-        if needs_only_quorum && voters > 1 {
+        // A single voter could never reach the quorum of two members.
+        if self.adds_members_with_quorum() && voters > 1 {
             quorum(voters + 1)
         } else {
             voters
+        }
+    }
+
+    /// Whether this version has etcd-io/etcd#21667, which came with 3.5.30, 3.6.11 and 3.7.0.
+    fn adds_members_with_quorum(&self) -> bool {
+        match (self.version.major, self.version.minor) {
+            (3, 5) => self.version.patch >= 30,
+            (3, 6) => self.version.patch >= 11,
+            minor_version => minor_version >= (3, 7),
         }
     }
 
@@ -135,7 +133,7 @@ impl CallFailure {
             Self::NotSent => true,
             Self::NoAnswer => false,
             Self::Refused { code, reason } => {
-                // a learner's refusal is known by its text: the code is `Unavailable` in 3.5, and `FailedPrecondition` in 3.6
+                // A learner's refusal is known by its text, because etcd 3.5 gives it the code `Unavailable`.
                 reason == Some(Refusal::UnsupportedByLearner) || NO_EFFECT_CODES.contains(&code)
             }
         }
@@ -148,9 +146,9 @@ impl CallFailure {
             Self::NoAnswer => true,
             Self::Refused { code, reason } => match reason {
                 Some(Refusal::UnsupportedByLearner) => false,
-                // the other known reasons are states that pass, such as a learner that has not caught up
+                // The other known reasons are states that pass, such as a learner that has not caught up.
                 Some(_) => true,
-                // these codes mean that the request itself is wrong
+                // These codes mean that the request itself is wrong.
                 None => !NO_EFFECT_CODES.contains(&code),
             },
         }

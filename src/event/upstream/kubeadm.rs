@@ -69,7 +69,7 @@ pub fn parse_phase(line: &str) -> Option<&str> {
             .bytes()
             .all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'/'));
 
-    // `[apiclient]` is the label of a helper that several phases use
+    // `[apiclient]` is the label of a helper that several phases use.
     if looks_like_phase && label != "apiclient" {
         Some(label)
     } else {

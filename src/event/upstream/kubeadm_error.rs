@@ -21,54 +21,71 @@ const OWN_PACKAGES: &str = "k8s.io/kubernetes/cmd/kubeadm/app/";
 
 /// Extracts kubeadm's whole error message from its output, with the preflight checks that failed. `None` if it printed no error.
 pub(crate) fn find_error(output: &[(Pipe, String)]) -> Option<String> {
-    // An error that quotes another program's crash begins before that.
-    if let Some(panic) = find_panic(output)
-        && !output.iter().any(|(_, line)| begins_error(line))
-    {
+    let all_lines: Vec<&str> = output.iter().map(|(_pipe, line)| line.as_str()).collect();
+
+    // If kubeadm has printed an error, a crash in its output is another program's, which that error quotes.
+    let has_error = all_lines.iter().any(|line| begins_error(line));
+    if !has_error && let Some(panic) = find_panic(&all_lines) {
         return Some(panic);
     }
-    let lines = lines_of_error_stream(output)?;
 
-    let mut error = match start_of_single_message(&lines) {
-        Some(start) => read_single_message(&lines[start..]),
-        None => join_causes(&lines)?,
-    };
+    let error_pipe = find_pipe_with_error(output)?;
+    let mut error = read_error(&lines_of_pipe(output, error_pipe))?;
     if error.contains("preflight") {
-        append_failed_checks(&mut error, output);
+        append_failed_checks(&mut error, &all_lines);
     }
     Some(error)
 }
 
-/// The message of a crash, with the function of kubeadm in which it has happened.
-fn find_panic(output: &[(Pipe, String)]) -> Option<String> {
-    let lines = output.iter().map(|(_, line)| line.as_str());
-    let mut lines = lines.skip_while(|line| !line.starts_with(PANIC_PREFIX));
-    let message = lines.next()?;
-    lines.find(|line| line.starts_with("goroutine "))?;
-
-    let call = lines.find_map(|line| line.strip_prefix(OWN_PACKAGES));
-    Some(match call.and_then(|call| call.rsplit_once('(')) {
-        Some((function, _arguments)) => format!("{message}, in {function}"),
-        None => message.to_owned(),
-    })
+/// Reads the error in the lines of one stream, whether it is printed as one message or cause by cause.
+fn read_error(lines: &[&str]) -> Option<String> {
+    match start_of_single_message(lines) {
+        Some(start) => Some(read_single_message(&lines[start..])),
+        None => join_causes(lines),
+    }
 }
 
-/// All lines of the stream, stdout or stderr, that has the last trace of an error. `None` if neither has one.
-fn lines_of_error_stream(output: &[(Pipe, String)]) -> Option<Vec<&str>> {
-    let (error_pipe, _) = output
-        .iter()
-        .rfind(|(_, line)| begins_error(line) || is_source_location(line) || is_hint(line))?;
+/// Finds a crash of Go, which prints `panic: MESSAGE`, then `goroutine 1 [running]:`, and then a stack trace. Returns
+/// `panic: MESSAGE, in FUNCTION`, or only the first part if the trace has no function of kubeadm.
+fn find_panic(lines: &[&str]) -> Option<String> {
+    let mut remaining = lines.iter().copied();
+    let message = remaining.find(|line| line.starts_with(PANIC_PREFIX))?;
+    let _goroutine_header = remaining.find(|line| line.starts_with("goroutine "))?;
 
-    let lines = output
+    match first_kubeadm_function(remaining) {
+        Some(function) => Some(format!("{message}, in {function}")),
+        None => Some(message.to_owned()),
+    }
+}
+
+/// The first function of kubeadm in a stack trace: `cmd.runJoin` for `k8s.io/…/kubeadm/app/cmd.runJoin(0x1)`.
+fn first_kubeadm_function<'a>(mut stack_trace: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let call = stack_trace.find_map(|line| line.strip_prefix(OWN_PACKAGES))?;
+    let (function, _arguments) = call.rsplit_once('(')?;
+    Some(function)
+}
+
+/// The stream, stdout or stderr, that has the last line that belongs to an error.
+fn find_pipe_with_error(output: &[(Pipe, String)]) -> Option<Pipe> {
+    for (pipe, line) in output.iter().rev() {
+        if begins_error(line) || is_source_location(line) || is_hint(line) {
+            return Some(*pipe);
+        }
+    }
+    None
+}
+
+fn lines_of_pipe(output: &[(Pipe, String)], wanted: Pipe) -> Vec<&str> {
+    output
         .iter()
-        .filter(|(pipe, _)| pipe == error_pipe)
-        .map(|(_, line)| line.as_str());
-    Some(lines.collect())
+        .filter(|(pipe, _line)| *pipe == wanted)
+        .map(|(_pipe, line)| line.as_str())
+        .collect()
 }
 
 /// Appends each `[ERROR …]` line of a failed preflight check that the error does not contain yet.
-fn append_failed_checks(error: &mut String, output: &[(Pipe, String)]) {
-    for (_, line) in output {
+fn append_failed_checks(error: &mut String, lines: &[&str]) {
+    for line in lines {
         let check = line.trim();
         if check.starts_with(FAILED_CHECK) && !error.contains(check) {
             error.extend(["\n  ", check]);
@@ -95,7 +112,7 @@ pub(crate) fn strip_phase(error: &str) -> &str {
 /// The index of the line at which an error begins that kubeadm has printed as one message. `None` if there is no such line, or if
 /// the error is printed cause by cause, as versions before 1.34 do with `--v=5`.
 fn start_of_single_message(lines: &[&str]) -> Option<usize> {
-    // only that format has `error execution phase NAME` on a line of its own, without the reason
+    // Only that format has `error execution phase NAME` on a line of its own, without the reason.
     let is_printed_by_cause = lines.iter().any(|line| names_only_phase(line));
     if is_printed_by_cause {
         return None;
@@ -107,30 +124,20 @@ fn start_of_single_message(lines: &[&str]) -> Option<usize> {
     }
 }
 
-/// The index of the line at which kubeadm's final error begins, if that error names no phase; `None` if there is no error.
+/// The index of the line at which kubeadm's final error begins, if that error names no phase.
 ///
-/// The message may quote another program whose lines also begin with `error: `. It contains no log lines, though. So this goes
-/// back from the last such line until it meets the log, and takes the earliest one on the way.
+/// The message may quote another program whose lines also begin with `error: `. It contains no log lines, though, so it
+/// begins at the first such line after the log.
 fn start_of_error_without_phase(lines: &[&str]) -> Option<usize> {
-    let mut start = lines.iter().rposition(|line| begins_error(line))?;
-
-    let earlier_lines = &lines[..start];
-    for (index, line) in earlier_lines.iter().enumerate().rev() {
-        if is_log_entry(line) {
-            break;
-        }
-        if begins_error(line) {
-            start = index;
-        }
-    }
-    Some(start)
+    let last_error_line = lines.iter().rposition(|line| begins_error(line))?;
+    let after_log = end_of_log(&lines[..last_error_line]);
+    (after_log..=last_error_line).find(|index| begins_error(lines[*index]))
 }
 
 /// The error message that begins at the first of these lines and ends before the stack trace, without the prefix `error: `.
 fn read_single_message(lines: &[&str]) -> String {
-    let end = (1..lines.len())
-        .find(|index| is_stack_or_hint(lines, *index))
-        .unwrap_or(lines.len());
+    let second_line = 1;
+    let end = find_stack_or_hint(lines, second_line).unwrap_or(lines.len());
     let message = lines[..end].join("\n");
 
     message
@@ -159,23 +166,23 @@ fn join_causes(lines: &[&str]) -> Option<String> {
 /// The error messages in kubeadm's output that are each followed by a Go stack trace, in the order in which they were printed. The
 /// log before the first of them, and whatever follows the last stack trace, are left out.
 fn messages_before_stack_traces(lines: &[&str]) -> Vec<String> {
-    let Some(first_stack_line) = (0..lines.len()).find(|index| is_stack_or_hint(lines, *index))
-    else {
+    let Some(first_stack_line) = find_stack_or_hint(lines, 0) else {
         return Vec::new();
     };
-    let first_message_line = end_of_log(&lines[..first_stack_line]);
 
     let mut messages = Vec::new();
-    let mut message_lines = Vec::new();
-    for (index, line) in lines.iter().enumerate().skip(first_message_line) {
-        if is_stack_or_hint(lines, index) {
-            messages.extend(split_into_messages(&message_lines));
-            message_lines.clear();
-        } else {
-            message_lines.push(*line);
-        }
+    let mut message_start = end_of_log(&lines[..first_stack_line]);
+    while let Some(stack_line) = find_stack_or_hint(lines, message_start) {
+        // Between two lines of the same stack trace, this slice is empty and adds nothing.
+        messages.extend(split_into_messages(&lines[message_start..stack_line]));
+        message_start = stack_line + 1;
     }
     messages
+}
+
+/// The index of the first line from `start` on that belongs to a stack trace, or is the hint in place of a trace.
+fn find_stack_or_hint(lines: &[&str], start: usize) -> Option<usize> {
+    (start..lines.len()).find(|index| is_stack_or_hint(lines, *index))
 }
 
 /// Go errors are nested: an outer message, the wrapper, adds context to an inner one. kubeadm prints them from the inside out, each
@@ -257,14 +264,14 @@ fn is_stack_or_hint(lines: &[&str], index: usize) -> bool {
 
 /// Whether the line gives a place in Go or assembly source, as in a stack trace: a tab, then `cmd/kubeadm/app/kubeadm.go:47`.
 fn is_source_location(line: &str) -> bool {
-    let Some((file, line_number)) = line
-        .strip_prefix('\t')
-        .and_then(|rest| rest.rsplit_once(':'))
-    else {
+    let Some(location) = line.strip_prefix('\t') else {
         return false;
     };
-    let extension = file.rsplit('.').next();
+    let Some((file, line_number)) = location.rsplit_once(':') else {
+        return false;
+    };
 
+    let extension = file.rsplit('.').next();
     matches!(extension, Some("go" | "s")) && line_number.parse::<u32>().is_ok()
 }
 
