@@ -9,7 +9,7 @@ use super::point::{CallPoint, Point, is_write};
 use super::subject::Subject;
 use super::symptom::gist;
 use super::task_log::TaskLog;
-use super::trace::{CallNames, Visit, visits};
+use super::trace::{CallNames, Visit, list_visits};
 use crate::event::{ClusterFacts, Server};
 use crate::expect::ExpectedState;
 
@@ -47,6 +47,8 @@ pub(super) struct Baseline {
 #[derive(Default)]
 pub(super) struct GoodRuns {
     pub(super) tasks: Vec<TaskLog>,
+    /// How many clusters the tasks have run on.
+    pub(super) cluster_count: usize,
     /// The cluster before the task, and after it was undone.
     pub(super) facts_before: Vec<ClusterFacts>,
     pub(super) preparation: Duration,
@@ -57,52 +59,57 @@ pub(super) struct GoodRuns {
     pub(super) failed_runs: Vec<String>,
 }
 
+impl GoodRuns {
+    fn kubernetes_after_task(&self) -> &str {
+        let recorded = self.tasks.iter().find_map(|log| log.kubernetes.as_deref());
+        recorded.unwrap_or(&self.initial_kubernetes)
+    }
+
+    fn facts_after(&self) -> Vec<ClusterFacts> {
+        self.tasks
+            .iter()
+            .filter_map(|log| log.facts.clone())
+            .collect()
+    }
+
+    fn gists_of_warnings(&self) -> BTreeSet<String> {
+        let warnings = self.tasks.iter().flat_map(|log| &log.warnings);
+        warnings.map(|text| gist(text)).collect()
+    }
+
+    fn longest_duration(&self) -> Duration {
+        let durations = self.tasks.iter().map(|log| log.duration);
+        durations.max().unwrap_or_default()
+    }
+}
+
 impl Baseline {
     pub(super) fn new(subject: &Subject, runs: &GoodRuns) -> Self {
         let logs = &runs.tasks;
-        let stable_names = common(logs.iter().map(|log| {
-            log.calls
-                .iter()
-                .map(|made| made.call.method.clone())
-                .collect()
-        }));
+        let stable_names = intersect_all(logs.iter().map(exact_call_names));
         let names = CallNames {
             cluster_name: &subject.cluster_name,
             stable: &stable_names,
         };
-        let traces: Vec<Vec<Visit>> = logs.iter().map(|log| visits(log, &names)).collect();
-        let facts_after: Vec<ClusterFacts> =
-            logs.iter().filter_map(|log| log.facts.clone()).collect();
-        let version_after = logs.iter().find_map(|log| log.kubernetes.clone());
+        let traces: Vec<Vec<Visit>> = logs.iter().map(|log| list_visits(log, &names)).collect();
+
+        let calls_of_first_run = match traces.first() {
+            Some(trace) => calls_in(trace).cloned().collect(),
+            None => Vec::new(),
+        };
+        let calls_of_all_runs = traces.iter().flat_map(|trace| calls_in(trace));
 
         Self {
             initial_kubernetes: runs.initial_kubernetes.clone(),
-            kubernetes: version_after.unwrap_or_else(|| runs.initial_kubernetes.clone()),
+            kubernetes: runs.kubernetes_after_task().to_owned(),
             points: common_points(&traces),
-            calls: traces
-                .iter()
-                .take(1)
-                .flat_map(|trace| calls_in(trace))
-                .cloned()
-                .collect(),
-            usual_calls: traces
-                .iter()
-                .flat_map(|trace| calls_in(trace))
-                .map(name_and_place)
-                .collect(),
+            calls: calls_of_first_run,
+            usual_calls: calls_of_all_runs.map(name_and_last_write).collect(),
             writes: common_writes(logs, &names),
-            usual_warnings: logs
-                .iter()
-                .flat_map(|log| &log.warnings)
-                .map(|text| gist(text))
-                .collect(),
+            usual_warnings: runs.gists_of_warnings(),
             before: common_state(&runs.facts_before),
-            after: common_state(&facts_after),
-            duration: logs
-                .iter()
-                .map(|log| log.duration)
-                .max()
-                .unwrap_or_default(),
+            after: common_state(&runs.facts_after()),
+            duration: runs.longest_duration(),
             preparation: runs.preparation,
             api_calls_unwatched: runs.api_calls_unwatched.clone(),
             failed_runs: runs.failed_runs.clone(),
@@ -116,21 +123,30 @@ impl Baseline {
             .any(|pair| pair[0].node != pair[1].node)
     }
 
-    /// The first of each kind of call in `log` that no good run has made at that place.
+    /// Returns the calls in `log` that no good run has made after the same write. A repeated call is listed once.
     pub(super) fn unusual_calls(&self, subject: &Subject, log: &TaskLog) -> Vec<CallPoint> {
         let names = CallNames {
             cluster_name: &subject.cluster_name,
             stable: &self.stable_names,
         };
-        calls_in(&visits(log, &names))
-            .filter(|point| point.nth == 1 && !self.usual_calls.contains(&name_and_place(point)))
+        let trace = list_visits(log, &names);
+        calls_in(&trace)
+            .filter(|call| call.is_first_since_write())
+            .filter(|call| !self.usual_calls.contains(&name_and_last_write(call)))
             .cloned()
             .collect()
     }
 }
 
-fn name_and_place(point: &CallPoint) -> (String, Option<String>) {
+fn name_and_last_write(point: &CallPoint) -> (String, Option<String>) {
     (point.call.clone(), point.since.clone())
+}
+
+fn exact_call_names(log: &TaskLog) -> BTreeSet<String> {
+    log.calls
+        .iter()
+        .map(|made| made.call.method.clone())
+        .collect()
 }
 
 fn calls_in(trace: &[Visit]) -> impl Iterator<Item = &CallPoint> {
@@ -140,36 +156,50 @@ fn calls_in(trace: &[Visit]) -> impl Iterator<Item = &CallPoint> {
     })
 }
 
-/// Returns the points that every run has reached, in the order of the first run.
-///
-/// A call is left out only if it counts as a poll in every run. Polls are recognized by the pause before them, and on a
-/// busy machine an ordinary call can follow a long pause too.
+/// Returns the points that every run has reached, in the order of the first run, without the polls.
 fn common_points(traces: &[Vec<Visit>]) -> Vec<Point> {
-    let first_trace = traces.first().into_iter().flatten();
-    let mut points: Vec<Point> = first_trace.map(|visit| visit.point.clone()).collect();
-    points.retain(|point| {
-        let in_each_run: Option<Vec<&Visit>> = traces
+    let Some(first_trace) = traces.first() else {
+        return Vec::new();
+    };
+
+    let mut points = Vec::new();
+    for Visit { point, .. } in first_trace {
+        let visits: Vec<&Visit> = traces
             .iter()
-            .map(|trace| trace.iter().find(|visit| visit.point == *point))
+            .filter_map(|trace| find_visit(trace, point))
             .collect();
-        in_each_run.is_some_and(|visits| visits.iter().any(|visit| !visit.is_poll))
-    });
+        let is_in_every_run = visits.len() == traces.len();
+        // On a busy machine, a pause can make an ordinary call look like a poll. So all runs must agree.
+        let is_poll = visits.iter().all(|visit| visit.is_poll);
+        if is_in_every_run && !is_poll {
+            points.push(point.clone());
+        }
+    }
     points
+}
+
+fn find_visit<'a>(trace: &'a [Visit], point: &Point) -> Option<&'a Visit> {
+    trace.iter().find(|visit| visit.point == *point)
 }
 
 /// Returns the writes to the API server that have succeeded in every run, each with its lowest count in any run.
 fn common_writes(logs: &[TaskLog], names: &CallNames<'_>) -> BTreeMap<String, usize> {
-    let by_run: Vec<_> = logs.iter().map(|log| count_writes(log, names)).collect();
-    let mut writes = by_run.first().cloned().unwrap_or_default();
-    for (call, count) in &mut writes {
-        let counts = by_run.iter().map(|run| run.get(call).copied().unwrap_or(0));
-        *count = counts.min().unwrap_or(0);
+    let Some((first_log, later_logs)) = logs.split_first() else {
+        return BTreeMap::new();
+    };
+
+    let mut lowest_counts = count_successful_api_writes(first_log, names);
+    for log in later_logs {
+        let counts = count_successful_api_writes(log, names);
+        lowest_counts.retain(|call, _| counts.contains_key(call));
+        for (call, lowest) in &mut lowest_counts {
+            *lowest = counts[call].min(*lowest);
+        }
     }
-    writes.retain(|_, count| *count > 0);
-    writes
+    lowest_counts
 }
 
-fn count_writes(log: &TaskLog, names: &CallNames<'_>) -> BTreeMap<String, usize> {
+fn count_successful_api_writes(log: &TaskLog, names: &CallNames<'_>) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for made in &log.calls {
         let name = names.generalize(&made.call);
@@ -180,29 +210,34 @@ fn count_writes(log: &TaskLog, names: &CallNames<'_>) -> BTreeMap<String, usize>
     counts
 }
 
-/// Requires the facts that all answers of a source have, and allows those that some have.
+/// Builds the state that all samples meet. For each source, such as etcd or a node, a fact is required if all of the
+/// source's answers have it, and allowed if only some have it.
 fn common_state(samples: &[ClusterFacts]) -> ExpectedState {
     let mut state = ExpectedState::default();
-    for source in samples.iter().take(1).flat_map(|sample| sample.0.keys()) {
-        let answers: Vec<_> = samples
+    let Some(ClusterFacts(first_sample)) = samples.first() else {
+        return state;
+    };
+
+    for source in first_sample.keys() {
+        let answers: Vec<BTreeSet<String>> = samples
             .iter()
             .filter_map(|sample| sample.of(source))
+            .cloned()
             .collect();
         if answers.is_empty() {
             continue;
         }
 
-        let required = common(answers.iter().copied().cloned());
-        let optional = answers.iter().flat_map(|facts| facts.difference(&required));
-        state
-            .may_have
-            .insert(source.clone(), optional.cloned().collect());
+        let in_any_answer: BTreeSet<String> = answers.iter().flatten().cloned().collect();
+        let required = intersect_all(answers.into_iter());
+        let allowed = in_any_answer.difference(&required).cloned().collect();
         state.has.insert(source.clone(), required);
+        state.may_have.insert(source.clone(), allowed);
     }
     state
 }
 
-fn common(sets: impl Iterator<Item = BTreeSet<String>>) -> BTreeSet<String> {
+fn intersect_all(sets: impl Iterator<Item = BTreeSet<String>>) -> BTreeSet<String> {
     sets.reduce(|left, right| &left & &right)
         .unwrap_or_default()
 }

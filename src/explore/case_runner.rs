@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
+use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::error::ExploreError;
 use crate::event::EventRecord;
@@ -57,22 +58,17 @@ impl CaseRunner for LocalRunner<'_> {
         on_event: OnEvent<'_>,
     ) -> Result<(), ExploreError> {
         let events = Bus::new();
-        let mut subscription = events.subscribe();
+        // A child token lets `on_event` stop this run without stopping the search.
         let stop = self.stop.child();
 
-        let execute = async {
+        let forwarding = forward_events(events.subscribe(), on_event, &stop);
+        let execution = async {
             let result = self.execute(plan, folder, &events, &stop).await;
+            // Closing the bus ends `forward_events`.
             events.close();
             result
         };
-        let follow = async {
-            while let Some(entry) = subscription.recv().await {
-                if on_event(&entry).is_break() {
-                    stop.soft.cancel();
-                }
-            }
-        };
-        let (result, ()) = tokio::join!(execute, follow);
+        let (result, ()) = tokio::join!(execution, forwarding);
         result.map_err(ExploreError::Run)
     }
 
@@ -81,7 +77,21 @@ impl CaseRunner for LocalRunner<'_> {
     }
 }
 
+/// Passes each event to `on_event` until the bus is closed, and requests a soft stop if `on_event` returns `Break`.
+async fn forward_events(
+    mut events: UnboundedReceiver<EventRecord>,
+    on_event: OnEvent<'_>,
+    stop: &Stop,
+) {
+    while let Some(entry) = events.recv().await {
+        if on_event(&entry).is_break() {
+            stop.soft.cancel();
+        }
+    }
+}
+
 impl LocalRunner<'_> {
+    /// Runs the plan as a single case, and completes its record even if the run could not be set up.
     async fn execute(
         &self,
         plan: Plan,
@@ -99,7 +109,9 @@ impl LocalRunner<'_> {
             frontend: self.frontend,
             repeat_command: &|case| self.command_for(Path::new(&case.plan.file)),
         };
-        let ended = run.execute(vec![ScheduledCase::single(plan, SEED)]).await?;
+        let cases = vec![ScheduledCase::single(plan, SEED)];
+        // The future of a whole run is large, so it is boxed.
+        let ended = Box::pin(run.execute(cases)).await?;
 
         let conclusion = match ended.setup_error {
             Some(_) => Conclusion::Inconclusive,
@@ -112,7 +124,10 @@ impl LocalRunner<'_> {
         if let Some(error) = ended.setup_error {
             return Err(error.into());
         }
-        artifacts_error.map_or(Ok(()), |error| Err(error.into()))
+        if let Some(error) = artifacts_error {
+            return Err(error.into());
+        }
+        Ok(())
     }
 
     fn run_options(&self, folder: &Path) -> RunOptions {
@@ -151,20 +166,18 @@ impl CaseRunner for RemoteRunner {
     }
 }
 
+/// For example `joinder run finding.yaml --image IMAGE --kubeadm PATH`.
 fn run_command(file: &Path, nodes: &NodeOptions) -> String {
     let mut words = vec![
         "joinder".to_owned(),
         "run".to_owned(),
         file.display().to_string(),
     ];
-    let images = [
-        ("--image", &nodes.image),
-        ("--upgrade-image", &nodes.upgrade_image),
-    ];
-    for (flag, image) in images {
-        if let Some(image) = image {
-            words.extend([flag.to_owned(), image.clone()]);
-        }
+    if let Some(image) = &nodes.image {
+        words.extend(["--image".to_owned(), image.clone()]);
+    }
+    if let Some(image) = &nodes.upgrade_image {
+        words.extend(["--upgrade-image".to_owned(), image.clone()]);
     }
     for (name, path) in nodes.replaced_programs() {
         words.extend([format!("--{name}"), path.display().to_string()]);

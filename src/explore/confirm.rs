@@ -8,9 +8,10 @@ use super::error::ExploreError;
 use super::finding::RUNS_TO_CONFIRM;
 use super::journal::{Entry, Verification, VerificationVerdict};
 use super::judge::{Judge, TrialResult};
+use super::options::OtherVersion;
 use super::search::Search;
 use super::subject::Subject;
-use super::symptom::Symptom;
+use super::symptom::{Severity, Symptom};
 use super::trial::Trial;
 use super::workflows::plan_workflow;
 
@@ -28,14 +29,23 @@ struct Repetition<'a> {
     runner: &'a dyn CaseRunner,
 }
 
+impl Repetition<'_> {
+    fn has_valid_workflow(&self) -> bool {
+        let written = self
+            .subject
+            .single_workflow(self.baseline, self.trial, self.symptom);
+        plan_workflow(&written.workflow).is_ok()
+    }
+}
+
 /// A run of one trial.
-struct Repeated {
+struct RepetitionResult {
     /// `None` if the run has not come as far.
     result: Option<TrialResult>,
     run: String,
 }
 
-impl Repeated {
+impl RepetitionResult {
     fn symptom(&self) -> Option<&Symptom> {
         match &self.result {
             Some(TrialResult::Suspect { symptom }) => Some(symptom),
@@ -48,9 +58,10 @@ impl Repeated {
     }
 
     fn shows_bug(&self, bug: &Symptom) -> bool {
-        self.symptom().is_some_and(|symptom| {
-            symptom.severity == bug.severity && symptom.signature() == bug.signature()
-        })
+        let Some(symptom) = self.symptom() else {
+            return false;
+        };
+        symptom.severity == bug.severity && symptom.signature() == bug.signature()
     }
 
     fn into_verification(self, verdict: VerificationVerdict) -> Verification {
@@ -91,70 +102,72 @@ impl Search<'_> {
             return Ok(());
         }
 
-        self.show(match verification.verdict {
-            VerificationVerdict::Confirmed => "confirmed",
-            VerificationVerdict::Dismissed => {
-                "dismissed: it passes alone, with kubeadm's own timeouts"
-            }
-            VerificationVerdict::Intermittent => {
-                "undecided: it does not go wrong in the same way each time"
-            }
-        });
+        self.show(describe_verdict(verification.verdict));
         self.folder.append(&Entry::Verified {
             trial: trial.clone(),
             verification,
         })
     }
 
-    /// Decides on a suspect whose `first` run alone has gone wrong: shrinks its workflow, and repeats that. The suspect
-    /// is confirmed once `RUNS_TO_CONFIRM` runs have had the severity of `bug`, with no run between them that lacks a
-    /// symptom.
+    /// Decides on a suspect that has shown `bug` in its `first` run alone: shrinks its workflow, and repeats that.
     ///
-    /// `bug` is the symptom of the `first` run. The batch may have shown another symptom, because of its short
-    /// timeouts.
+    /// `bug` can differ from the symptom in the batch, because a batch has short timeouts.
     async fn verify_bug(
         &self,
         original: Repetition<'_>,
-        first: Repeated,
+        first: RepetitionResult,
         bug: &Symptom,
     ) -> Result<Verification, ExploreError> {
-        let (subject, first) = self.shrink(original, first, bug).await?;
-        let smallest = Repetition {
-            subject: &subject,
+        let smallest = self.shrink(original, first, bug).await?;
+        let repetition = Repetition {
+            subject: &smallest.subject,
             ..original
         };
-
-        let mut equal_count = 1;
-        for _ in 1..MAX_RUNS_TO_CONFIRM {
-            let next = self.repeat(smallest).await?;
-            let Some(symptom) = next.symptom() else {
-                break;
-            };
-            equal_count += usize::from(symptom.severity == bug.severity);
-            if equal_count == RUNS_TO_CONFIRM {
-                return Ok(first.into_verification(VerificationVerdict::Confirmed));
-            }
-        }
-        Ok(first.into_verification(VerificationVerdict::Intermittent))
+        let verdict = self
+            .repeat_until_confirmed(repetition, bug.severity)
+            .await?;
+        Ok(smallest.failure.into_verification(verdict))
     }
 
-    /// Decides on a suspect whose `first` run alone has shown no symptom. It is dismissed if that run and a second run
-    /// pass. The first run has only checked what had gone wrong in the batch, so the second run checks everything.
+    /// Repeats a trial that has gone wrong once, until `RUNS_TO_CONFIRM` runs have had this severity. A run without any
+    /// symptom makes the trial intermittent.
+    async fn repeat_until_confirmed(
+        &self,
+        repetition: Repetition<'_>,
+        severity: Severity,
+    ) -> Result<VerificationVerdict, ExploreError> {
+        let mut runs_with_severity = 1;
+        for _run_number in 2..=MAX_RUNS_TO_CONFIRM {
+            let result = self.repeat(repetition).await?;
+            let Some(symptom) = result.symptom() else {
+                return Ok(VerificationVerdict::Intermittent);
+            };
+            if symptom.severity == severity {
+                runs_with_severity += 1;
+            }
+            if runs_with_severity == RUNS_TO_CONFIRM {
+                return Ok(VerificationVerdict::Confirmed);
+            }
+        }
+        Ok(VerificationVerdict::Intermittent)
+    }
+
+    /// Decides on a suspect whose `first` run alone has shown no symptom. It is dismissed if a second run passes too.
     async fn verify_pass(
         &self,
         original: Repetition<'_>,
-        first: Repeated,
+        first: RepetitionResult,
     ) -> Result<Verification, ExploreError> {
         if !first.has_passed() {
             return Ok(first.into_verification(VerificationVerdict::Intermittent));
         }
 
-        let second = self
-            .repeat(Repetition {
-                symptom: None,
-                ..original
-            })
-            .await?;
+        // The first run has only checked what had gone wrong in the batch.
+        let with_all_checks = Repetition {
+            symptom: None,
+            ..original
+        };
+        let second = self.repeat(with_all_checks).await?;
         let verdict = if second.has_passed() {
             VerificationVerdict::Dismissed
         } else {
@@ -163,37 +176,39 @@ impl Search<'_> {
         Ok(second.into_verification(verdict))
     }
 
-    /// Leaves out tasks and nodes as long as the bug still shows. Returns the smallest subject, and its run.
+    /// Leaves out tasks and nodes as long as the bug still shows. `failure` is a run of `original` that shows the bug.
     async fn shrink(
         &self,
         original: Repetition<'_>,
-        mut last_failure: Repeated,
+        failure: RepetitionResult,
         bug: &Symptom,
-    ) -> Result<(Subject, Repeated), ExploreError> {
-        let mut smallest = original.subject.clone();
-        for reduction in reductions(original.subject) {
-            let Some(smaller) = reduction.apply(&smallest) else {
+    ) -> Result<Reproducer, ExploreError> {
+        let mut smallest = Reproducer {
+            subject: original.subject.clone(),
+            failure,
+        };
+        for reduction in list_reductions(original.subject) {
+            let Some(smaller) = reduction.apply(&smallest.subject) else {
                 continue;
             };
-            let written =
-                smaller.single_workflow(original.baseline, original.trial, original.symptom);
+            let repetition = Repetition {
+                subject: &smaller,
+                ..original
+            };
             // The smaller workflow can be invalid, for example if a task names a node that is now left out.
-            if plan_workflow(&written.workflow).is_err() || !self.may_go_on() {
+            if !repetition.has_valid_workflow() || !self.may_go_on() {
                 continue;
             }
 
-            let repeated = self
-                .run_once(Repetition {
-                    subject: &smaller,
-                    ..original
-                })
-                .await?;
-            if repeated.shows_bug(bug) {
-                smallest = smaller;
-                last_failure = repeated;
+            let result = self.run_once(repetition).await?;
+            if result.shows_bug(bug) {
+                smallest = Reproducer {
+                    subject: smaller,
+                    failure: result,
+                };
             }
         }
-        Ok((smallest, last_failure))
+        Ok(smallest)
     }
 
     /// Runs a finding's trial with the other version, and records whether that has the bug too.
@@ -205,32 +220,14 @@ impl Search<'_> {
         let Some(other) = &self.options.other_version else {
             return Ok(());
         };
-
-        let mut has_bug = false;
-        let mut pairs = self.options.subjects.iter().zip(other.subjects);
-        if let Some((_, subject)) = pairs.find(|(tested, _)| tested.name == trial.subject) {
-            let key = format!("{} with {}", trial.subject, other.version);
-            self.record(subject, &key, other.runner).await?;
-            if let Some(baseline) = self.folder.journal.baselines.get(&key) {
-                let repetition = Repetition {
-                    subject,
-                    baseline,
-                    trial,
-                    symptom: None,
-                    runner: other.runner,
-                };
-                has_bug = self.repeat(repetition).await?.shows_bug(bug);
-            }
-        }
+        let has_bug = self.other_version_shows_bug(other, trial, bug).await?;
         if self.is_stopped() {
             return Ok(());
         }
 
         let version = other.version.clone();
-        self.show(&format!(
-            "{version} {} this bug: {trial}",
-            if has_bug { "has" } else { "does not show" }
-        ));
+        let verb = if has_bug { "has" } else { "does not show" };
+        self.show(&format!("{version} {verb} this bug: {trial}"));
         self.folder.append(&Entry::Compared {
             trial: trial.clone(),
             version,
@@ -238,9 +235,36 @@ impl Search<'_> {
         })
     }
 
+    /// Records good runs with the other version if the journal lacks them, and then runs the trial with that version.
+    async fn other_version_shows_bug(
+        &mut self,
+        other: &OtherVersion<'_>,
+        trial: &Trial,
+        bug: &Symptom,
+    ) -> Result<bool, ExploreError> {
+        let Some(subject) = self.options.subject_with_other_version(&trial.subject) else {
+            return Ok(false);
+        };
+        let key = format!("{} with {}", trial.subject, other.version);
+        self.record_baseline(subject, &key, other.runner).await?;
+        let Some(baseline) = self.folder.journal.baselines.get(&key) else {
+            return Ok(false);
+        };
+
+        let repetition = Repetition {
+            subject,
+            baseline,
+            trial,
+            symptom: None,
+            runner: other.runner,
+        };
+        let result = self.repeat(repetition).await?;
+        Ok(result.shows_bug(bug))
+    }
+
     /// Runs the trial alone on a new cluster. If the run neither passes nor shows a symptom, as when its cluster could
     /// not be set up, the trial runs once more.
-    async fn repeat(&self, repetition: Repetition<'_>) -> Result<Repeated, ExploreError> {
+    async fn repeat(&self, repetition: Repetition<'_>) -> Result<RepetitionResult, ExploreError> {
         let repeated = self.run_once(repetition).await?;
         if repeated.has_passed() || repeated.symptom().is_some() {
             return Ok(repeated);
@@ -248,7 +272,7 @@ impl Search<'_> {
         self.run_once(repetition).await
     }
 
-    async fn run_once(&self, repetition: Repetition<'_>) -> Result<Repeated, ExploreError> {
+    async fn run_once(&self, repetition: Repetition<'_>) -> Result<RepetitionResult, ExploreError> {
         let Repetition {
             subject,
             baseline,
@@ -258,16 +282,33 @@ impl Search<'_> {
         } = repetition;
         let run = self.folder.next_run("alone");
         if self.is_stopped() {
-            return Ok(Repeated { result: None, run });
+            return Ok(RepetitionResult { result: None, run });
         }
 
         let written = subject.single_workflow(baseline, trial, symptom);
         let log = self
             .run_to_end(subject, &written.workflow, &run, runner)
             .await?;
-        let result = Judge { subject, baseline }.judge(trial, &written.trials[0], &log);
-        Ok(Repeated { result, run })
+        let tasks_of_only_trial = &written.trials[0];
+        let result = Judge { subject, baseline }.judge(trial, tasks_of_only_trial, &log);
+        Ok(RepetitionResult { result, run })
     }
+}
+
+fn describe_verdict(verdict: VerificationVerdict) -> &'static str {
+    match verdict {
+        VerificationVerdict::Confirmed => "confirmed",
+        VerificationVerdict::Dismissed => "dismissed: it passes alone, with kubeadm's own timeouts",
+        VerificationVerdict::Intermittent => {
+            "undecided: it does not go wrong in the same way each time"
+        }
+    }
+}
+
+/// The smallest subject that has shown a bug, and the run in which it did.
+struct Reproducer {
+    subject: Subject,
+    failure: RepetitionResult,
 }
 
 /// A way to make a subject smaller.
@@ -277,33 +318,28 @@ enum Reduction {
     OneControlPlaneLess,
 }
 
-/// Lists the ways to shrink a subject, in the order in which they are tried: without each setup task that does not
-/// build the cluster, the last task first; without workers; and with fewer control planes.
-fn reductions(subject: &Subject) -> Vec<Reduction> {
-    let builds_cluster = |task: &&Value| {
-        ["create", "init", "join"]
-            .iter()
-            .any(|step| task.get(step).is_some())
-    };
-    let optional_tasks = subject
-        .setup
-        .iter()
-        .rev()
-        .filter(|task| !builds_cluster(task));
-
-    let mut reductions: Vec<Reduction> = optional_tasks
-        .cloned()
-        .map(Reduction::WithoutTask)
-        .collect();
+/// Lists the ways to shrink a subject, in the order in which they are tried.
+fn list_reductions(subject: &Subject) -> Vec<Reduction> {
+    let mut reductions = Vec::new();
+    for task in subject.setup.iter().rev() {
+        if !builds_cluster(task) {
+            reductions.push(Reduction::WithoutTask(task.clone()));
+        }
+    }
     reductions.push(Reduction::WithoutWorkers);
-    // Each of these removes one control plane, and the number of nodes is an upper limit for how many can be removed.
-    reductions.extend(
-        subject
-            .short_names
-            .iter()
-            .map(|_| Reduction::OneControlPlaneLess),
-    );
+
+    // There are no more control planes than nodes. A reduction that finds nothing to remove is skipped.
+    let node_count = subject.short_names.len();
+    for _ in 0..node_count {
+        reductions.push(Reduction::OneControlPlaneLess);
+    }
     reductions
+}
+
+fn builds_cluster(task: &Value) -> bool {
+    ["create", "init", "join"]
+        .iter()
+        .any(|step| task.get(step).is_some())
 }
 
 impl Reduction {
@@ -314,11 +350,16 @@ impl Reduction {
         match self {
             Self::WithoutTask(task) => smaller.setup.retain(|other| other != task),
             Self::WithoutWorkers => {
-                count_at(cluster, "workers").filter(|count| *count > 0)?;
+                if read_node_count(cluster, "workers")? == 0 {
+                    return None;
+                }
                 cluster["workers"] = json!(0);
             }
             Self::OneControlPlaneLess => {
-                let count = count_at(cluster, "controlPlanes").filter(|count| *count > 1)?;
+                let count = read_node_count(cluster, "controlPlanes")?;
+                if count <= 1 {
+                    return None;
+                }
                 cluster["controlPlanes"] = json!(count - 1);
             }
         }
@@ -326,9 +367,10 @@ impl Reduction {
     }
 }
 
-/// Reads a number of nodes from the cluster's settings. Text is accepted too, because a number that came from a
-/// template is still text.
-fn count_at(cluster: &Value, key: &str) -> Option<u64> {
-    let value = cluster.get(key)?;
-    value.as_u64().or_else(|| value.as_str()?.parse().ok())
+/// Reads a number of nodes from the cluster's settings. A number that came from a template is still text.
+fn read_node_count(cluster: &Value, key: &str) -> Option<u64> {
+    match cluster.get(key)? {
+        Value::String(text) => text.parse().ok(),
+        value => value.as_u64(),
+    }
 }

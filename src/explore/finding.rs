@@ -16,22 +16,22 @@ pub(super) struct Suspect<'a> {
 }
 
 impl Suspect<'_> {
-    /// Guesses whether the same bug has made both trials go wrong. They must have the same severity, and either both
-    /// faults end kubeadm or neither does. Then their points, or else the signatures of their symptoms, decide.
+    /// Guesses whether the same bug has made both trials go wrong.
     fn has_same_cause(&self, other: &Self) -> bool {
-        let own = &self.trial.fault;
-        let others = &other.trial.fault;
-        if self.symptom.severity != other.symptom.severity
-            || own.kind.ends_kubeadm() != others.kind.ends_kubeadm()
-        {
+        let fault = &self.trial.fault;
+        let other_fault = &other.trial.fault;
+        if self.symptom.severity != other.symptom.severity {
             return false;
         }
-        if own.point == others.point && !own.kind.ends_kubeadm() {
+        if fault.kind.ends_kubeadm() != other_fault.kind.ends_kubeadm() {
+            return false;
+        }
+        if fault.point == other_fault.point && !fault.kind.ends_kubeadm() {
             return true;
         }
 
-        // Two calls that each end the command are two places in the code, even if the error does not tell them apart.
-        let are_two_calls = own.kind.is_about_one_call() && others.kind.is_about_one_call();
+        // Two calls that each make kubeadm fail are two places in its code, even if the error message is the same.
+        let are_two_calls = fault.kind.is_about_one_call() && other_fault.kind.is_about_one_call();
         if are_two_calls && self.symptom.error.is_some() {
             return false;
         }
@@ -47,12 +47,30 @@ pub(super) struct Finding<'a> {
     pub(super) suspects: Vec<Suspect<'a>>,
 }
 
-impl Finding<'_> {
+impl<'a> Finding<'a> {
+    fn new(suspect: Suspect<'a>, verification: &'a Verification) -> Self {
+        let confirmed = Suspect {
+            trial: suspect.trial,
+            symptom: verification.symptom.as_ref().unwrap_or(suspect.symptom),
+        };
+        Self {
+            confirmed,
+            verification,
+            suspects: vec![suspect],
+        }
+    }
+
+    fn shares_cause_with(&self, suspect: &Suspect<'a>) -> bool {
+        self.suspects
+            .iter()
+            .any(|other| suspect.has_same_cause(other))
+    }
+
     pub(super) fn includes(&self, trial: &Trial) -> bool {
         self.suspects.iter().any(|suspect| suspect.trial == trial)
     }
 
-    /// For its files: `join-cp2-memberlist-after-memberadd-refused`.
+    /// Returns the name of the finding's files, such as `join-cp2-memberlist-after-memberadd-refused`.
     pub(super) fn name(&self) -> String {
         let trial = self.confirmed.trial;
         let text = format!("{} {}", trial.subject, trial.fault).to_ascii_lowercase();
@@ -63,56 +81,69 @@ impl Finding<'_> {
 
         let mut name = words.join("-");
         if name.len() > MAX_NAME_LENGTH {
-            // The run's number keeps it unique.
+            // The run's number keeps the shortened name unique.
+            let run_number = self.verification.run.chars().filter(char::is_ascii_digit);
             name.truncate(MAX_NAME_LENGTH);
-            name.extend(self.verification.run.chars().filter(char::is_ascii_digit));
+            name.extend(run_number);
         }
         name
     }
 }
 
-/// The findings of a search, the worst first, and the suspects that belong to no finding.
-pub(super) fn merge_suspects(journal: &Journal) -> (Vec<Finding<'_>>, Vec<Suspect<'_>>) {
-    let mut findings: Vec<Finding<'_>> = Vec::new();
-    let mut others = Vec::new();
+/// All suspects of a search, grouped by their cause.
+#[derive(Default)]
+pub(super) struct MergedSuspects<'a> {
+    /// The worst first.
+    pub(super) findings: Vec<Finding<'a>>,
+    pub(super) without_finding: Vec<Suspect<'a>>,
+}
 
+impl<'a> MergedSuspects<'a> {
+    fn add_confirmed(&mut self, suspect: Suspect<'a>, verification: &'a Verification) {
+        match self.finding_with_cause_of(&suspect) {
+            // Jobs that run in parallel can each confirm the same bug.
+            Some(finding) => finding.suspects.push(suspect),
+            None => self.findings.push(Finding::new(suspect, verification)),
+        }
+    }
+
+    fn add_unverified(&mut self, suspect: Suspect<'a>) {
+        match self.finding_with_cause_of(&suspect) {
+            Some(finding) => finding.suspects.push(suspect),
+            None => self.without_finding.push(suspect),
+        }
+    }
+
+    fn finding_with_cause_of(&mut self, suspect: &Suspect<'a>) -> Option<&mut Finding<'a>> {
+        self.findings
+            .iter_mut()
+            .find(|finding| finding.shares_cause_with(suspect))
+    }
+}
+
+/// Groups the trials that have gone wrong into findings, one for each confirmed cause.
+pub(super) fn merge_suspects(journal: &Journal) -> MergedSuspects<'_> {
+    let mut merged = MergedSuspects::default();
     for (trial, attempt) in &journal.attempts {
         let TrialResult::Suspect { symptom } = &attempt.result else {
             continue;
         };
         let suspect = Suspect { trial, symptom };
-        let verification = journal.verifications.get(trial);
-        let same_cause = findings.iter_mut().find(|finding| {
-            finding
-                .suspects
-                .iter()
-                .any(|other| suspect.has_same_cause(other))
-        });
 
-        match (verification, same_cause) {
-            // Two parts have confirmed the same bug, because neither knew of the other.
-            (Some(verification), Some(finding))
-                if verification.verdict == VerificationVerdict::Confirmed =>
-            {
-                finding.suspects.push(suspect);
+        let Some(verification) = journal.verifications.get(trial) else {
+            merged.add_unverified(suspect);
+            continue;
+        };
+        match verification.verdict {
+            VerificationVerdict::Confirmed => merged.add_confirmed(suspect, verification),
+            VerificationVerdict::Dismissed | VerificationVerdict::Intermittent => {
+                merged.without_finding.push(suspect);
             }
-            (Some(verification), None)
-                if verification.verdict == VerificationVerdict::Confirmed =>
-            {
-                findings.push(Finding {
-                    confirmed: Suspect {
-                        trial,
-                        symptom: verification.symptom.as_ref().unwrap_or(symptom),
-                    },
-                    verification,
-                    suspects: vec![suspect],
-                });
-            }
-            (None, Some(finding)) => finding.suspects.push(suspect),
-            _ => others.push(suspect),
         }
     }
 
-    findings.sort_by_key(|finding| finding.confirmed.symptom.severity);
-    (findings, others)
+    merged
+        .findings
+        .sort_by_key(|finding| finding.confirmed.symptom.severity);
+    merged
 }

@@ -8,12 +8,16 @@ use super::error::ExploreError;
 use super::finding::{Finding, RUNS_TO_CONFIRM};
 use super::folder::WORKFLOW_FILE;
 use super::page::PAGE_FILE;
-use super::progress::{Novelty, Progress, Status};
+use super::progress::{Comparison, Novelty, Progress};
 use crate::report::{Confirmation, render_confirmed_issue};
 use crate::text::markdown::escape_markdown;
 use crate::text::style::{join_counts, one_line};
 
 impl Novelty<'_> {
+    pub(super) fn is_new(&self) -> bool {
+        matches!(self, Self::New)
+    }
+
     pub(super) fn describe(&self) -> String {
         match self {
             Self::New => "new".to_owned(),
@@ -40,11 +44,10 @@ impl Finding<'_> {
     /// What happens, and which other faults have the same effect.
     pub(super) fn details(&self) -> Vec<String> {
         let mut lines = self.confirmed.symptom.describe();
-        lines.extend(
-            self.suspects[1..]
-                .iter()
-                .map(|other| format!("the same with {}", other.trial)),
-        );
+        // The first suspect is the confirmed one.
+        for other in self.suspects.iter().skip(1) {
+            lines.push(format!("the same with {}", other.trial));
+        }
         lines.iter().map(|line| join_lines(line)).collect()
     }
 }
@@ -60,11 +63,11 @@ impl Progress<'_> {
         self.folder.path().join(finding.file("yaml"))
     }
 
-    /// Writes the workflow and the issue text of each finding, from the run that has confirmed it. If the user has
-    /// removed that run's folder, the finding's files stay as they are.
+    /// Writes the workflow and the issue text of each finding, from the run that has confirmed it.
     pub(super) fn write_findings(&self) -> Result<(), ExploreError> {
         for finding in &self.findings {
             let run = self.folder.path().join(&finding.verification.run);
+            // The user may have removed the run's folder. The finding's files then stay as they are.
             let Ok(workflow) = fs::read_to_string(run.join(WORKFLOW_FILE)) else {
                 continue;
             };
@@ -72,47 +75,52 @@ impl Progress<'_> {
             self.folder
                 .write(&finding.file("yaml"), workflow.as_bytes())?;
 
-            // A record that cannot be read costs the details, and must not end the search.
-            let confirmation = Confirmation {
-                command: self
-                    .options
-                    .runner
-                    .command_for(Path::new(&format!("{}.yaml", finding.name()))),
-                run_count: RUNS_TO_CONFIRM,
-            };
-            let details = render_confirmed_issue(&run, &confirmation).unwrap_or_default();
-            let issue = self.issue_header(finding) + &details;
+            let issue = self.render_issue(finding, &run);
             self.folder.write(&finding.file("md"), issue.as_bytes())?;
         }
         Ok(())
     }
 
+    fn render_issue(&self, finding: &Finding<'_>, run: &Path) -> String {
+        let workflow_file = format!("{}.yaml", finding.name());
+        let confirmation = Confirmation {
+            command: self.options.runner.command_for(Path::new(&workflow_file)),
+            run_count: RUNS_TO_CONFIRM,
+        };
+        // If the run's record cannot be read, the issue only lacks its details. That must not end the search.
+        let details = render_confirmed_issue(run, &confirmation).unwrap_or_default();
+        self.issue_header(finding) + &details
+    }
+
+    fn repeat_command(&self, finding: &Finding<'_>) -> String {
+        self.options
+            .runner
+            .command_for(&self.workflow_path(finding))
+    }
+
+    /// Returns the YAML comment at the top of a finding's workflow: its title, its details, and how to run it.
     fn workflow_header(&self, finding: &Finding<'_>) -> String {
-        let mut header = format!(
-            "# {} ({})\n#\n",
-            one_line(&finding.title()),
-            self.novelty(finding).describe()
-        );
+        let title = one_line(&finding.title());
+        let novelty = self.novelty(finding).describe();
+        let command = one_line(&self.repeat_command(finding));
+
+        let mut header = format!("# {title} ({novelty})\n#\n");
         for line in finding.details() {
             let _ = writeln!(header, "# - {line}");
         }
-        let command = self
-            .options
-            .runner
-            .command_for(&self.workflow_path(finding));
         let _ = writeln!(
             header,
-            "#\n# It fails as long as kubeadm has the bug: {}",
-            one_line(&command)
+            "#\n# It fails as long as kubeadm has the bug: {command}"
         );
         header
     }
 
     fn issue_header(&self, finding: &Finding<'_>) -> String {
         let trial = finding.confirmed.trial;
-        let version = self
-            .find_subject(trial)
-            .map_or("", |(_, baseline)| &baseline.kubernetes);
+        let version = match self.find_subject(trial) {
+            Some(recorded) => recorded.baseline.kubernetes.as_str(),
+            None => "",
+        };
         let title = format!("kubeadm {version}, {}: {}", trial.subject, finding.title());
 
         let mut header = format!("# {}\n\n", escape_markdown(&title));
@@ -122,35 +130,22 @@ impl Progress<'_> {
         header + "\n"
     }
 
-    /// `66 trials: 52 passed, 9 with 4 findings, 5 not tried`.
+    /// For example `66 trials: 52 passed, 9 with 4 findings, 5 not tried`.
     pub(super) fn describe_counts(&self) -> String {
-        let findings = match self.findings.len() {
+        let counts = self.count_trials();
+        let with_findings = match self.findings.len() {
             1 => "with 1 finding".to_owned(),
             count => format!("with {count} findings"),
         };
-        let counts = join_counts(&[
-            (
-                self.count(|status| matches!(status, Status::Passed)),
-                "passed",
-            ),
-            (
-                self.count(|status| matches!(status, Status::Finding(_))),
-                &findings,
-            ),
-            (
-                self.count(|status| matches!(status, Status::Suspect(_))),
-                "failed but not confirmed",
-            ),
-            (
-                self.count(|status| matches!(status, Status::Undecided(_))),
-                "undecided",
-            ),
-            (
-                self.count(|status| matches!(status, Status::NotTried)),
-                "not tried",
-            ),
+        let by_status = join_counts(&[
+            (counts.passed, "passed"),
+            (counts.in_findings, &with_findings),
+            (counts.suspect, "failed but not confirmed"),
+            (counts.undecided, "undecided"),
+            (counts.not_tried, "not tried"),
         ]);
-        let mut text = format!("{} trials: {counts}", self.trials.len());
+
+        let mut text = format!("{} trials: {by_status}", self.trials.len());
         if let Some(reason) = self.reason_without_api_calls() {
             let _ = write!(text, "; no call to the API server was tried: {reason}");
         }
@@ -160,46 +155,45 @@ impl Progress<'_> {
         text
     }
 
-    /// The end of a search's output. Findings that are no news get one line each.
+    /// Returns the end of a search's output: the findings, the counts of the trials, and what to do next.
     pub(super) fn summary(&self) -> String {
         let mut text = String::new();
         for finding in &self.findings {
             let novelty = self.novelty(finding);
             let _ = writeln!(text, "{} ({})", finding.title(), novelty.describe());
-            if matches!(novelty, Novelty::New) {
-                for line in finding.details() {
-                    let _ = writeln!(text, "    {line}");
-                }
-                for suspect in &finding.suspects {
-                    if let (Some(other), Some(false)) =
-                        (&self.options.other_version, self.comparison(suspect))
-                    {
-                        let _ = writeln!(
-                            text,
-                            "    not seen with {}: {}",
-                            other.version, suspect.trial
-                        );
-                    }
-                }
-                let command = self
-                    .options
-                    .runner
-                    .command_for(&self.workflow_path(finding));
-                let _ = writeln!(text, "    to repeat it: {command}");
+            if novelty.is_new() {
+                self.write_finding_details(&mut text, finding);
             }
         }
-
         let _ = writeln!(text, "\n{}", self.describe_counts());
-        if self.count(|status| matches!(status, Status::NotTried | Status::Suspect(_))) > 0 {
+
+        let counts = self.count_trials();
+        if counts.not_tried > 0 || counts.suspect > 0 {
             text += "the same command continues the search\n";
         } else if !self.undecided_trials().is_empty() {
             text += "the same command repeats the undecided trials\n";
         }
-        let _ = write!(
-            text,
-            "the result is in {}",
-            self.folder.path().join(PAGE_FILE).display()
-        );
+
+        let page = self.folder.path().join(PAGE_FILE);
+        let _ = write!(text, "the result is in {}", page.display());
         text
+    }
+
+    fn write_finding_details(&self, text: &mut String, finding: &Finding<'_>) {
+        for line in finding.details() {
+            let _ = writeln!(text, "    {line}");
+        }
+        if let Some(other) = &self.options.other_version {
+            for suspect in &finding.suspects {
+                if self.result_with_other_version(suspect) == Comparison::NotSeen {
+                    let _ = writeln!(
+                        text,
+                        "    not seen with {}: {}",
+                        other.version, suspect.trial
+                    );
+                }
+            }
+        }
+        let _ = writeln!(text, "    to repeat it: {}", self.repeat_command(finding));
     }
 }

@@ -1,5 +1,6 @@
 //! The folder of a search: its journal, its runs, its findings and its page.
 
+use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -37,21 +38,9 @@ impl SearchFolder {
     /// If another process uses it, or its results have another fingerprint.
     pub fn open(path: &Path, fingerprint: &str) -> Result<Self, ExploreError> {
         fs::create_dir_all(path).map_err(ExploreError::file(path))?;
-        let journal_path = path.join(JOURNAL_FILE);
-        let journal_file = OpenOptions::new()
-            .read(true)
-            .append(true)
-            .create(true)
-            .open(&journal_path)
-            .map_err(ExploreError::file(&journal_path))?;
-        // Other errors are ignored, so that a file system without locks can be used.
-        if let Err(TryLockError::WouldBlock) = journal_file.try_lock() {
-            return Err(ExploreError::FolderInUse(path.to_owned()));
-        }
-
         let mut folder = Self {
             path: path.to_owned(),
-            journal_file: Arc::new(journal_file),
+            journal_file: Arc::new(open_and_lock_journal(path)?),
             journal: Journal::default(),
             read_bytes: 0,
             read_lines: 0,
@@ -59,23 +48,31 @@ impl SearchFolder {
             run_suffix: String::new(),
         };
         folder.refresh()?;
-        // This removes a last line that a killed process has left incomplete.
-        folder
-            .journal_file
-            .set_len(folder.read_bytes)
-            .map_err(ExploreError::file(&journal_path))?;
-
-        let has_results = !folder.journal.baselines.is_empty();
-        if folder.journal.fingerprint.as_deref() != Some(fingerprint) {
-            if has_results {
-                return Err(ExploreError::OtherSearch(path.to_owned()));
-            }
-            folder.append(&Entry::Started {
-                format: JOURNAL_FORMAT,
-                fingerprint: fingerprint.to_owned(),
-            })?;
-        }
+        folder.remove_incomplete_last_line()?;
+        folder.claim_for_search(fingerprint)?;
         Ok(folder)
+    }
+
+    /// A killed process can leave such a line.
+    fn remove_incomplete_last_line(&self) -> Result<(), ExploreError> {
+        self.journal_file
+            .set_len(self.read_bytes)
+            .map_err(ExploreError::file(&self.journal_path()))
+    }
+
+    /// Marks the journal as that of the search with this fingerprint. Fails if it has the results of another search.
+    fn claim_for_search(&mut self, fingerprint: &str) -> Result<(), ExploreError> {
+        if self.journal.fingerprint.as_deref() == Some(fingerprint) {
+            return Ok(());
+        }
+        let has_results = !self.journal.baselines.is_empty();
+        if has_results {
+            return Err(ExploreError::OtherSearch(self.path.clone()));
+        }
+        self.append(&Entry::Started {
+            format: JOURNAL_FORMAT,
+            fingerprint: fingerprint.to_owned(),
+        })
     }
 
     pub fn path(&self) -> &Path {
@@ -133,28 +130,24 @@ impl SearchFolder {
         Ok(entries)
     }
 
-    /// The lines of the journal, but those that say which search it is.
+    /// Returns the lines of the journal, except those that say which search it belongs to.
     pub(super) fn result_lines(&self) -> io::Result<Vec<String>> {
-        let is_result = |line: &&str| {
-            serde_json::from_str(line)
-                .is_ok_and(|entry: Entry| !matches!(entry, Entry::Started { .. }))
-        };
         let text = fs::read_to_string(self.journal_path())?;
-        Ok(text.lines().filter(is_result).map(str::to_owned).collect())
+        let results = text.lines().filter(|line| is_result_line(line));
+        Ok(results.map(str::to_owned).collect())
     }
 
-    /// Reads the complete lines that are new, which other jobs may have written.
+    /// Applies the lines that were added to the journal since the last call, also those of other jobs.
     pub(super) fn refresh(&mut self) -> Result<(), ExploreError> {
-        let mut bytes = Vec::new();
-        let mut file = self.journal_file.as_ref();
-        file.seek(SeekFrom::Start(self.read_bytes))
-            .and_then(|_| file.read_to_end(&mut bytes))
+        let new_bytes = self
+            .read_new_bytes()
             .map_err(ExploreError::file(&self.journal_path()))?;
 
-        for line in bytes
-            .split_inclusive(|byte| *byte == b'\n')
-            .filter(|line| line.ends_with(b"\n"))
-        {
+        for line in new_bytes.split_inclusive(|byte| *byte == b'\n') {
+            let is_complete = line.ends_with(b"\n");
+            if !is_complete {
+                break;
+            }
             if !line.trim_ascii().is_empty() {
                 let entry = self.parse(line)?;
                 self.journal.apply(entry);
@@ -163,6 +156,14 @@ impl SearchFolder {
             self.read_lines += 1;
         }
         Ok(())
+    }
+
+    fn read_new_bytes(&self) -> io::Result<Vec<u8>> {
+        let mut file = self.journal_file.as_ref();
+        file.seek(SeekFrom::Start(self.read_bytes))?;
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes)?;
+        Ok(bytes)
     }
 
     /// Parses the line that follows those that were read.
@@ -201,18 +202,18 @@ impl SearchFolder {
             .map_err(ExploreError::file(&self.path))
     }
 
-    /// A name for the next run's folder, below that of the search: `runs/007-trials`.
+    /// Returns a name for the next run's folder, relative to the search's folder, such as `runs/007-trials`.
     pub(super) fn next_run(&self, purpose: &str) -> String {
-        let entries = fs::read_dir(self.path.join(RUNS_FOLDER))
-            .into_iter()
-            .flatten()
-            .flatten();
-        let numbers = entries.filter_map(|entry| {
-            let name = entry.file_name();
-            name.to_str()?.split('-').next()?.parse::<u64>().ok()
-        });
-        let number = numbers.max().unwrap_or(0).saturating_add(1);
+        let number = self.highest_run_number().unwrap_or(0).saturating_add(1);
         format!("{RUNS_FOLDER}/{number:03}-{purpose}{}", self.run_suffix)
+    }
+
+    fn highest_run_number(&self) -> Option<u64> {
+        let entries = fs::read_dir(self.path.join(RUNS_FOLDER)).ok()?;
+        entries
+            .filter_map(Result::ok)
+            .filter_map(|entry| parse_run_number(&entry.file_name()))
+            .max()
     }
 
     pub(super) fn report_of(&self, run: &str) -> PathBuf {
@@ -227,4 +228,32 @@ impl SearchFolder {
             .map_err(ExploreError::file(&path))?;
         Ok(path)
     }
+}
+
+fn open_and_lock_journal(folder: &Path) -> Result<File, ExploreError> {
+    let path = folder.join(JOURNAL_FILE);
+    let file = OpenOptions::new()
+        .read(true)
+        .append(true)
+        .create(true)
+        .open(&path)
+        .map_err(ExploreError::file(&path))?;
+    // Other errors are ignored, so that a file system without locks can be used.
+    if let Err(TryLockError::WouldBlock) = file.try_lock() {
+        return Err(ExploreError::FolderInUse(folder.to_owned()));
+    }
+    Ok(file)
+}
+
+fn is_result_line(line: &str) -> bool {
+    match serde_json::from_str(line) {
+        Ok(Entry::Started { .. }) | Err(_) => false,
+        Ok(_) => true,
+    }
+}
+
+/// Returns 7 for the folder `007-trials`.
+fn parse_run_number(folder_name: &OsStr) -> Option<u64> {
+    let number = folder_name.to_str()?.split('-').next()?;
+    number.parse().ok()
 }

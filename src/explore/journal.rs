@@ -102,11 +102,12 @@ impl Journal {
                 fingerprint,
             } => {
                 // A journal of another format counts as that of another search.
-                self.fingerprint = Some(if format == JOURNAL_FORMAT {
+                let fingerprint = if format == JOURNAL_FORMAT {
                     fingerprint
                 } else {
                     String::new()
-                });
+                };
+                self.fingerprint = Some(fingerprint);
             }
             Entry::Recorded { subject, baseline } => {
                 // Several pods record the same subject. All later results refer to the first one.
@@ -136,5 +137,26 @@ impl Journal {
     pub(super) fn attempts_of(&self, trial: &Trial) -> Vec<&Attempt> {
         let attempts = self.attempts.iter().filter(|(tried, _)| tried == trial);
         attempts.map(|(_, attempt)| attempt).collect()
+    }
+
+    pub(super) fn attempts_with_subject(
+        &self,
+        subject: &str,
+    ) -> impl Iterator<Item = &(Trial, Attempt)> {
+        self.attempts
+            .iter()
+            .filter(move |(trial, _)| trial.subject == subject)
+    }
+
+    pub(super) fn last_attempt_of(&self, trial: &Trial) -> Option<&Attempt> {
+        self.attempts_of(trial).pop()
+    }
+
+    /// Returns the folder of the run that shows the trial's result: that of its verification, or of its last attempt.
+    pub(super) fn deciding_run_of(&self, trial: &Trial) -> Option<&String> {
+        if let Some(verification) = self.verifications.get(trial) {
+            return Some(&verification.run);
+        }
+        Some(&self.last_attempt_of(trial)?.run)
     }
 }

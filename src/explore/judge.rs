@@ -47,49 +47,49 @@ impl Judge<'_> {
             return Some(TrialResult::Undecided { reason });
         }
 
-        let mut logs = vec![disturbed];
-        // The tasks after a failed task may never have run, so their logs are only required up to the first failure.
-        for name in &tasks.recovery {
-            let has_failed = logs
-                .iter()
-                .any(|log| log.fails_case || log.violates_invariant());
-            if !has_failed {
-                logs.push(run.ended(name)?);
+        let mut logs = Vec::new();
+        for name in tasks.disturbed_and_recovery() {
+            let log = run.ended(name)?;
+            if log.has_gone_wrong() {
+                let symptom = self.describe_failure(log, trial);
+                return Some(TrialResult::Suspect { symptom });
             }
-        }
-        if let Some(failed) = logs
-            .iter()
-            .find(|log| log.fails_case || log.violates_invariant())
-        {
-            let symptom = self.describe_failure(failed, trial);
-            return Some(TrialResult::Suspect { symptom });
+            logs.push(log);
         }
 
-        let afterwards = tasks.afterwards.as_ref().and_then(|name| run.ended(name));
-        if let Some(later) = afterwards.filter(|log| log.violates_invariant()) {
-            let symptom = self.describe_late_violation(logs[logs.len() - 1], later, trial);
+        let last_attempt = logs.last()?;
+        if let Some(name) = &tasks.afterwards
+            && let Some(afterwards) = run.ended(name)
+            && let Some(result) = self.judge_task_afterwards(trial, last_attempt, afterwards)
+        {
+            return Some(result);
+        }
+
+        if let Some(reason) = find_missing_evidence(&logs, run) {
+            return Some(TrialResult::Undecided { reason });
+        }
+        let unusual_calls = self.baseline.unusual_calls(self.subject, disturbed);
+        Some(TrialResult::Passed { unusual_calls })
+    }
+
+    /// Judges the task that undoes a passed attempt, or that waits after it. Returns `None` if that task went well.
+    fn judge_task_afterwards(
+        &self,
+        trial: &Trial,
+        attempt: &TaskLog,
+        afterwards: &TaskLog,
+    ) -> Option<TrialResult> {
+        if afterwards.violates_invariant() {
+            let symptom = self.describe_late_violation(attempt, afterwards, trial);
             return Some(TrialResult::Suspect { symptom });
         }
-        if let Some(error) = afterwards
-            .filter(|log| log.fails_case)
-            .and_then(TaskLog::failure)
+        if afterwards.fails_case
+            && let Some(error) = afterwards.failure()
         {
             let reason = format!("it could not be undone: {error}");
             return Some(TrialResult::Undecided { reason });
         }
-
-        let mut without_evidence = logs
-            .iter()
-            .flat_map(|log| log.with_verdict(Verdict::Inconclusive));
-        let missing_evidence = without_evidence.next().map(describe_verdict);
-        Some(
-            match missing_evidence.or_else(|| run.unproven_invariant.clone()) {
-                Some(reason) => TrialResult::Undecided { reason },
-                None => TrialResult::Passed {
-                    unusual_calls: self.baseline.unusual_calls(self.subject, disturbed),
-                },
-            },
-        )
+        None
     }
 
     /// Builds the symptom of a task that has gone wrong, with the worst severity that applies.
@@ -98,19 +98,20 @@ impl Judge<'_> {
     /// kubeadm has reported success, the cluster is compared with the result of the good runs.
     fn describe_failure(&self, log: &TaskLog, trial: &Trial) -> Symptom {
         let error = command_error(log);
-        let reference = if error.is_some() {
-            &self.baseline.before
-        } else {
+        let reports_success = error.is_none();
+        let expected_state = if reports_success {
             &self.baseline.after
+        } else {
+            &self.baseline.before
         };
         let facts = log.facts.clone().unwrap_or_default();
-        let differences = reference.differences(&facts);
+        let differences = expected_state.differences(&facts);
 
         let severity = if log.with_verdict(Verdict::Fail).any(shows_lost_data) {
             Severity::LostData
         } else if self.has_lost_quorum(&facts) {
             Severity::LostQuorum
-        } else if error.is_none() {
+        } else if reports_success {
             Severity::FalseSuccess
         } else if differences.is_empty() && !trial.fault.kind.ends_kubeadm() {
             Severity::CleanFailure
@@ -118,17 +119,15 @@ impl Judge<'_> {
             Severity::FailureWithRemains
         };
 
-        let mut warnings = log.warnings.iter();
-        let warning = warnings.find(|text| !self.baseline.usual_warnings.contains(&gist(text)));
         Symptom {
             severity,
-            missing_writes: if error.is_some() {
-                Vec::new()
-            } else {
+            missing_writes: if reports_success {
                 missing_writes(log)
+            } else {
+                Vec::new()
             },
             error,
-            warning: warning.cloned(),
+            warning: self.first_unusual_warning(log).cloned(),
             shows_late: false,
             differences,
             failure: log.failure().unwrap_or_default(),
@@ -151,50 +150,67 @@ impl Judge<'_> {
         }
     }
 
+    fn first_unusual_warning<'l>(&self, log: &'l TaskLog) -> Option<&'l String> {
+        let usual = &self.baseline.usual_warnings;
+        log.warnings
+            .iter()
+            .find(|text| !usual.contains(&gist(text)))
+    }
+
     fn has_lost_quorum(&self, facts: &ClusterFacts) -> bool {
-        let of_good_runs = self.baseline.after.has.get(ETCD);
-        of_good_runs.is_some_and(|facts| facts.contains(HAS_QUORUM)) && facts.lacks_quorum()
+        let Some(etcd_after_good_runs) = self.baseline.after.has.get(ETCD) else {
+            return false;
+        };
+        etcd_after_good_runs.contains(HAS_QUORUM) && facts.lacks_quorum()
     }
 }
 
-/// Why the trial says nothing about its fault, if that is so.
+/// Explains why the trial's fault has not taken effect. Returns `None` if it has.
 fn reason_without_effect(trial: &Trial, disturbed: &TaskLog) -> Option<String> {
-    let mut faults = disturbed
+    let fault_verdicts: Vec<&Judgement> = disturbed
         .verdicts
         .iter()
         .filter(|verdict| is_about_fault(verdict))
-        .peekable();
-    if faults.peek().is_none() {
-        return Some(
-            disturbed
-                .failure()
-                .unwrap_or_else(|| "the fault has no verdict".to_owned()),
-        );
+        .collect();
+    if fault_verdicts.is_empty() {
+        let failure = disturbed.failure();
+        return Some(failure.unwrap_or_else(|| "the fault has no verdict".to_owned()));
     }
-    if let Some(fault) = faults.find(|fault| fault.verdict != Verdict::Pass) {
-        return Some(describe_verdict(fault));
+    for judgement in fault_verdicts {
+        if judgement.verdict != Verdict::Pass {
+            return Some(describe_verdict(judgement));
+        }
     }
+    if trial.fault.kind.ends_kubeadm() && disturbed.has_step_passed() {
+        return Some("kubeadm had done its work before it was killed".to_owned());
+    }
+    None
+}
 
-    let came_too_late = trial.fault.kind.ends_kubeadm() && disturbed.has_step_passed();
-    came_too_late.then(|| "kubeadm had done its work before it was killed".to_owned())
+/// Describes the first inconclusive check of these tasks, or else an inconclusive invariant of the whole run.
+fn find_missing_evidence(logs: &[&TaskLog], run: &RunLog<'_>) -> Option<String> {
+    for log in logs {
+        if let Some(judgement) = log.with_verdict(Verdict::Inconclusive).next() {
+            return Some(describe_verdict(judgement));
+        }
+    }
+    run.unproven_invariant.clone()
 }
 
 fn is_about_fault(verdict: &Judgement) -> bool {
     matches!(verdict.name, CheckId::Fault { .. } | CheckId::Faults)
 }
 
-/// Returns the error of the task's first failed kubeadm command, or the step's own error if it has failed without any
-/// recorded command.
-///
-/// Returns `None` if kubeadm has reported success. The step can fail even then, because it checks some of kubeadm's
-/// work.
+/// Returns the error of the task's first failed kubeadm command, or `None` if kubeadm has reported success.
 fn command_error(log: &TaskLog) -> Option<String> {
-    let failed = log.commands.iter().find(|command| !command.has_succeeded);
-    match failed {
-        Some(command) => command.error.clone().or_else(|| log.failure()),
-        None if log.commands.is_empty() && !log.has_step_passed() => log.failure(),
-        None => None,
+    if let Some(failed) = log.commands.iter().find(|command| !command.has_succeeded) {
+        return failed.error.clone().or_else(|| log.failure());
     }
+    // A step also checks some of kubeadm's work, so its error stands for kubeadm's only if no command was recorded.
+    if log.commands.is_empty() && !log.has_step_passed() {
+        return log.failure();
+    }
+    None
 }
 
 fn shows_lost_data(failed: &Judgement) -> bool {
@@ -204,6 +220,7 @@ fn shows_lost_data(failed: &Judgement) -> bool {
         || check.is_invariant("one-cluster")
 }
 
+/// Returns the calls whose `calls` expectation has failed: the writes of a good run that this task has not made.
 fn missing_writes(log: &TaskLog) -> Vec<String> {
     let mut writes = Vec::new();
     for failed in log.with_verdict(Verdict::Fail) {

@@ -25,22 +25,17 @@ pub(super) struct KnownBug {
 
 pub(super) fn load_known_bugs() -> Vec<KnownBug> {
     let mut bugs = Vec::new();
-    for example in list_examples()
-        .iter()
-        .filter(|example| example.name.starts_with("bugs/"))
-    {
-        let file = plan_text(
-            Path::new(&example.name),
-            &example.text,
-            &PlanOptions::default(),
-            None,
-        );
-        let plans = file.map(|file| file.plans).unwrap_or_default();
-        bugs.extend(
-            plans
-                .iter()
-                .filter_map(|plan| KnownBug::from_plan(&example.name, plan)),
-        );
+    for example in list_examples() {
+        if !example.name.starts_with("bugs/") {
+            continue;
+        }
+        let path = Path::new(&example.name);
+        let Ok(file) = plan_text(path, &example.text, &PlanOptions::default(), None) else {
+            continue;
+        };
+        for plan in &file.plans {
+            bugs.extend(KnownBug::from_plan(&example.name, plan));
+        }
     }
     bugs
 }
@@ -67,7 +62,7 @@ impl KnownBug {
         })
     }
 
-    /// Whether this version is known to fail when the same call of the same command is disturbed in a similar way.
+    /// Whether this bug is about the suspect's call and kubeadm command, and affects the version that has run.
     pub(super) fn explains(
         &self,
         suspect: &Suspect<'_>,
@@ -78,39 +73,44 @@ impl KnownBug {
         let Point::Call(point) = &fault.point else {
             return false;
         };
-        let builds = Builds {
-            kubeadm: Build::Release(baseline.kubernetes.clone()),
-            etcd: Build::Unknown,
-        };
 
         self.command == kubeadm_command(&subject.step)
-            && self
-                .fault
-                .call_disturbance()
-                .is_some_and(|disturbance| disturbance.times == 1)
+            && self.disturbs_one_call()
             && !fault.kind.ends_kubeadm()
-            && self
-                .entries
-                .iter()
-                .any(|entry| entry.affects(&builds) == Affected::Yes)
+            && self.affects_release(&baseline.kubernetes)
             && self.selected_call(&baseline.calls, &point.node) == Some(point)
+    }
+
+    fn disturbs_one_call(&self) -> bool {
+        self.fault
+            .call_disturbance()
+            .is_some_and(|disturbance| disturbance.times == 1)
+    }
+
+    fn affects_release(&self, kubernetes: &str) -> bool {
+        let builds = Builds {
+            kubeadm: Build::Release(kubernetes.to_owned()),
+            etcd: Build::Unknown,
+        };
+        self.entries
+            .iter()
+            .any(|entry| entry.affects(&builds) == Affected::Yes)
     }
 
     /// Returns whether this bug's workflow disturbs its call in the way that `kind` does: by dropping the answer, or by
     /// refusing the call.
     pub(super) fn has_fault(&self, kind: FaultKind) -> bool {
-        let action = self
-            .fault
-            .call_disturbance()
-            .map(|disturbance| disturbance.action);
-        matches!(
-            (action, kind),
-            (Some(CallAction::DropAnswer), FaultKind::LostAnswer)
-                | (
-                    Some(CallAction::Refuse | CallAction::RefuseWith { .. }),
-                    FaultKind::Refused
-                )
-        )
+        let Some(disturbance) = self.fault.call_disturbance() else {
+            return false;
+        };
+        match kind {
+            FaultKind::LostAnswer => matches!(disturbance.action, CallAction::DropAnswer),
+            FaultKind::Refused => matches!(
+                disturbance.action,
+                CallAction::Refuse | CallAction::RefuseWith { .. }
+            ),
+            _ => false,
+        }
     }
 
     /// The call of a good run that the workflow's fault would disturb on this node.
@@ -120,18 +120,24 @@ impl KnownBug {
             return None;
         };
 
-        let mut calls = calls.iter().filter(|call| call.node == node);
+        let mut candidates: Vec<&CallPoint> =
+            calls.iter().filter(|call| call.node == node).collect();
         if let Some(since) = &trigger.since {
-            calls.find(|call| since.name().selects(&call.name()))?;
+            // The trigger only counts the calls after the first one that `since` selects.
+            let start = candidates
+                .iter()
+                .position(|call| since.name().selects(&call.name()))?;
+            candidates.drain(..=start);
         }
-        let earlier_count = trigger.nth.map_or(0, |nth| nth.get() as usize - 1);
-        calls
-            .filter(|call| selector.name().selects(&call.name()))
-            .nth(earlier_count)
+        candidates.retain(|call| selector.name().selects(&call.name()));
+
+        let number = trigger.nth.map_or(1, |nth| nth.get() as usize);
+        candidates.get(number - 1).copied()
     }
 }
 
-/// `reset`, for that step and for an `exec` of `kubeadm reset`.
+/// Returns the kubeadm command that a step runs: `reset`, for example, both for the step `reset` and for an `exec` of
+/// `kubeadm reset`.
 fn kubeadm_command(step: &Step) -> &str {
     if let Step::Exec(exec) = step
         && let ExecCommand::Command(words) = &exec.command

@@ -1,6 +1,8 @@
-//! Searches for bugs of kubeadm: records good runs of a task, disturbs each of its calls and phases in turn, and compares the results.
+//! Searches for bugs of kubeadm: records good runs of a task, disturbs each of its calls and phases in turn, and
+//! compares the results.
 //!
-//! Start at `search.rs`. Everything that runs is an ordinary workflow, which `workflows.rs` writes and `judge.rs` reads the events of.
+//! Start at `search.rs`. Everything that runs is an ordinary workflow, which `workflows.rs` writes and `judge.rs` reads
+//! the events of.
 
 mod baseline;
 mod case_runner;

@@ -23,6 +23,18 @@ pub struct SearchOptions<'a> {
     pub show: &'a dyn Fn(&str),
 }
 
+impl<'a> SearchOptions<'a> {
+    /// Returns what the subject with this name is in the other version.
+    pub(super) fn subject_with_other_version(&self, name: &str) -> Option<&'a Subject> {
+        let other = self.other_version.as_ref()?;
+        let index = self
+            .subjects
+            .iter()
+            .position(|subject| subject.name == name)?;
+        other.subjects.get(index)
+    }
+}
+
 /// A version whose bugs are not reported.
 pub struct OtherVersion<'a> {
     pub version: String,

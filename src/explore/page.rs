@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::error::ExploreError;
 use super::finding::Finding;
-use super::progress::{Novelty, Progress, Status};
+use super::progress::{Novelty, Progress, RecordedSubject, Status};
 use super::trial::{FaultKind, Trial};
 use crate::report::{GridCell, GridRow, PageFinding, SearchPage};
 
@@ -12,21 +12,20 @@ pub(super) const PAGE_FILE: &str = "explore.html";
 
 impl Progress<'_> {
     pub(super) fn write_page(&self) -> Result<(), ExploreError> {
-        let kinds: BTreeSet<FaultKind> = self.trials.iter().map(|trial| trial.fault.kind).collect();
+        let columns: BTreeSet<FaultKind> =
+            self.trials.iter().map(|trial| trial.fault.kind).collect();
+        let points = self.trials_by_point();
+        let rows = points.iter().map(|trials| self.grid_row(trials, &columns));
+        let findings = self
+            .findings
+            .iter()
+            .map(|finding| self.page_finding(finding));
         let page = SearchPage {
             title: self.title(),
             sentence: self.describe_counts(),
-            findings: self
-                .findings
-                .iter()
-                .map(|finding| self.page_finding(finding))
-                .collect(),
-            faults: kinds.iter().map(|kind| kind.label()).collect(),
-            rows: self
-                .trials_by_point()
-                .iter()
-                .map(|trials| self.row(trials, &kinds))
-                .collect(),
+            findings: findings.collect(),
+            faults: columns.iter().map(|kind| kind.label()).collect(),
+            rows: rows.collect(),
         };
 
         let html = page
@@ -37,23 +36,19 @@ impl Progress<'_> {
     }
 
     fn title(&self) -> String {
-        match self
-            .trials
-            .first()
-            .and_then(|trial| self.find_subject(trial))
+        if let Some(trial) = self.trials.first()
+            && let Some(RecordedSubject { subject, baseline }) = self.find_subject(trial)
         {
-            Some((subject, baseline)) => {
-                format!("{} with kubeadm {}", subject.task_name, baseline.kubernetes)
-            }
-            None => "nothing is recorded yet".to_owned(),
+            return format!("{} with kubeadm {}", subject.task_name, baseline.kubernetes);
         }
+        "nothing is recorded yet".to_owned()
     }
 
     fn page_finding(&self, finding: &Finding<'_>) -> PageFinding {
         PageFinding {
             title: finding.title(),
             novelty: self.novelty(finding).describe(),
-            class: self.class_of(finding),
+            class: self.css_class_of(finding),
             details: finding.details(),
             workflow: finding.file("yaml"),
             issue: finding.file("md"),
@@ -61,67 +56,68 @@ impl Progress<'_> {
         }
     }
 
-    fn class_of(&self, finding: &Finding<'_>) -> &'static str {
+    fn css_class_of(&self, finding: &Finding<'_>) -> &'static str {
         match self.novelty(finding) {
             Novelty::New => "fail",
             Novelty::Known(_) | Novelty::AlsoIn(_) => "known",
         }
     }
 
-    /// `trials` are those of one point.
-    fn row(&self, trials: &[&Trial], kinds: &BTreeSet<FaultKind>) -> GridRow {
-        let first = trials[0];
-        let point = match self.options.subjects {
-            [_only] => first.describe_point(),
-            _ => format!("{}, {}", first.subject, first.describe_point()),
+    /// Builds the row of one point, with a cell for each column in which the point has a trial.
+    fn grid_row(&self, trials_of_point: &[&Trial], columns: &BTreeSet<FaultKind>) -> GridRow {
+        let first = trials_of_point[0];
+        let point = if self.options.subjects.len() == 1 {
+            first.describe_point()
+        } else {
+            format!("{}, {}", first.subject, first.describe_point())
         };
-        let cell_for = |kind: &FaultKind| {
-            let trial = trials.iter().find(|trial| trial.fault.kind == *kind)?;
-            Some(self.cell(trial))
-        };
-        GridRow {
-            point,
-            cells: kinds.iter().map(cell_for).collect(),
+
+        let mut cells = Vec::new();
+        for kind in columns {
+            let trial = trials_of_point
+                .iter()
+                .find(|trial| trial.fault.kind == *kind);
+            cells.push(trial.map(|trial| self.grid_cell(trial)));
         }
+        GridRow { point, cells }
     }
 
-    fn cell(&self, trial: &Trial) -> GridCell {
-        let (class, word, reason) = match self.status(trial) {
-            Status::NotTried => ("none", "not tried".to_owned(), String::new()),
-            Status::Passed => ("pass", "passed".to_owned(), String::new()),
-            Status::Undecided(reason) => {
-                ("inconclusive", "undecided".to_owned(), reason.to_owned())
-            }
-            Status::Suspect(symptom) => (
-                "inconclusive",
-                "not confirmed".to_owned(),
-                symptom.describe().join("; "),
-            ),
+    fn grid_cell(&self, trial: &Trial) -> GridCell {
+        let run = self.journal().deciding_run_of(trial).cloned();
+        match self.status(trial) {
+            Status::NotTried => GridCell {
+                class: "none",
+                word: "not tried".to_owned(),
+                reason: String::new(),
+                run,
+            },
+            Status::Passed => GridCell {
+                class: "pass",
+                word: "passed".to_owned(),
+                reason: String::new(),
+                run,
+            },
+            Status::Undecided(reason) => GridCell {
+                class: "inconclusive",
+                word: "undecided".to_owned(),
+                reason: reason.to_owned(),
+                run,
+            },
+            Status::Suspect(symptom) => GridCell {
+                class: "inconclusive",
+                word: "not confirmed".to_owned(),
+                reason: symptom.describe().join("; "),
+                run,
+            },
             Status::Finding(index) => {
                 let finding = &self.findings[index];
-                (
-                    self.class_of(finding),
-                    format!("finding {}", index + 1),
-                    finding.title(),
-                )
+                GridCell {
+                    class: self.css_class_of(finding),
+                    word: format!("finding {}", index + 1),
+                    reason: finding.title(),
+                    run,
+                }
             }
-        };
-
-        let verified = self
-            .journal()
-            .verifications
-            .get(trial)
-            .map(|verification| &verification.run);
-        let attempted = self
-            .journal()
-            .attempts_of(trial)
-            .pop()
-            .map(|attempt| &attempt.run);
-        GridCell {
-            class,
-            word,
-            reason,
-            run: verified.or(attempted).cloned(),
         }
     }
 }

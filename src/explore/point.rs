@@ -40,6 +40,10 @@ impl CallPoint {
     pub(super) fn name(&self) -> CallName {
         self.call.as_str().into()
     }
+
+    pub(super) fn is_first_since_write(&self) -> bool {
+        self.nth == 1
+    }
 }
 
 /// Whether a call asks its server to change something.
@@ -55,6 +59,7 @@ pub(super) fn is_write(call: &CallName) -> bool {
 }
 
 impl fmt::Display for Point {
+    /// For example `cp2: phase preflight`, or `cp2: MemberList #2 after MemberAdd`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Phase { node, phase } => write!(f, "{node}: phase {phase}"),
@@ -63,10 +68,10 @@ impl fmt::Display for Point {
                 if point.nth > 1 {
                     write!(f, " #{}", point.nth)?;
                 }
-                match &point.since {
-                    Some(write) => write!(f, " after {write}"),
-                    None => Ok(()),
+                if let Some(last_write) = &point.since {
+                    write!(f, " after {last_write}")?;
                 }
+                Ok(())
             }
         }
     }

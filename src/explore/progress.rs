@@ -50,6 +50,30 @@ pub(super) enum Novelty<'a> {
     AlsoIn(&'a str),
 }
 
+/// What a suspect's trial has shown with the other version.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Comparison {
+    NotTried,
+    SameBug,
+    NotSeen,
+}
+
+/// A subject whose good runs are in the journal.
+pub(super) struct RecordedSubject<'a> {
+    pub(super) subject: &'a Subject,
+    pub(super) baseline: &'a Baseline,
+}
+
+/// How many trials have each [`Status`].
+#[derive(Default)]
+pub(super) struct TrialCounts {
+    pub(super) not_tried: usize,
+    pub(super) passed: usize,
+    pub(super) undecided: usize,
+    pub(super) suspect: usize,
+    pub(super) in_findings: usize,
+}
+
 /// A point, as `--list` shows it.
 #[derive(Debug, Serialize)]
 pub struct ListedPoint {
@@ -92,7 +116,10 @@ impl<'a> Progress<'a> {
         known_bugs: &'a [KnownBug],
     ) -> Self {
         let trials = list_trials(options, &folder.journal);
-        let (mut findings, mut other_suspects) = merge_suspects(&folder.journal);
+        let merged = merge_suspects(&folder.journal);
+        let mut findings = merged.findings;
+        let mut other_suspects = merged.without_finding;
+
         // The folder may also have the results of a deeper search.
         findings.retain(|finding| trials.contains(finding.confirmed.trial));
         other_suspects.retain(|suspect| trials.contains(suspect.trial));
@@ -111,18 +138,19 @@ impl<'a> Progress<'a> {
     }
 
     pub(super) fn subject_of(&self, trial: &Trial) -> Option<(Subject, Baseline)> {
-        let (subject, baseline) = self.find_subject(trial)?;
-        Some((subject.clone(), baseline.clone()))
+        let recorded = self.find_subject(trial)?;
+        Some((recorded.subject.clone(), recorded.baseline.clone()))
     }
 
-    pub(super) fn find_subject(&self, trial: &Trial) -> Option<(&'a Subject, &'a Baseline)> {
+    pub(super) fn find_subject(&self, trial: &Trial) -> Option<RecordedSubject<'a>> {
         let mut subjects = self.options.subjects.iter();
         let subject = subjects.find(|subject| subject.name == trial.subject)?;
-        Some((subject, self.journal().baselines.get(&subject.name)?))
+        let baseline = self.journal().baselines.get(&subject.name)?;
+        Some(RecordedSubject { subject, baseline })
     }
 
     pub(super) fn status(&self, trial: &Trial) -> Status<'a> {
-        if !trial.can_be_written() {
+        if !trial.fits_in_workflow() {
             return Status::Undecided("a workflow cannot select this call");
         }
         if let Some(index) = self
@@ -132,18 +160,21 @@ impl<'a> Progress<'a> {
         {
             return Status::Finding(index);
         }
-        let Some(attempt) = self.journal().attempts_of(trial).pop() else {
+        let Some(attempt) = self.journal().last_attempt_of(trial) else {
             return Status::NotTried;
         };
 
         let verification = self.journal().verifications.get(trial);
-        match (&attempt.result, verification.map(|done| done.verdict)) {
-            (TrialResult::Passed { .. }, _) | (_, Some(VerificationVerdict::Dismissed)) => {
-                Status::Passed
-            }
-            (TrialResult::Undecided { reason }, _) => Status::Undecided(reason),
-            (TrialResult::Suspect { symptom }, None) => Status::Suspect(symptom),
-            (TrialResult::Suspect { .. }, Some(_)) => {
+        if let Some(verification) = verification
+            && verification.verdict == VerificationVerdict::Dismissed
+        {
+            return Status::Passed;
+        }
+        match &attempt.result {
+            TrialResult::Passed { .. } => Status::Passed,
+            TrialResult::Undecided { reason } => Status::Undecided(reason),
+            TrialResult::Suspect { symptom } if verification.is_none() => Status::Suspect(symptom),
+            TrialResult::Suspect { .. } => {
                 Status::Undecided("it does not go wrong in the same way each time")
             }
         }
@@ -151,33 +182,36 @@ impl<'a> Progress<'a> {
 
     /// Decides whether a finding is new, is known from a workflow in `bugs/`, or also occurs in the other version.
     pub(super) fn novelty(&self, finding: &Finding<'_>) -> Novelty<'a> {
-        let known_bug = finding
-            .suspects
-            .iter()
-            .find_map(|suspect| self.known_bug(suspect));
-        let unexplained = self.unexplained_suspects(finding);
-
-        // A new bug can have the same effect as an old bug, and is then merged into the same finding. So in a
-        // comparison of versions, and in a user's build, a single trial that nothing explains makes the finding new.
-        match (&self.options.other_version, known_bug) {
-            (Some(_), _)
-                if unexplained
-                    .iter()
-                    .any(|suspect| self.comparison(suspect) != Some(true)) =>
-            {
-                Novelty::New
-            }
-            (None, _) if self.options.is_own_build && !unexplained.is_empty() => Novelty::New,
-            (_, Some(bug)) => Novelty::Known(&bug.workflow),
-            (Some(other), None) => Novelty::AlsoIn(&other.version),
-            (None, None) => Novelty::New,
+        if self.may_include_new_bug(finding) {
+            return Novelty::New;
         }
+        for suspect in &finding.suspects {
+            if let Some(bug) = self.known_bug(suspect) {
+                return Novelty::Known(&bug.workflow);
+            }
+        }
+        match &self.options.other_version {
+            Some(other) => Novelty::AlsoIn(&other.version),
+            None => Novelty::New,
+        }
+    }
+
+    /// A new bug with the same effect as an old bug is merged into the same finding. So when versions are compared, or
+    /// the user's own build is tested, one suspect without an explanation is enough to call the finding new.
+    fn may_include_new_bug(&self, finding: &Finding<'_>) -> bool {
+        let unexplained = self.unexplained_suspects(finding);
+        if self.options.other_version.is_some() {
+            return unexplained
+                .iter()
+                .any(|suspect| self.result_with_other_version(suspect) != Comparison::SameBug);
+        }
+        self.options.is_own_build && !unexplained.is_empty()
     }
 
     /// Returns the known bug that explains a suspect. For a user's build, the bug's workflow must also have the same
     /// kind of fault, because the version of such a build does not say which bugs it has.
     fn known_bug(&self, suspect: &Suspect<'_>) -> Option<&'a KnownBug> {
-        let (subject, baseline) = self.find_subject(suspect.trial)?;
+        let RecordedSubject { subject, baseline } = self.find_subject(suspect.trial)?;
         self.known_bugs.iter().find(|bug| {
             let is_close_enough =
                 !self.options.is_own_build || bug.has_fault(suspect.trial.fault.kind);
@@ -191,49 +225,58 @@ impl<'a> Progress<'a> {
         suspects
     }
 
-    /// Whether the trial goes wrong with the other version too; `None` if that was not tried.
-    pub(super) fn comparison(&self, suspect: &Suspect<'_>) -> Option<bool> {
-        let version = self.options.other_version.as_ref()?.version.clone();
-        self.journal()
-            .comparisons
-            .get(&(suspect.trial.clone(), version))
-            .copied()
+    /// Looks up in the journal whether the suspect's trial has gone wrong with the other version too.
+    pub(super) fn result_with_other_version(&self, suspect: &Suspect<'_>) -> Comparison {
+        let Some(other) = &self.options.other_version else {
+            return Comparison::NotTried;
+        };
+        let key = (suspect.trial.clone(), other.version.clone());
+        match self.journal().comparisons.get(&key) {
+            Some(true) => Comparison::SameBug,
+            Some(false) => Comparison::NotSeen,
+            None => Comparison::NotTried,
+        }
     }
 
-    pub(super) fn next_suspect(&self) -> Option<(Trial, Symptom)> {
-        let verifications = &self.journal().verifications;
-        let mut suspects = self.other_suspects.iter();
-        let suspect = suspects.find(|suspect| {
-            self.is_own(suspect.trial) && !verifications.contains_key(suspect.trial)
-        })?;
-        Some((suspect.trial.clone(), suspect.symptom.clone()))
+    pub(super) fn next_suspect_to_confirm(&self) -> Option<(Trial, Symptom)> {
+        for suspect in &self.other_suspects {
+            let is_verified = self.journal().verifications.contains_key(suspect.trial);
+            if self.is_in_own_part(suspect.trial) && !is_verified {
+                return Some((suspect.trial.clone(), suspect.symptom.clone()));
+            }
+        }
+        None
     }
 
-    pub(super) fn next_comparison(&self) -> Option<(Trial, Symptom)> {
+    /// Returns a suspect of a finding that no known bug explains, and that has not run with the other version yet.
+    pub(super) fn next_suspect_to_compare(&self) -> Option<(Trial, Symptom)> {
         self.options.other_version.as_ref()?;
-        let mut suspects = self
-            .findings
-            .iter()
-            .flat_map(|finding| self.unexplained_suspects(finding));
-        let suspect = suspects
-            .find(|suspect| self.is_own(suspect.trial) && self.comparison(suspect).is_none())?;
-        Some((suspect.trial.clone(), suspect.symptom.clone()))
+        for finding in &self.findings {
+            for suspect in self.unexplained_suspects(finding) {
+                let comparison = self.result_with_other_version(&suspect);
+                if self.is_in_own_part(suspect.trial) && comparison == Comparison::NotTried {
+                    return Some((suspect.trial.clone(), suspect.symptom.clone()));
+                }
+            }
+        }
+        None
     }
 
     /// Picks the next pending trials of this part, all of the same subject. If the subject's task cannot be undone, the
     /// batch has only one trial, because each trial then needs a new cluster.
     pub(super) fn next_batch(&self) -> Option<Batch> {
         let mut trials = self.pending_trials();
-        trials.retain(|trial| self.is_own(trial));
+        trials.retain(|trial| self.is_in_own_part(trial));
         let first = trials.first()?.clone();
         let (subject, baseline) = self.subject_of(&first)?;
 
         trials.retain(|trial| trial.subject == first.subject);
-        trials.truncate(if subject.undo.is_some() {
+        let max_trials = if subject.can_be_undone() {
             MAX_TRIALS_PER_BATCH
         } else {
             1
-        });
+        };
+        trials.truncate(max_trials);
         Some(Batch {
             subject,
             baseline,
@@ -243,32 +286,37 @@ impl<'a> Progress<'a> {
 
     /// Returns whether the trial belongs to the part that this search runs. A follow-up trial is assigned by its
     /// earlier fault, because only the part that has tried that fault is sure to know of the follow-up.
-    fn is_own(&self, trial: &Trial) -> bool {
-        let first_fault = trial.earlier_fault.as_ref().unwrap_or(&trial.fault);
-        self.options
-            .part
-            .has_name(&format!("{} {first_fault}", trial.subject))
+    fn is_in_own_part(&self, trial: &Trial) -> bool {
+        let name = format!("{} {}", trial.subject, trial.first_fault());
+        self.options.part.has_name(&name)
     }
 
     /// Returns the trials that still have to run: first those that were not tried, and then the undecided trials that
     /// get another attempt.
     fn pending_trials(&self) -> Vec<Trial> {
         let mut pending = self.trials.clone();
-        pending.retain(|trial| {
-            let attempts = self.journal().attempts_of(trial);
-            let has_no_verdict = attempts.last().is_none_or(|last| last.is_undecided());
-            let fruitless_attempts = attempts.iter().filter(|attempt| attempt.is_undecided());
-            trial.can_be_written() && has_no_verdict && fruitless_attempts.count() < MAX_ATTEMPTS
-        });
+        pending.retain(|trial| trial.fits_in_workflow() && self.needs_attempt(trial));
         pending.sort_by_key(|trial| self.journal().attempts_of(trial).len());
         pending
     }
 
-    /// Those that have run, but have no verdict.
+    fn needs_attempt(&self, trial: &Trial) -> bool {
+        let attempts = self.journal().attempts_of(trial);
+        let Some(last_attempt) = attempts.last() else {
+            return true;
+        };
+        let undecided_count = attempts
+            .iter()
+            .filter(|attempt| attempt.is_undecided())
+            .count();
+        last_attempt.is_undecided() && undecided_count < MAX_ATTEMPTS
+    }
+
+    /// Returns the trials that have run, but have no verdict.
     pub(super) fn undecided_trials(&self) -> Vec<Trial> {
         let mut trials = self.trials.clone();
         trials.retain(|trial| {
-            trial.can_be_written() && matches!(self.status(trial), Status::Undecided(_))
+            trial.fits_in_workflow() && matches!(self.status(trial), Status::Undecided(_))
         });
         trials
     }
@@ -276,23 +324,32 @@ impl<'a> Progress<'a> {
     /// Estimates how long these trials take when they are divided between all parts. Confirmations are not included,
     /// because they cannot be foreseen.
     fn expected_time(&self, trials: &[Trial]) -> Duration {
+        let average = self.average_attempt_duration();
+        let mut total = Duration::ZERO;
+        for trial in trials {
+            let Some(RecordedSubject { subject, baseline }) = self.find_subject(trial) else {
+                continue;
+            };
+            // The average leaves out the time for a new cluster, which each trial needs if its task cannot be undone.
+            total += match average {
+                Some(average) if subject.can_be_undone() => average,
+                _ => baseline.duration + baseline.preparation,
+            };
+        }
+
+        let part_count = u32::try_from(self.options.part.count).unwrap_or(u32::MAX);
+        total / part_count
+    }
+
+    /// Returns `None` while there are too few attempts for a useful average.
+    fn average_attempt_duration(&self) -> Option<Duration> {
         let attempts = &self.journal().attempts;
         let count = u32::try_from(attempts.len()).unwrap_or(u32::MAX);
+        if count < MIN_TRIALS_FOR_ESTIMATE {
+            return None;
+        }
         let total: Duration = attempts.iter().map(|(_, attempt)| attempt.duration).sum();
-
-        let time_of = |trial| {
-            let (subject, baseline) = self.find_subject(trial)?;
-            // The duration of an attempt does not include setting up a cluster, so the average is of no use for a task
-            // that needs a new cluster for each trial.
-            let is_measured = count >= MIN_TRIALS_FOR_ESTIMATE && subject.undo.is_some();
-            Some(if is_measured {
-                total / count
-            } else {
-                baseline.duration + baseline.preparation
-            })
-        };
-        let on_one_cluster: Duration = trials.iter().filter_map(time_of).sum();
-        on_one_cluster / u32::try_from(self.options.part.count).unwrap_or(u32::MAX)
+        Some(total / count)
     }
 
     pub(super) fn describe_remaining_work(&self) -> String {
@@ -328,39 +385,49 @@ impl<'a> Progress<'a> {
     pub(super) fn trials_by_point(&self) -> Vec<Vec<&Trial>> {
         let mut trials: Vec<&Trial> = self.trials.iter().collect();
         trials.sort_by_key(|trial| {
-            let points = self
-                .find_subject(trial)
-                .map(|(_, baseline)| baseline.points.as_slice());
-            let first_fault = trial.earlier_fault.as_ref().unwrap_or(&trial.fault);
-            let position = points
-                .unwrap_or_default()
-                .iter()
-                .position(|point| *point == first_fault.point);
+            let position = self.position_in_good_run(trial);
             (&trial.subject, position, &trial.earlier_fault, &trial.fault)
         });
         trials
-            .chunk_by(|a, b| a.subject == b.subject && a.describe_point() == b.describe_point())
+            .chunk_by(|left, right| left.has_same_point(right))
             .map(<[_]>::to_vec)
             .collect()
     }
 
-    pub(super) fn list_points(&self) -> Vec<ListedPoint> {
-        let list = |trials: Vec<&Trial>| ListedPoint {
-            subject: trials[0].subject.clone(),
-            point: trials[0].describe_point(),
-            faults: trials
-                .iter()
-                .map(|trial| trial.fault.kind.label())
-                .collect(),
-        };
-        self.trials_by_point().into_iter().map(list).collect()
+    /// Returns where the point of the trial's first fault is among the points of a good run.
+    fn position_in_good_run(&self, trial: &Trial) -> Option<usize> {
+        let points = &self.find_subject(trial)?.baseline.points;
+        points
+            .iter()
+            .position(|point| *point == trial.first_fault().point)
     }
 
-    pub(super) fn count(&self, has_status: impl Fn(&Status<'_>) -> bool) -> usize {
-        self.trials
-            .iter()
-            .filter(|trial| has_status(&self.status(trial)))
-            .count()
+    pub(super) fn list_points(&self) -> Vec<ListedPoint> {
+        let mut points = Vec::new();
+        for trials in self.trials_by_point() {
+            let first = trials[0];
+            let faults = trials.iter().map(|trial| trial.fault.kind.label());
+            points.push(ListedPoint {
+                subject: first.subject.clone(),
+                point: first.describe_point(),
+                faults: faults.collect(),
+            });
+        }
+        points
+    }
+
+    pub(super) fn count_trials(&self) -> TrialCounts {
+        let mut counts = TrialCounts::default();
+        for trial in &self.trials {
+            match self.status(trial) {
+                Status::NotTried => counts.not_tried += 1,
+                Status::Passed => counts.passed += 1,
+                Status::Undecided(_) => counts.undecided += 1,
+                Status::Suspect(_) => counts.suspect += 1,
+                Status::Finding(_) => counts.in_findings += 1,
+            }
+        }
+        counts
     }
 
     pub(super) fn reason_without_api_calls(&self) -> Option<&'a str> {
@@ -378,25 +445,28 @@ impl<'a> Progress<'a> {
     }
 
     pub(super) fn result(&self) -> SearchResult {
-        let is_new = |finding: &&Finding<'_>| matches!(self.novelty(finding), Novelty::New);
+        let counts = self.count_trials();
+        let new_findings = self
+            .findings
+            .iter()
+            .filter(|finding| self.novelty(finding).is_new());
+        let workflows = self
+            .findings
+            .iter()
+            .map(|finding| self.workflow_path(finding));
         SearchResult {
-            passed: self.count(|status| matches!(status, Status::Passed)),
-            open: self.count(|status| !matches!(status, Status::Passed | Status::Finding(_))),
+            passed: counts.passed,
+            open: counts.not_tried + counts.undecided + counts.suspect,
             lacks_points: self.reason_without_api_calls().is_some(),
             has_unexplained_failure: self.failures_without_fault().next().is_some(),
-            new_findings: self.findings.iter().filter(is_new).count(),
-            workflows: self
-                .findings
-                .iter()
-                .map(|finding| self.workflow_path(finding))
-                .collect(),
+            new_findings: new_findings.count(),
+            workflows: workflows.collect(),
             summary: self.summary(),
         }
     }
 }
 
-/// Lists the trials of all recorded subjects. In a deep search, the first subject's follow-up trials come after its
-/// trials with a single fault.
+/// Lists the trials of all recorded subjects.
 fn list_trials(options: &SearchOptions<'_>, journal: &Journal) -> Vec<Trial> {
     let mut trials = Vec::new();
     for (index, subject) in options.subjects.iter().enumerate() {
@@ -409,35 +479,46 @@ fn list_trials(options: &SearchOptions<'_>, journal: &Journal) -> Vec<Trial> {
         if is_deep {
             trials.extend(follow_up_trials(subject, journal));
         }
-
-        // Another pod may have recorded more points, or have come to a call after another fault.
-        for (trial, _) in &journal.attempts {
-            if trial.subject == subject.name
-                && (is_deep || !trial.needs_deep_search())
-                && !trials.contains(trial)
-            {
-                trials.push(trial.clone());
-            }
-        }
+        add_trials_from_journal(&mut trials, subject, journal, is_deep);
     }
     trials
+}
+
+/// Adds the subject's trials that have run but are not listed yet, such as those of a pod that recorded more points.
+fn add_trials_from_journal(
+    trials: &mut Vec<Trial>,
+    subject: &Subject,
+    journal: &Journal,
+    is_deep: bool,
+) {
+    for (trial, _attempt) in journal.attempts_with_subject(&subject.name) {
+        let is_in_scope = is_deep || !trial.needs_deep_search();
+        if is_in_scope && !trials.contains(trial) {
+            trials.push(trial.clone());
+        }
+    }
 }
 
 /// Returns the trials with two faults: where a passed trial has made kubeadm send a call that no good run has, that
 /// call is disturbed too. Each such call gets follow-ups only for the first trial that has led to it.
 fn follow_up_trials(subject: &Subject, journal: &Journal) -> Vec<Trial> {
-    let mut trials = Vec::new();
-    let mut covered = BTreeSet::new();
-    for (trial, attempt) in &journal.attempts {
-        let can_lead_on = trial.subject == subject.name
-            && trial.earlier_fault.is_none()
-            && !trial.fault.kind.ends_kubeadm();
-        if can_lead_on && let TrialResult::Passed { unusual_calls } = &attempt.result {
-            let new_calls = unusual_calls.iter().filter(|call| covered.insert(*call));
-            trials.extend(new_calls.flat_map(|call| trial.follow_ups(call)));
+    let mut follow_ups = Vec::new();
+    let mut covered_calls = BTreeSet::new();
+    for (trial, attempt) in journal.attempts_with_subject(&subject.name) {
+        if !trial.can_have_follow_ups() {
+            continue;
+        }
+        let TrialResult::Passed { unusual_calls } = &attempt.result else {
+            continue;
+        };
+        for call in unusual_calls {
+            let is_new = covered_calls.insert(call);
+            if is_new {
+                follow_ups.extend(trial.follow_ups(call));
+            }
         }
     }
-    trials
+    follow_ups
 }
 
 fn in_minutes(duration: Duration) -> String {

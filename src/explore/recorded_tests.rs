@@ -86,7 +86,7 @@ fn each_trial_of_a_deep_search_gives_a_valid_workflow() {
 
         plan_workflow(&subject.batch_workflow(&baseline, &trials).workflow).unwrap();
         for trial in &trials {
-            assert!(trial.can_be_written(), "{trial}");
+            assert!(trial.fits_in_workflow(), "{trial}");
             plan_workflow(&subject.single_workflow(&baseline, trial, None).workflow).unwrap();
         }
     }

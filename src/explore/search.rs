@@ -23,10 +23,27 @@ use super::yaml_text::to_yaml;
 use crate::plan::Plan;
 use crate::sys::clock::human_duration;
 
-/// What these runs do not have in common is not compared.
-const GOOD_RUNS: usize = 3;
-/// For a task that needs a new cluster each time.
-const GOOD_RUNS_WITHOUT_UNDO: usize = 2;
+/// How many good runs are recorded. What these runs do not have in common is not compared.
+struct GoodRunSchedule {
+    clusters: usize,
+    runs_per_cluster: usize,
+}
+
+impl GoodRunSchedule {
+    fn for_subject(subject: &Subject) -> Self {
+        if subject.can_be_undone() {
+            Self {
+                clusters: 1,
+                runs_per_cluster: 3,
+            }
+        } else {
+            Self {
+                clusters: 2,
+                runs_per_cluster: 1,
+            }
+        }
+    }
+}
 
 pub struct Search<'a> {
     pub(super) options: &'a SearchOptions<'a>,
@@ -56,7 +73,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Goes on from where the folder's search has stopped, until nothing is left to do, the budget is used up, or a stop is requested.
+    /// Continues the folder's search until nothing is left to do, the budget is used up, or a stop is requested.
     ///
     /// # Errors
     /// If the task fails without a fault, or nothing can be run or written.
@@ -64,8 +81,8 @@ impl<'a> Search<'a> {
         self.run_with_jobs(&[]).await
     }
 
-    /// Like [`Self::run`], but the trials are divided between this search and one more for each of `other_jobs`, which run at the same
-    /// time. Their options differ in the names of the clusters, and in their parts.
+    /// Like [`Self::run`], but shares the trials with `other_jobs`, which run at the same time and in the same folder.
+    /// Each job has its own part of the trials and its own cluster names.
     ///
     /// # Errors
     /// As [`Self::run`].
@@ -82,9 +99,12 @@ impl<'a> Search<'a> {
                 ..Self::new(options, self.folder.share()?)
             });
         }
-        let jobs = std::iter::once(&mut *self).chain(&mut others);
-        let results = join_all(jobs.map(|job| Box::pin(job.work()))).await;
-        results.into_iter().collect::<Result<(), _>>()?;
+
+        let all_jobs = std::iter::once(&mut *self).chain(&mut others);
+        let results = join_all(all_jobs.map(|job| Box::pin(job.work()))).await;
+        for result in results {
+            result?;
+        }
 
         self.conclude()
     }
@@ -102,9 +122,9 @@ impl<'a> Search<'a> {
         let mut fruitless_batches = 0;
         while self.may_go_on() {
             // Confirming comes first, so that a search that runs out of time has its findings.
-            if let Some((trial, symptom)) = self.progress().next_suspect() {
+            if let Some((trial, symptom)) = self.progress().next_suspect_to_confirm() {
                 self.confirm(&trial, &symptom).await?;
-            } else if let Some((trial, symptom)) = self.progress().next_comparison() {
+            } else if let Some((trial, symptom)) = self.progress().next_suspect_to_compare() {
                 self.compare(&trial, &symptom).await?;
             } else if let Some(batch) = self.progress().next_batch() {
                 self.run_batch(&batch, &mut fruitless_batches).await?;
@@ -152,7 +172,7 @@ impl<'a> Search<'a> {
 
     async fn record_subjects(&mut self) -> Result<(), ExploreError> {
         for subject in self.options.subjects {
-            self.record(subject, &subject.name, self.options.runner)
+            self.record_baseline(subject, &subject.name, self.options.runner)
                 .await?;
         }
         if !self.is_stopped() {
@@ -162,7 +182,7 @@ impl<'a> Search<'a> {
     }
 
     /// Makes sure that the journal has the subject's baseline under `key`, unless the search is stopped.
-    pub(super) async fn record(
+    pub(super) async fn record_baseline(
         &mut self,
         subject: &Subject,
         key: &str,
@@ -187,27 +207,20 @@ impl<'a> Search<'a> {
     }
 
     /// Runs the subject's task several times without faults, and returns the recorded runs, or `None` if the search is
-    /// stopped.
-    ///
-    /// A cluster in which anything fails is replaced, because the machine may be the cause. Once `RUNS_TO_CONFIRM`
-    /// clusters have failed, this returns an error.
+    /// stopped. A cluster in which anything fails is replaced, because the machine may be the cause.
     async fn make_good_runs(
         &self,
         subject: &Subject,
         key: &str,
         runner: &dyn CaseRunner,
     ) -> Result<Option<GoodRuns>, ExploreError> {
-        let (cluster_count, runs_per_cluster) = match subject.undo {
-            Some(_) => (1, GOOD_RUNS),
-            None => (GOOD_RUNS_WITHOUT_UNDO, 1),
-        };
-        let run_count = cluster_count * runs_per_cluster;
+        let schedule = GoodRunSchedule::for_subject(subject);
+        let run_count = schedule.clusters * schedule.runs_per_cluster;
         self.show(&format!("recording {run_count} good runs of {key}"));
 
-        let recording = subject.recording_workflow(runs_per_cluster);
+        let recording = subject.recording_workflow(schedule.runs_per_cluster);
         let mut good_runs = GoodRuns::default();
-        let mut good_cluster_count = 0;
-        while good_cluster_count < cluster_count {
+        while good_runs.cluster_count < schedule.clusters {
             let run = self.folder.next_run("good");
             let began = Instant::now();
             let log = self
@@ -220,27 +233,36 @@ impl<'a> Search<'a> {
                 self.show(&format!("warning: {warning}"));
             }
 
-            let Some(reason) = log.any_failure() else {
+            if let Some(reason) = log.any_failure() {
+                good_runs.failed_runs.push(run.clone());
+                if good_runs.failed_runs.len() == RUNS_TO_CONFIRM {
+                    return Err(self.failure_without_fault(subject, runner, &run, reason));
+                }
+                self.show(&format!("it fails without any fault: {reason}"));
+                self.show("trying again on a new cluster");
+            } else {
                 add_good_runs(&mut good_runs, &recording, &log, began.elapsed());
                 good_runs.last_run = run;
-                good_cluster_count += 1;
-                continue;
-            };
-            if good_runs.failed_runs.len() + 1 == RUNS_TO_CONFIRM {
-                let workflow = self.folder.path().join(&run).join(WORKFLOW_FILE);
-                return Err(ExploreError::FailsWithoutFault {
-                    task: subject.task_name.clone(),
-                    cluster_count: RUNS_TO_CONFIRM,
-                    reason,
-                    report: self.folder.report_of(&run),
-                    command: runner.command_for(&workflow),
-                });
             }
-            self.show(&format!("it fails without any fault: {reason}"));
-            self.show("trying again on a new cluster");
-            good_runs.failed_runs.push(run);
         }
         Ok(Some(good_runs))
+    }
+
+    fn failure_without_fault(
+        &self,
+        subject: &Subject,
+        runner: &dyn CaseRunner,
+        last_run: &str,
+        reason: String,
+    ) -> ExploreError {
+        let workflow = self.folder.path().join(last_run).join(WORKFLOW_FILE);
+        ExploreError::FailsWithoutFault {
+            task: subject.task_name.clone(),
+            cluster_count: RUNS_TO_CONFIRM,
+            reason,
+            report: self.folder.report_of(last_run),
+            command: runner.command_for(&workflow),
+        }
     }
 
     /// Writes the workflow into the folder of its run, and plans that file.
@@ -252,6 +274,7 @@ impl<'a> Search<'a> {
         plan_yaml(&path, &text)
     }
 
+    /// Runs a whole workflow on a new cluster, with its artifacts in the folder `run`, and returns its log.
     pub(super) async fn run_to_end<'s>(
         &self,
         subject: &'s Subject,
@@ -273,34 +296,28 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Adds what one cluster has recorded, whose whole run took `total`.
+/// Adds what one cluster has recorded. `total` is the time of the whole run, including the setup of the cluster.
 pub(super) fn add_good_runs(
     good_runs: &mut GoodRuns,
     recording: &Recording,
     log: &RunLog<'_>,
     total: Duration,
 ) {
-    let runs: Vec<_> = recording
-        .runs
-        .iter()
-        .filter_map(|name| log.ended(name))
-        .collect();
-    let preparations: Vec<_> = recording
-        .preparations
-        .iter()
-        .filter_map(|name| log.ended(name))
-        .collect();
+    let runs = log.ended_among(&recording.runs);
+    let preparations = log.ended_among(&recording.preparations);
+    let time_in_task: Duration = runs.iter().map(|run| run.duration).sum();
 
     // A task that can be undone is ready for its next run after the undo. Any other task needs a new cluster, which
     // costs the time of the whole run without the task itself.
     good_runs.preparation = match preparations.as_slice() {
         [_before, .., last_undo] => last_undo.duration,
-        _ => total.saturating_sub(runs.iter().map(|run| run.duration).sum()),
+        _ => total.saturating_sub(time_in_task),
     };
-    good_runs
-        .facts_before
-        .extend(preparations.iter().filter_map(|task| task.facts.clone()));
+
+    let facts_before = preparations.iter().filter_map(|task| task.facts.clone());
+    good_runs.facts_before.extend(facts_before);
     good_runs.tasks.extend(runs.into_iter().cloned());
+    good_runs.cluster_count += 1;
     good_runs.initial_kubernetes.clone_from(&log.kubernetes);
     if let Some(reason) = &log.api_calls_unwatched {
         good_runs.api_calls_unwatched = Some(reason.clone());

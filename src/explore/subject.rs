@@ -38,51 +38,27 @@ impl Subject {
         let position = find_task(plan, task_name)?;
         let step = plan.tasks[position].step.clone();
 
-        let mut settings = plan.workflow.clone();
-        let mut setup: Vec<Value> = Vec::new();
-        if let Some(keys) = settings.as_object_mut() {
-            keys.remove("knownBad");
-            keys.remove("summary");
-            if let Some(Value::Array(tasks)) = keys.remove("tasks") {
-                setup = tasks;
-            }
-        }
-        // `--name` is not part of a plan's workflow.
-        settings["cluster"]["name"] = json!(plan.topology.name);
-        if !plan.env.is_empty() {
-            let variables = plan
-                .env
-                .iter()
-                .map(|(name, value)| (name.clone(), json!(value)));
-            settings["env"] = Value::Object(variables.collect::<Map<_, _>>());
-        }
-
-        // The planner has renamed imported tasks whose names were taken.
-        for (written, planned) in setup.iter_mut().zip(&plan.tasks) {
-            written["name"] = json!(planned.name);
-        }
+        let mut setup = written_tasks(plan);
         setup.truncate(position + 1);
         let mut task = setup.pop().unwrap_or_default();
-        if let Some(keys) = task.as_object_mut() {
-            for key in ["expect", "ignoreError", "force", "description"] {
-                keys.remove(key);
-            }
-        }
+        remove_keys(
+            &mut task,
+            &["expect", "ignoreError", "force", "description"],
+        );
 
         let nodes = plan.topology.nodes.iter();
+        let short_names = nodes.map(|node| (node.name.clone(), node.numbered().to_string()));
         Ok(Self {
             name: plan.case.clone(),
             undo: undo_step(&step, &plan.topology),
-            settings,
+            settings: written_settings(plan),
             setup,
             task,
             task_name: task_name.to_owned(),
             step,
             has_load: !plan.load.off,
             cluster_name: plan.topology.name.clone(),
-            short_names: nodes
-                .map(|node| (node.name.clone(), node.numbered().to_string()))
-                .collect(),
+            short_names: short_names.collect(),
         })
     }
 
@@ -95,6 +71,15 @@ impl Subject {
         matches!(self.step, Step::Upgrade(_))
     }
 
+    /// Returns a name such as `cp2` for the name of a node's container.
+    pub(super) fn short_name(&self, container: &String) -> String {
+        self.short_names.get(container).unwrap_or(container).clone()
+    }
+
+    pub(super) fn can_be_undone(&self) -> bool {
+        self.undo.is_some()
+    }
+
     /// Whether joinder knows how to go on after kubeadm was killed in the task.
     pub(super) fn can_be_repeated(&self) -> bool {
         matches!(
@@ -104,33 +89,87 @@ impl Subject {
     }
 }
 
+/// Returns the keys of the plan's workflow that describe the cluster and its environment.
+fn written_settings(plan: &Plan) -> Value {
+    let mut settings = plan.workflow.clone();
+    remove_keys(&mut settings, &["knownBad", "summary", "tasks"]);
+    // `--name` is not part of a plan's workflow.
+    settings["cluster"]["name"] = json!(plan.topology.name);
+    if !plan.env.is_empty() {
+        let variables = plan
+            .env
+            .iter()
+            .map(|(name, value)| (name.clone(), json!(value)));
+        settings["env"] = Value::Object(variables.collect::<Map<_, _>>());
+    }
+    settings
+}
+
+/// Returns the tasks of the plan's workflow as they are written, but with the names that they have in the plan.
+fn written_tasks(plan: &Plan) -> Vec<Value> {
+    let mut tasks = plan.workflow["tasks"]
+        .as_array()
+        .cloned()
+        .unwrap_or_default();
+    // The planner has renamed imported tasks whose names were taken.
+    for (written, planned) in tasks.iter_mut().zip(&plan.tasks) {
+        written["name"] = json!(planned.name);
+    }
+    tasks
+}
+
+fn remove_keys(map: &mut Value, keys: &[&str]) {
+    if let Some(map) = map.as_object_mut() {
+        for key in keys {
+            map.remove(*key);
+        }
+    }
+}
+
 /// Returns the position of the named task among those that are not in a group. Fails if the plan has no such task, or
 /// if the task cannot be explored.
 fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
-    let unsuitable = |reason| ExploreError::UnsuitableTask {
-        task: name.to_owned(),
-        reason,
-    };
     if plan.language != Language::V2 {
-        return Err(unsuitable(
+        return Err(unsuitable_task(
+            name,
             "its file is in kinder's language; convert it with `joinder migrate`",
         ));
     }
-
     let Some(position) = plan.tasks.iter().position(|task| task.name == name) else {
-        if plan.all_tasks().any(|task| task.name == name) {
-            return Err(unsuitable("it is in a group; name the group"));
-        }
-        let names: BTreeSet<&str> = plan.tasks.iter().map(|task| task.name.as_str()).collect();
-        return Err(ExploreError::UnknownTask {
-            file: plan.file.clone(),
-            task: name.to_owned(),
-            hint: suggest_name(name, &names),
-        });
+        return Err(explain_missing_task(plan, name));
     };
+    if !can_run_kubeadm(&plan.tasks[position].step) || plan.topology.is_etcd_only() {
+        return Err(unsuitable_task(
+            name,
+            "name one that runs kubeadm with init, join, reset, upgrade, certs or exec, or a group of them",
+        ));
+    }
+    Ok(position)
+}
 
-    let runs_kubeadm = matches!(
-        plan.tasks[position].step,
+fn explain_missing_task(plan: &Plan, name: &str) -> ExploreError {
+    let is_in_group = plan.all_tasks().any(|task| task.name == name);
+    if is_in_group {
+        return unsuitable_task(name, "it is in a group; name the group");
+    }
+    let names: BTreeSet<&str> = plan.tasks.iter().map(|task| task.name.as_str()).collect();
+    ExploreError::UnknownTask {
+        file: plan.file.clone(),
+        task: name.to_owned(),
+        hint: suggest_name(name, &names),
+    }
+}
+
+fn unsuitable_task(name: &str, reason: &'static str) -> ExploreError {
+    ExploreError::UnsuitableTask {
+        task: name.to_owned(),
+        reason,
+    }
+}
+
+fn can_run_kubeadm(step: &Step) -> bool {
+    matches!(
+        step,
         Step::Init(_)
             | Step::Join(_)
             | Step::Reset(_)
@@ -138,13 +177,7 @@ fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
             | Step::Certs(_)
             | Step::Exec(_)
             | Step::Group(_)
-    );
-    if !runs_kubeadm || plan.topology.is_etcd_only() {
-        return Err(unsuitable(
-            "name one that runs kubeadm with init, join, reset, upgrade, certs or exec, or a group of them",
-        ));
-    }
-    Ok(position)
+    )
 }
 
 /// Returns the step that undoes `step`, so that trials can share a cluster: a reset of the nodes that have joined, or a
@@ -152,7 +185,8 @@ fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
 fn undo_step(step: &Step, topology: &Topology) -> Option<Value> {
     let (opposite, selected) = match step {
         Step::Join(join) => {
-            let mut selected = topology.select(&join.nodes.clone().unwrap_or_else(Selector::all));
+            let selector = join.nodes.clone().unwrap_or_else(Selector::all);
+            let mut selected = topology.select(&selector);
             selected.nodes.remove(&FIRST_CONTROL_PLANE);
             ("reset", selected)
         }
@@ -160,10 +194,12 @@ fn undo_step(step: &Step, topology: &Topology) -> Option<Value> {
         _ => return None,
     };
 
-    // The first control plane cannot join, and it is not known in advance which node `leader` is.
-    let nodes = selected
-        .certain_nodes()
-        .filter(|nodes| !nodes.is_empty() && !nodes.contains(&FIRST_CONTROL_PLANE))?;
+    // A selector such as `leader` does not tell in advance which nodes it means.
+    let nodes = selected.certain_nodes()?;
+    // The first control plane cannot join.
+    if nodes.is_empty() || nodes.contains(&FIRST_CONTROL_PLANE) {
+        return None;
+    }
     let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     Some(json!({opposite: {"nodes": names}}))
 }

@@ -8,6 +8,7 @@ use super::judge::{Judge, TrialResult};
 use super::progress::Batch;
 use super::search::Search;
 use super::task_log::RunLog;
+use super::trial::Trial;
 use super::workflows::TrialTasks;
 use crate::event::EventRecord;
 
@@ -15,42 +16,21 @@ use crate::event::EventRecord;
 const MAX_FRUITLESS_BATCHES: usize = 3;
 
 impl Search<'_> {
-    /// Runs the trials of a batch on one new cluster, and records the result of each in the journal.
-    ///
-    /// `fruitless_batches` counts the batches in a row in which no trial got a result. If there are too many, this
-    /// returns an error, because the search would otherwise repeat the same batch until its budget is used up.
+    /// Runs a batch, and counts in `fruitless_batches` the batches in a row in which no trial got a result. Too many of
+    /// those are an error, because the search would otherwise repeat the same batch until its budget is used up.
     pub(super) async fn run_batch(
         &mut self,
         batch: &Batch,
         fruitless_batches: &mut usize,
     ) -> Result<(), ExploreError> {
         let run = self.folder.next_run("trials");
-        let written = batch.subject.batch_workflow(&batch.baseline, &batch.trials);
-        let plan = self.prepare_run(&written.workflow, &run)?;
-        let artifacts = self.folder.path().join(&run);
-        let runner = self.options.runner;
+        let judged_count = self.run_and_judge_trials(batch, &run).await?;
+        if judged_count > 0 {
+            *fruitless_batches = 0;
+            return Ok(());
+        }
 
-        let mut follower = BatchFollower {
-            search: self,
-            batch,
-            tasks: &written.trials,
-            run: &run,
-            log: RunLog::new(&batch.subject, &plan),
-            judged_count: 0,
-            is_over: false,
-            error: None,
-        };
-        runner
-            .run(plan, &artifacts, &mut |entry| follower.apply(entry))
-            .await?;
-        let judged_count = follower.finish()?;
-        self.folder.finish_run(&run)?;
-
-        *fruitless_batches = if judged_count > 0 {
-            0
-        } else {
-            *fruitless_batches + 1
-        };
+        *fruitless_batches += 1;
         if *fruitless_batches >= MAX_FRUITLESS_BATCHES && !self.is_stopped() {
             return Err(ExploreError::RepeatedSetupFailure {
                 count: MAX_FRUITLESS_BATCHES,
@@ -58,6 +38,35 @@ impl Search<'_> {
             });
         }
         Ok(())
+    }
+
+    /// Runs the trials on one new cluster, records their results in the journal, and returns how many have a result.
+    async fn run_and_judge_trials(
+        &mut self,
+        batch: &Batch,
+        run: &str,
+    ) -> Result<usize, ExploreError> {
+        let written = batch.subject.batch_workflow(&batch.baseline, &batch.trials);
+        let plan = self.prepare_run(&written.workflow, run)?;
+        let artifacts = self.folder.path().join(run);
+        let runner = self.options.runner;
+
+        let mut follower = BatchFollower {
+            search: self,
+            batch,
+            tasks: &written.trials,
+            run,
+            log: RunLog::new(&batch.subject, &plan),
+            judged_count: 0,
+            flow: ControlFlow::Continue(()),
+            error: None,
+        };
+        runner
+            .run(plan, &artifacts, &mut |entry| follower.on_event(entry))
+            .await?;
+        let judged_count = follower.finish()?;
+        self.folder.finish_run(run)?;
+        Ok(judged_count)
     }
 }
 
@@ -69,48 +78,52 @@ struct BatchFollower<'a, 's> {
     run: &'a str,
     log: RunLog<'a>,
     judged_count: usize,
-    /// Whether the remaining trials are given up.
-    is_over: bool,
+    /// `Break` once the remaining trials are given up.
+    flow: ControlFlow<()>,
     error: Option<ExploreError>,
 }
 
 impl BatchFollower<'_, '_> {
-    fn apply(&mut self, entry: &EventRecord) -> ControlFlow<()> {
-        if let Some(task) = self.log.apply(entry)
-            && !self.is_over
+    fn on_event(&mut self, entry: &EventRecord) -> ControlFlow<()> {
+        let ended_task = self.log.apply(entry);
+        if let Some(task) = ended_task
+            && self.flow.is_continue()
         {
-            self.is_over = !self.on_task_end(&task);
+            self.flow = self.on_task_end(&task);
         }
-        if self.is_over {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
+        self.flow
+    }
+
+    /// Judges the current trial if `task` was its last task, and decides whether the batch goes on.
+    fn on_task_end(&mut self, task: &str) -> ControlFlow<()> {
+        // After a failure, later trials could not rely on the state of the cluster.
+        if self.log.any_failure().is_some() {
+            return ControlFlow::Break(());
+        }
+        // `finish` judges the last trial, so that a used-up budget does not cut off the checks at the end of the run.
+        let is_last_trial = self.judged_count + 1 == self.tasks.len();
+        if is_last_trial || !self.completes_current_trial(task) {
+            return ControlFlow::Continue(());
+        }
+
+        match self.judge_current_trial() {
+            Ok(Some(attempt)) if attempt.has_passed() && self.search.may_go_on() => {
+                ControlFlow::Continue(())
+            }
+            Ok(_) => ControlFlow::Break(()),
+            Err(error) => {
+                self.error = Some(error);
+                ControlFlow::Break(())
+            }
         }
     }
 
-    /// Judges the current trial if `task` has undone that trial, and returns whether the batch goes on. Any failure
-    /// ends the batch, because later trials could not rely on the state of the cluster.
-    fn on_task_end(&mut self, task: &str) -> bool {
-        if self.log.any_failure().is_some() {
+    /// A trial is complete after it was undone, when the invariants have had the time to notice what it has done.
+    fn completes_current_trial(&self, task: &str) -> bool {
+        let Some(current) = self.tasks.get(self.judged_count) else {
             return false;
-        }
-        // A trial is judged after it was undone, when the invariants have had the time to notice what it has done.
-        let current = self.tasks.get(self.judged_count);
-        if current.and_then(|tasks| tasks.afterwards.as_deref()) != Some(task) {
-            return true;
-        }
-        // The last trial is judged by `finish`, so that a used-up budget does not cut off the checks at the end of the run.
-        if self.judged_count + 1 == self.tasks.len() {
-            return true;
-        }
-
-        match self.judge_next() {
-            Ok(has_passed) => has_passed && self.search.may_go_on(),
-            Err(error) => {
-                self.error = Some(error);
-                false
-            }
-        }
+        };
+        current.afterwards.as_deref() == Some(task)
     }
 
     /// Judges the trial at which the run has ended, and returns how many have a result.
@@ -119,68 +132,68 @@ impl BatchFollower<'_, '_> {
             return Err(error);
         }
         self.withdraw_unproven_passes()?;
-        self.judge_next()?;
+        self.judge_current_trial()?;
         Ok(self.judged_count)
     }
 
     /// Records the passed trials of this batch as undecided if an invariant was inconclusive. Trials are judged while
     /// the run goes on, but only the end of the run shows whether the invariants had their evidence.
     fn withdraw_unproven_passes(&mut self) -> Result<(), ExploreError> {
-        let Some(reason) = &self.log.unproven_invariant else {
+        let Some(reason) = self.log.unproven_invariant.clone() else {
             return Ok(());
         };
 
-        for trial in &self.batch.trials[..self.judged_count] {
-            let last_attempt = self.search.folder.journal.attempts_of(trial).pop().cloned();
-            if let Some(attempt) = last_attempt.filter(Attempt::has_passed) {
-                let result = TrialResult::Undecided {
-                    reason: reason.clone(),
+        let judged_trials = &self.batch.trials[..self.judged_count];
+        for trial in judged_trials {
+            if let Some(attempt) = self.search.folder.journal.last_attempt_of(trial)
+                && attempt.has_passed()
+            {
+                let withdrawn = Attempt {
+                    result: TrialResult::Undecided {
+                        reason: reason.clone(),
+                    },
+                    ..attempt.clone()
                 };
-                self.search.folder.append(&Entry::Tried {
-                    trial: trial.clone(),
-                    attempt: Attempt { result, ..attempt },
-                })?;
-                self.search
-                    .show(&self.search.progress().describe_attempt(trial));
+                self.record_attempt(trial, withdrawn)?;
             }
         }
         Ok(())
     }
 
-    /// Records the result of the next trial, if it has one. Returns whether it has passed.
-    fn judge_next(&mut self) -> Result<bool, ExploreError> {
-        let index = self.judged_count;
-        let (Some(trial), Some(tasks)) = (self.batch.trials.get(index), self.tasks.get(index))
-        else {
-            return Ok(false);
+    /// Records the result of the current trial, and moves on to the next trial. Returns `None` if no trial is left, or
+    /// if the run has ended before the trial did.
+    fn judge_current_trial(&mut self) -> Result<Option<Attempt>, ExploreError> {
+        let Some(trial) = self.batch.trials.get(self.judged_count) else {
+            return Ok(None);
         };
+        let tasks = &self.tasks[self.judged_count];
         let judge = Judge {
             subject: &self.batch.subject,
             baseline: &self.batch.baseline,
         };
         let Some(result) = judge.judge(trial, tasks, &self.log) else {
-            return Ok(false);
+            return Ok(None);
         };
 
-        let has_passed = matches!(result, TrialResult::Passed { .. });
+        let logs = self.log.ended_among(tasks.all());
         let attempt = Attempt {
             result,
             run: self.run.to_owned(),
-            duration: tasks
-                .all()
-                .filter_map(|name| self.log.ended(name))
-                .map(|log| log.duration)
-                .sum(),
+            duration: logs.iter().map(|log| log.duration).sum(),
         };
         self.judged_count += 1;
+        self.record_attempt(trial, attempt.clone())?;
+        self.search.progress().write_page()?;
+        Ok(Some(attempt))
+    }
+
+    fn record_attempt(&mut self, trial: &Trial, attempt: Attempt) -> Result<(), ExploreError> {
         self.search.folder.append(&Entry::Tried {
             trial: trial.clone(),
             attempt,
         })?;
-
-        self.search
-            .show(&self.search.progress().describe_attempt(trial));
-        self.search.progress().write_page()?;
-        Ok(has_passed)
+        let line = self.search.progress().describe_attempt(trial);
+        self.search.show(&line);
+        Ok(())
     }
 }

@@ -49,43 +49,55 @@ pub(super) struct Symptom {
 }
 
 impl Symptom {
-    /// Equal for two failures that the same code of kubeadm has caused, as far as its output shows that.
+    /// Returns a text that is equal for two failures from the same code of kubeadm, as far as its output shows that.
     pub(super) fn signature(&self) -> String {
-        match (&self.error, &self.warning) {
-            (Some(error), _) => gist(error),
-            // The warning's first clause names the step whose error kubeadm ignores. Ignoring the error is the bug, so
-            // the later clauses, which give the error's cause, are left out.
-            (None, Some(warning)) => gist(warning.split(": ").next().unwrap_or(warning)),
-            (None, None) => gist(&self.failure),
+        if let Some(error) = &self.error {
+            return gist(error);
         }
+        if let Some(warning) = &self.warning {
+            // A warning reads `STEP: CAUSE`. The bug is that kubeadm ignores the step's error, whatever its cause.
+            let step = warning.split(": ").next().unwrap_or(warning);
+            return gist(step);
+        }
+        gist(&self.failure)
     }
 
     /// What has happened, as sentences without a full stop.
     pub(super) fn describe(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        match (&self.error, &self.warning) {
-            (Some(error), _) => lines.push(format!("it fails: {error}")),
-            (None, Some(warning)) => lines.push(format!(
-                "kubeadm reports success, and only warns: {warning}"
-            )),
-            (None, None) => lines.push("kubeadm reports success".to_owned()),
-        }
+        let mut lines = vec![self.describe_kubeadm_result()];
         if !self.missing_writes.is_empty() {
             lines.push(format!("never done: {}", self.missing_writes.join(", ")));
         }
 
-        let differences = describe_differences(&self.differences);
-        match (&self.error, self.differences.is_empty()) {
-            (Some(_), true) => {}
-            (Some(_), false) => lines.push(format!("compared with before: {differences}")),
-            (None, true) => lines.push(self.failure.clone()),
-            (None, false) => lines.push(format!("compared with a good run: {differences}")),
+        let reports_success = self.error.is_none();
+        if !self.differences.is_empty() {
+            let reference = if reports_success {
+                "a good run"
+            } else {
+                "before"
+            };
+            let differences = describe_differences(&self.differences);
+            lines.push(format!("compared with {reference}: {differences}"));
+        } else if reports_success {
+            lines.push(self.failure.clone());
         }
         lines
     }
+
+    fn describe_kubeadm_result(&self) -> String {
+        if let Some(error) = &self.error {
+            return format!("it fails: {error}");
+        }
+        match &self.warning {
+            Some(warning) => format!("kubeadm reports success, and only warns: {warning}"),
+            None => "kubeadm reports success".to_owned(),
+        }
+    }
 }
 
-/// The beginning of a message, without numbers and quoted names.
+/// Returns the first clauses of a message, without the numbers and quoted names that differ between runs.
+///
+/// `cannot remove 8e9e on "cp2": timeout` becomes `cannot remove on : timeout`.
 pub(super) fn gist(message: &str) -> String {
     let outside_quotes: String = message.split('"').step_by(2).collect();
     let clauses: Vec<&str> = outside_quotes.split(": ").take(GIST_CLAUSES).collect();

@@ -80,22 +80,24 @@ impl TaskLog {
         self.violations().next().is_some()
     }
 
+    pub(super) fn has_gone_wrong(&self) -> bool {
+        self.fails_case || self.violates_invariant()
+    }
+
     /// The error of its step, or else its first failed verdict.
     pub(super) fn failure(&self) -> Option<String> {
-        let step_error = self.outcome.as_ref().and_then(Outcome::reason);
-        step_error.or_else(|| {
-            self.with_verdict(Verdict::Fail)
-                .next()
-                .map(describe_verdict)
-        })
+        if let Some(step_error) = self.outcome.as_ref().and_then(Outcome::reason) {
+            return Some(step_error);
+        }
+        let first_failed = self.with_verdict(Verdict::Fail).next()?;
+        Some(describe_verdict(first_failed))
     }
 
     fn apply(&mut self, entry: &EventRecord, subject: &Subject) {
-        let short = |node: &String| subject.short_names.get(node).unwrap_or(node).clone();
         match &entry.event {
             Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {
                 self.calls.push(NodeCall {
-                    node: short(node),
+                    node: subject.short_name(node),
                     call: call.clone(),
                 });
             }
@@ -104,7 +106,7 @@ impl TaskLog {
                 observed_at,
                 phase,
             } => self.phases.push(PhaseEntry {
-                node: short(node),
+                node: subject.short_name(node),
                 phase: phase.clone(),
                 time: *observed_at,
             }),
@@ -114,7 +116,7 @@ impl TaskLog {
                 error,
                 ..
             } => self.commands.push(CommandEnd {
-                node: short(node),
+                node: subject.short_name(node),
                 time: entry.time,
                 has_succeeded: *exit_code == Some(0),
                 error: error.clone(),
@@ -157,8 +159,8 @@ pub(super) struct RunLog<'a> {
     subject: &'a Subject,
     tasks: BTreeMap<String, TaskLog>,
     /// The tasks that are not in a group, by their index.
-    names: BTreeMap<usize, String>,
-    current: String,
+    top_level_names: BTreeMap<usize, String>,
+    current_task: String,
     /// The version of Kubernetes that the cluster was created with.
     pub(super) kubernetes: String,
     /// Those of joinder, not of kubeadm.
@@ -174,12 +176,12 @@ impl<'a> RunLog<'a> {
         Self {
             subject,
             tasks: BTreeMap::new(),
-            names: plan
+            top_level_names: plan
                 .tasks
                 .iter()
                 .map(|task| (task.index, task.name.clone()))
                 .collect(),
-            current: String::new(),
+            current_task: String::new(),
             kubernetes: String::new(),
             warnings: Vec::new(),
             api_calls_unwatched: None,
@@ -199,8 +201,8 @@ impl<'a> RunLog<'a> {
             Event::Judged { judgement, .. } if is_unproven_invariant(judgement) => {
                 self.unproven_invariant = Some(describe_verdict(judgement));
             }
-            Event::TaskStarted { index, name } if self.names.contains_key(index) => {
-                self.current.clone_from(name);
+            Event::TaskStarted { index, name } if self.top_level_names.contains_key(index) => {
+                self.current_task.clone_from(name);
             }
             Event::TaskFinished {
                 index,
@@ -209,7 +211,7 @@ impl<'a> RunLog<'a> {
                 duration,
                 ..
             } => {
-                let name = self.names.get(index)?;
+                let name = self.top_level_names.get(index)?;
                 let log = self.tasks.entry(name.clone()).or_default();
                 log.outcome = Some(outcome.clone());
                 log.fails_case = *counts_as_failure;
@@ -217,7 +219,7 @@ impl<'a> RunLog<'a> {
                 return Some(name.clone());
             }
             _ => {
-                let log = self.tasks.entry(self.current.clone()).or_default();
+                let log = self.tasks.entry(self.current_task.clone()).or_default();
                 log.apply(entry, self.subject);
             }
         }
@@ -229,11 +231,24 @@ impl<'a> RunLog<'a> {
         self.tasks.get(name).filter(|log| log.has_ended())
     }
 
+    /// Returns the logs of those named tasks that have ended.
+    pub(super) fn ended_among<'n>(
+        &self,
+        names: impl IntoIterator<Item = &'n String>,
+    ) -> Vec<&TaskLog> {
+        names
+            .into_iter()
+            .filter_map(|name| self.ended(name))
+            .collect()
+    }
+
     /// What has gone wrong in any task, if anything.
     pub(super) fn any_failure(&self) -> Option<String> {
-        let mut in_order = self.names.values().filter_map(|name| self.tasks.get(name));
-        in_order
-            .find(|log| log.fails_case || log.violates_invariant())?
-            .failure()
+        let mut in_order = self
+            .top_level_names
+            .values()
+            .filter_map(|name| self.tasks.get(name));
+        let first_failed = in_order.find(|log| log.has_gone_wrong())?;
+        first_failed.failure()
     }
 }

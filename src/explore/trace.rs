@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::point::{CallPoint, Point, is_write};
-use super::task_log::{NodeCall, TaskLog};
+use super::task_log::{NodeCall, PhaseEntry, TaskLog};
 use crate::event::{CallName, KubeadmCall, Server};
 use crate::sys::clock::Stamp;
 
-/// kubeadm pauses for 500 ms or more between the calls of a poll. Different parts of its code follow each other much faster.
+/// kubeadm pauses for 500 ms or more between the calls of a poll. Different parts of its code follow each other much
+/// faster.
 const MIN_POLL_PAUSE: Duration = Duration::from_millis(300);
 /// Nothing holds kubeadm at a phase, so a kill takes a moment to reach it.
 const MIN_TIME_TO_KILL: Duration = Duration::from_millis(500);
@@ -31,32 +32,45 @@ pub(super) struct CallNames<'a> {
 }
 
 impl CallNames<'_> {
-    /// `get pods/etcd-*` for a name with the cluster's in it, and `get jobs/check-*` for one with a random end.
+    /// Returns the call's name with `*` for the part of its object's name that differs between runs.
+    ///
+    /// For example, `get pods/etcd-CLUSTER-cp2` becomes `get pods/etcd-*`, and `get jobs/check-x7k2p` becomes
+    /// `get jobs/check-*`.
     pub(super) fn generalize(&self, call: &KubeadmCall) -> CallName {
         let mut general = call.name();
-        let CallName::Api(request) = &mut general else {
-            return general;
-        };
-        let Some(name) = &request.name else {
-            return general;
-        };
-
-        let variable_part = match name.find(&format!("{}-", self.cluster_name)) {
-            Some(start) => Some(start),
-            None if self.stable.contains(&call.method) => None,
-            None => name.rfind('-').map(|dash| dash + 1),
-        };
-        match variable_part {
-            Some(0) => request.name = None,
-            Some(start) => request.name = Some(format!("{}*", &name[..start])),
-            None => {}
+        if let CallName::Api(request) = &mut general
+            && let Some(object_name) = &request.name
+            && let Some(prefix) = self.prefix_before_variable_part(call, object_name)
+        {
+            request.name = if prefix.is_empty() {
+                None
+            } else {
+                Some(format!("{prefix}*"))
+            };
         }
         general
+    }
+
+    /// Returns `None` if the object has the same name in each run.
+    fn prefix_before_variable_part<'n>(
+        &self,
+        call: &KubeadmCall,
+        object_name: &'n str,
+    ) -> Option<&'n str> {
+        if let Some((prefix, _)) = object_name.split_once(&format!("{}-", self.cluster_name)) {
+            return Some(prefix);
+        }
+        if self.stable.contains(&call.method) {
+            return None;
+        }
+        // What follows the last dash is taken to be random.
+        let last_dash = object_name.rfind('-')?;
+        Some(&object_name[..=last_dash])
     }
 }
 
 /// All points of a task, in the order in which they were reached.
-pub(super) fn visits(log: &TaskLog, names: &CallNames<'_>) -> Vec<Visit> {
+pub(super) fn list_visits(log: &TaskLog, names: &CallNames<'_>) -> Vec<Visit> {
     let callers: BTreeSet<&str> = log.calls.iter().map(|call| call.node.as_str()).collect();
     let mut visits = phase_visits(log);
     for node in callers {
@@ -66,46 +80,71 @@ pub(super) fn visits(log: &TaskLog, names: &CallNames<'_>) -> Vec<Visit> {
     visits
 }
 
-/// Turns the calls of one node into points. Each call is identified as a fault's trigger would select it: by its
-/// general name, the preceding write, and its number among the matching calls since that write.
+/// Turns the calls of one node into points, in the order in which they began.
 fn call_visits(all_calls: &[NodeCall], node: &str, names: &CallNames<'_>) -> Vec<Visit> {
-    let calls_of_node = all_calls.iter().filter(|call| call.node == node);
-    let mut calls: Vec<&KubeadmCall> = calls_of_node.map(|call| &call.call).collect();
+    let calls_of_node = all_calls.iter().filter(|made| made.node == node);
+    let mut calls: Vec<&KubeadmCall> = calls_of_node.map(|made| &made.call).collect();
     calls.sort_by_key(|call| call.began);
 
     let mut visits = Vec::new();
-    let mut writes: Vec<CallName> = Vec::new();
-    let mut since_last_write: Vec<&KubeadmCall> = Vec::new();
-    let mut is_polling = false;
+    let mut history = CallHistory::default();
     for call in calls {
         let name = names.generalize(call);
-        let earlier_count = since_last_write
+        visits.push(Visit {
+            point: Point::Call(history.next_point(node, &name)),
+            time: call.began,
+            is_poll: history.is_poll(call),
+        });
+        history.push(call, name);
+    }
+    visits
+}
+
+/// The calls that one node has made so far.
+#[derive(Default)]
+struct CallHistory<'a> {
+    /// The general names of the executed writes, each name once.
+    writes: Vec<CallName>,
+    since_last_write: Vec<&'a KubeadmCall>,
+    was_last_call_poll: bool,
+}
+
+impl<'a> CallHistory<'a> {
+    /// Identifies the next call as a fault's trigger would select it: by its general name, the preceding write, and its
+    /// number among the matching calls since that write.
+    fn next_point(&self, node: &str, name: &CallName) -> CallPoint {
+        let earlier_count = self
+            .since_last_write
             .iter()
             .filter(|earlier| name.selects(&earlier.name()))
             .count();
-        is_polling = since_last_write.last().is_some_and(|previous| {
-            is_repetition(call, previous) || (is_polling && call.method == previous.method)
-        });
-
-        visits.push(Visit {
-            point: Point::Call(CallPoint {
-                node: node.to_owned(),
-                call: name.to_string(),
-                since: writes.last().map(ToString::to_string),
-                nth: u32::try_from(earlier_count + 1).unwrap_or(u32::MAX),
-            }),
-            time: call.began,
-            is_poll: is_polling,
-        });
-
-        since_last_write.push(call);
-        // A trigger's `since` refers to the first write with that name, so a repeated write does not restart the count.
-        if is_write(&name) && was_executed(call) && !writes.contains(&name) {
-            writes.push(name);
-            since_last_write.clear();
+        CallPoint {
+            node: node.to_owned(),
+            call: name.to_string(),
+            since: self.writes.last().map(ToString::to_string),
+            nth: u32::try_from(earlier_count + 1).unwrap_or(u32::MAX),
         }
     }
-    visits
+
+    fn is_poll(&self, next: &KubeadmCall) -> bool {
+        let Some(previous) = self.since_last_write.last() else {
+            return false;
+        };
+        let continues_poll = self.was_last_call_poll && next.method == previous.method;
+        continues_poll || is_repetition(next, previous)
+    }
+
+    fn push(&mut self, call: &'a KubeadmCall, name: CallName) {
+        self.was_last_call_poll = self.is_poll(call);
+        // A trigger's `since` refers to the first write with that name, so a repeated write does not restart the count.
+        let is_new_write = is_write(&name) && was_executed(call) && !self.writes.contains(&name);
+        if is_new_write {
+            self.writes.push(name);
+            self.since_last_write.clear();
+        } else {
+            self.since_last_write.push(call);
+        }
+    }
 }
 
 /// Whether `call` repeats the call directly before it: after a pause, or because that was not carried out.
@@ -118,23 +157,21 @@ fn is_repetition(call: &KubeadmCall, previous: &KubeadmCall) -> bool {
 /// Returns whether the server has carried out the call. This must agree with the rule of the proxies, for which any
 /// answer of the API server counts except 429 and 5xx.
 fn was_executed(call: &KubeadmCall) -> bool {
-    match (call.name().server(), call.status_code) {
-        (Server::ApiServer, Some(status)) => status < 500 && status != TOO_MANY_REQUESTS,
-        _ => call.has_succeeded(),
+    if call.name().server() == Server::ApiServer
+        && let Some(status) = call.status_code
+    {
+        return status < 500 && status != TOO_MANY_REQUESTS;
     }
+    call.has_succeeded()
 }
 
-/// The first time that each node enters each phase, unless its kubeadm ends right afterwards.
+/// Returns a visit for the first time that each node enters each phase, unless its kubeadm ends right afterwards.
 fn phase_visits(log: &TaskLog) -> Vec<Visit> {
     let mut visits = Vec::new();
     let mut entered_before = BTreeSet::new();
     for entered in &log.phases {
         let is_first_time = entered_before.insert((&entered.node, &entered.phase));
-        let mut ends = log.commands.iter();
-        let end = ends.find(|command| command.node == entered.node && command.time >= entered.time);
-        let can_be_killed = end.is_some_and(|end| end.time.since(entered.time) >= MIN_TIME_TO_KILL);
-
-        if is_first_time && can_be_killed {
+        if is_first_time && leaves_time_to_kill(log, entered) {
             visits.push(Visit {
                 point: Point::Phase {
                     node: entered.node.clone(),
@@ -146,6 +183,16 @@ fn phase_visits(log: &TaskLog) -> Vec<Visit> {
         }
     }
     visits
+}
+
+/// Whether the node's kubeadm command has run long enough after entering the phase for a kill to reach it.
+fn leaves_time_to_kill(log: &TaskLog, entered: &PhaseEntry) -> bool {
+    for command_end in &log.commands {
+        if command_end.node == entered.node && command_end.time >= entered.time {
+            return command_end.time.since(entered.time) >= MIN_TIME_TO_KILL;
+        }
+    }
+    false
 }
 
 #[cfg(test)]

@@ -88,6 +88,23 @@ impl FaultKind {
     }
 }
 
+/// The order of trials. Those that are most likely to find a bug come first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Priority {
+    /// A write can half succeed.
+    DisturbedWrite,
+    RefusedFirstRead,
+    /// A repeated call often runs the same code as the first one.
+    RefusedRepeatedRead,
+    KilledAtCall,
+    LostAnswerToRead,
+    BrokenConnection,
+    KilledInPhase,
+    LeaderKilled,
+    PowerOff,
+    Outage,
+}
+
 /// One fault at one point.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Disturbance {
@@ -108,6 +125,7 @@ impl Disturbance {
         fault
     }
 
+    /// Returns the `on` key of the fault, such as `{call: MemberList, node: cp2, since: MemberAdd, nth: 2}`.
     fn trigger(&self) -> Value {
         let point = match &self.point {
             Point::Phase { node, phase } => return json!({"phase": phase, "node": node}),
@@ -127,23 +145,22 @@ impl Disturbance {
         trigger
     }
 
-    /// Returns the place of this fault in the order of trials; a lower rank is more likely to find a bug. Writes come
-    /// first, because a write can half succeed. A repeated call comes after the first call with its name, because it
-    /// often runs the same code.
-    fn rank(&self) -> u8 {
+    fn priority(&self) -> Priority {
         let Point::Call(point) = &self.point else {
-            return 6;
+            return Priority::KilledInPhase;
         };
         match self.kind {
-            FaultKind::Refused | FaultKind::LostAnswer if is_write(&point.name()) => 0,
-            FaultKind::Refused if point.nth == 1 => 1,
-            FaultKind::Refused => 2,
-            FaultKind::KilledBefore | FaultKind::KilledAfter => 3,
-            FaultKind::LostAnswer => 4,
-            FaultKind::BrokenConnection => 5,
-            FaultKind::LeaderKilledBefore | FaultKind::LeaderKilledAfter => 7,
-            FaultKind::PowerOff => 8,
-            FaultKind::Outage => 9,
+            FaultKind::Refused | FaultKind::LostAnswer if is_write(&point.name()) => {
+                Priority::DisturbedWrite
+            }
+            FaultKind::Refused if point.is_first_since_write() => Priority::RefusedFirstRead,
+            FaultKind::Refused => Priority::RefusedRepeatedRead,
+            FaultKind::KilledBefore | FaultKind::KilledAfter => Priority::KilledAtCall,
+            FaultKind::LostAnswer => Priority::LostAnswerToRead,
+            FaultKind::BrokenConnection => Priority::BrokenConnection,
+            FaultKind::LeaderKilledBefore | FaultKind::LeaderKilledAfter => Priority::LeaderKilled,
+            FaultKind::PowerOff => Priority::PowerOff,
+            FaultKind::Outage => Priority::Outage,
         }
     }
 }
@@ -167,13 +184,25 @@ pub(super) struct Trial {
 impl Trial {
     /// As items of a task's `faults`.
     pub(super) fn to_faults(&self) -> Vec<Value> {
-        let earlier = self
-            .earlier_fault
-            .iter()
-            .map(|fault| fault.to_fault("earlier"));
-        earlier
-            .chain([self.fault.to_fault(self.fault.kind.label())])
-            .collect()
+        let mut faults = Vec::new();
+        if let Some(earlier) = &self.earlier_fault {
+            faults.push(earlier.to_fault("earlier"));
+        }
+        faults.push(self.fault.to_fault(self.fault.kind.label()));
+        faults
+    }
+
+    pub(super) fn first_fault(&self) -> &Disturbance {
+        self.earlier_fault.as_ref().unwrap_or(&self.fault)
+    }
+
+    pub(super) fn has_same_point(&self, other: &Self) -> bool {
+        self.subject == other.subject && self.describe_point() == other.describe_point()
+    }
+
+    /// A trial has at most two faults, and kubeadm must still run when the second one comes.
+    pub(super) fn can_have_follow_ups(&self) -> bool {
+        self.earlier_fault.is_none() && !self.fault.kind.ends_kubeadm()
     }
 
     pub(super) fn needs_deep_search(&self) -> bool {
@@ -181,7 +210,7 @@ impl Trial {
     }
 
     /// Whether a workflow can name its calls. `watch`, for example, cannot be disturbed.
-    pub(super) fn can_be_written(&self) -> bool {
+    pub(super) fn fits_in_workflow(&self) -> bool {
         let Point::Call(point) = &self.fault.point else {
             return true;
         };
@@ -222,32 +251,48 @@ pub(super) fn single_fault_trials(
     baseline: &Baseline,
     is_deep: bool,
 ) -> Vec<Trial> {
+    let mut faults = list_disturbances(&baseline.points);
+    if !is_deep {
+        faults.retain(|fault| !fault.kind.needs_deep_search());
+    }
+    if !subject.can_be_repeated() {
+        faults.retain(|fault| !fault.kind.ends_kubeadm());
+    }
+    faults.sort_by_key(Disturbance::priority);
+
+    faults
+        .into_iter()
+        .map(|fault| Trial {
+            subject: subject.name.clone(),
+            fault,
+            earlier_fault: None,
+        })
+        .collect()
+}
+
+/// Pairs each point with each kind of fault that can be injected there.
+fn list_disturbances(points: &[Point]) -> Vec<Disturbance> {
     let mut disturbances = Vec::new();
     let mut connections = BTreeSet::new();
-    for point in &baseline.points {
+    for point in points {
         let mut kinds = kinds_for(point);
-        // kubeadm connects to a server again for each part of its work, so after each write.
-        if let Point::Call(call) = point
-            && connections.insert((&call.node, call.name().server(), &call.since))
-        {
-            kinds.push(FaultKind::BrokenConnection);
+        if let Point::Call(call) = point {
+            // kubeadm connects to a server again for each part of its work, so after each write.
+            let connection = (&call.node, call.name().server(), &call.since);
+            let is_first_call_on_connection = connections.insert(connection);
+            if is_first_call_on_connection {
+                kinds.push(FaultKind::BrokenConnection);
+            }
         }
 
-        kinds.retain(|kind| is_deep || !kind.needs_deep_search());
-        kinds.retain(|kind| subject.can_be_repeated() || !kind.ends_kubeadm());
-        disturbances.extend(kinds.into_iter().map(|kind| Disturbance {
-            point: point.clone(),
-            kind,
-        }));
+        for kind in kinds {
+            disturbances.push(Disturbance {
+                point: point.clone(),
+                kind,
+            });
+        }
     }
-
-    disturbances.sort_by_key(Disturbance::rank);
-    let to_trial = |fault| Trial {
-        subject: subject.name.clone(),
-        fault,
-        earlier_fault: None,
-    };
-    disturbances.into_iter().map(to_trial).collect()
+    disturbances
 }
 
 fn kinds_for(point: &Point) -> Vec<FaultKind> {

@@ -1,5 +1,6 @@
 //! Writes the workflows of a search: good runs, batches of trials that share a cluster, and one trial alone.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,12 +13,13 @@ use super::symptom::{Severity, Symptom};
 use super::trial::{FaultKind, Trial};
 use super::yaml_text::to_yaml;
 use crate::event::cluster_facts::RUNS;
-use crate::expect::ExpectedState;
+use crate::expect::{Difference, ExpectedState};
 use crate::fault::CallSelector;
 use crate::kubeadm::version_rules::VersionRules;
 use crate::plan::{Plan, PlanOptions, Step, plan_text};
 
-/// `started` and `cause` are about what a failed command leaves and says, and `limits` about its timeout. A search judges those itself.
+/// `started` and `cause` are about what a failed command leaves and says, and `limits` about its timeout. A search
+/// judges those itself.
 const INVARIANTS_OFF: [&str; 3] = ["started", "cause", "limits"];
 /// Added to twice the time of a good run. It covers the short timeouts below.
 const TRIAL_TIME_MARGIN: Duration = Duration::from_secs(90);
@@ -30,11 +32,36 @@ fn short_timeouts() -> Value {
     json!({"etcdAPICall": "25s", "tlsBootstrap": "60s", "discovery": "30s"})
 }
 
-/// Appends a task that only waits, and returns its name. Some invariants allow a wrong state for several seconds, so a run
-/// must go on after its last trial until they can report it.
+fn trial_timeout(baseline: &Baseline) -> String {
+    let timeout = baseline.duration * 2 + TRIAL_TIME_MARGIN;
+    format!("{}s", timeout.as_secs())
+}
+
+fn can_set_timeouts(kubernetes: &str) -> bool {
+    VersionRules::for_version(kubernetes).is_ok_and(|rules| rules.check_has_timeouts().is_ok())
+}
+
+/// Makes the cluster `fast`, and shortens kubeadm's timeouts unless the user has set them.
+fn speed_up_cluster(cluster: &mut Value, kubernetes: &str) {
+    cluster["fast"] = json!(true);
+    if can_set_timeouts(kubernetes) && cluster["timeouts"].is_null() {
+        cluster["timeouts"] = short_timeouts();
+    }
+}
+
+/// Appends a task that only waits, and returns its name. Some invariants allow a wrong state for several seconds, so a
+/// run must go on after its last trial until they can report it.
 fn push_wait_for_invariants(tasks: &mut Vec<Value>, label: &str) -> String {
     let name = format!("{label}: afterwards");
     tasks.push(json!({"name": name, "wait": {"time": INVARIANT_TIME}}));
+    name
+}
+
+/// Appends a task that runs the step `undo` and expects the cluster to be as it was `before`. Returns the task's name.
+fn push_undo(tasks: &mut Vec<Value>, label: &str, undo: &Value, before: &ExpectedState) -> String {
+    let name = format!("{label}: undo");
+    let task = json!({"name": name, "expect": {"state": before}});
+    tasks.push(with_keys(task, undo.clone()));
     name
 }
 
@@ -63,10 +90,12 @@ pub(super) struct TrialTasks {
 }
 
 impl TrialTasks {
+    pub(super) fn disturbed_and_recovery(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.disturbed).chain(&self.recovery)
+    }
+
     pub(super) fn all(&self) -> impl Iterator<Item = &String> {
-        std::iter::once(&self.disturbed)
-            .chain(&self.recovery)
-            .chain(&self.afterwards)
+        self.disturbed_and_recovery().chain(&self.afterwards)
     }
 }
 
@@ -81,21 +110,18 @@ impl Subject {
 
         // Before `kubeadm init`, there is no cluster whose state could be recorded.
         if !matches!(self.step, Step::Init(_)) {
-            preparations.push("before the good runs".to_owned());
-            tasks.push(json!({"name": preparations[0], "expect": record_state}));
+            let name = "before the good runs".to_owned();
+            tasks.push(json!({"name": name, "expect": record_state}));
+            preparations.push(name);
         }
         for number in 1..=count {
             let name = format!("good run {number}");
-            tasks.push(with_keys(
-                self.attempt(&name),
-                json!({"expect": record_state}),
-            ));
+            let good_run = self.watched_task(&name);
+            tasks.push(with_keys(good_run, json!({"expect": record_state})));
             if let Some(undo) = &self.undo {
                 let undo_name = format!("{name}: undo");
-                tasks.push(with_keys(
-                    json!({"name": undo_name, "expect": record_state}),
-                    undo.clone(),
-                ));
+                let undo_task = json!({"name": undo_name, "expect": record_state});
+                tasks.push(with_keys(undo_task, undo.clone()));
                 preparations.push(undo_name);
             }
             runs.push(name);
@@ -110,41 +136,33 @@ impl Subject {
         }
     }
 
-    /// Runs the trials one after the other in one fast cluster, until one of them fails or leaves another cluster than it found.
+    /// Builds a workflow that runs the trials one after the other in one fast cluster, and undoes each before the next.
     pub(super) fn batch_workflow(&self, baseline: &Baseline, trials: &[Trial]) -> TrialWorkflow {
+        let requirements = json!({
+            "expect": self.complete_expectations(baseline),
+            "timeout": trial_timeout(baseline),
+        });
+
         let mut tasks = self.setup.clone();
-        let mut all_names = Vec::new();
-        let timeout = baseline.duration * 2 + TRIAL_TIME_MARGIN;
-        let last_attempt = json!({"expect": self.complete_expectations(baseline), "timeout": format!("{}s", timeout.as_secs())});
+        let mut task_names = Vec::new();
+        for (number, trial) in (1..).zip(trials) {
+            let label = format!("trial {number}");
+            let mut names = self.push_trial(&mut tasks, &label, trial, baseline, &requirements);
 
-        for (index, trial) in trials.iter().enumerate() {
-            let label = format!("trial {}", index + 1);
-            let mut names = self.push_trial(&mut tasks, &label, trial, baseline, &last_attempt);
-
-            let is_last = index + 1 == trials.len();
-            if let Some(undo) = self.undo.clone().filter(|_| !is_last) {
-                let name = format!("{label}: undo");
-                tasks.push(with_keys(
-                    json!({"name": name, "expect": {"state": baseline.before}}),
-                    undo,
-                ));
-                names.afterwards = Some(name);
-            } else {
-                names.afterwards = Some(push_wait_for_invariants(&mut tasks, &label));
-            }
-            all_names.push(names);
+            let is_last = number == trials.len();
+            let afterwards = match &self.undo {
+                Some(undo) if !is_last => push_undo(&mut tasks, &label, undo, &baseline.before),
+                _ => push_wait_for_invariants(&mut tasks, &label),
+            };
+            names.afterwards = Some(afterwards);
+            task_names.push(names);
         }
 
         let mut workflow = self.workflow(&format!("Trials of {}", self.task_name), tasks);
-        workflow["cluster"]["fast"] = json!(true);
-        let rules = VersionRules::for_version(&baseline.initial_kubernetes);
-        let has_timeouts = rules.and_then(|rules| rules.check_has_timeouts()).is_ok();
-        if has_timeouts && workflow["cluster"]["timeouts"].is_null() {
-            workflow["cluster"]["timeouts"] = short_timeouts();
-        }
+        speed_up_cluster(&mut workflow["cluster"], &baseline.initial_kubernetes);
         TrialWorkflow {
             workflow,
-            trials: all_names,
+            trials: task_names,
         }
     }
 
@@ -162,21 +180,16 @@ impl Subject {
             None => self.complete_expectations(baseline),
         };
         let mut tasks = self.setup.clone();
-        let mut names = self.push_trial(
-            &mut tasks,
-            &self.task_name,
-            trial,
-            baseline,
-            &json!({"expect": expect}),
-        );
-        if symptom.is_none_or(|symptom| symptom.shows_late) {
-            names.afterwards = Some(push_wait_for_invariants(&mut tasks, &self.task_name));
+        let label = &self.task_name;
+        let requirements = json!({"expect": expect});
+        let mut names = self.push_trial(&mut tasks, label, trial, baseline, &requirements);
+        let needs_invariants = symptom.is_none_or(|symptom| symptom.shows_late);
+        if needs_invariants {
+            names.afterwards = Some(push_wait_for_invariants(&mut tasks, label));
         }
 
-        let mut workflow = self.workflow(
-            &format!("{} with a fault at {trial}", self.task_name),
-            tasks,
-        );
+        let summary = format!("{label} with a fault at {trial}");
+        let mut workflow = self.workflow(&summary, tasks);
         if !baseline.initial_kubernetes.is_empty() {
             workflow["cluster"]["kubernetes"] = json!(baseline.initial_kubernetes);
         }
@@ -186,54 +199,66 @@ impl Subject {
         }
     }
 
-    /// Appends the tasks of a trial. The attempt that must succeed gets the keys of `last_attempt`.
+    /// Appends the tasks of a trial, and returns their names. `requirements` are keys such as `expect`, for the attempt
+    /// that must succeed: the disturbed attempt, or the next one if the fault ends kubeadm.
     fn push_trial(
         &self,
         tasks: &mut Vec<Value>,
         label: &str,
         trial: &Trial,
         baseline: &Baseline,
-        last_attempt: &Value,
+        requirements: &Value,
     ) -> TrialTasks {
-        let mut names = TrialTasks {
+        let disturbed = self.disturbed_task(label, trial);
+        let mut recovery_names = Vec::new();
+        if trial.fault.kind.ends_kubeadm() {
+            tasks.push(with_keys(disturbed, json!({"ignoreError": true})));
+            for task in self.recovery_tasks(label, trial, baseline, requirements) {
+                recovery_names.extend(task["name"].as_str().map(str::to_owned));
+                tasks.push(task);
+            }
+        } else {
+            tasks.push(with_keys(disturbed, requirements.clone()));
+        }
+
+        TrialTasks {
             disturbed: label.to_owned(),
-            recovery: Vec::new(),
+            recovery: recovery_names,
             afterwards: None,
-        };
+        }
+    }
+
+    /// Returns the subject's task with the trial's faults added to its own.
+    fn disturbed_task(&self, name: &str, trial: &Trial) -> Value {
         let mut faults = self.task["faults"].as_array().cloned().unwrap_or_default();
         faults.extend(trial.to_faults());
-        let disturbed = with_keys(
-            self.attempt(label),
-            json!({"description": trial.to_string(), "faults": faults}),
-        );
+        let keys = json!({"description": trial.to_string(), "faults": faults});
+        with_keys(self.watched_task(name), keys)
+    }
 
-        if !trial.fault.kind.ends_kubeadm() {
-            tasks.push(with_keys(disturbed, last_attempt.clone()));
-            return names;
-        }
-        tasks.push(with_keys(disturbed, json!({"ignoreError": true})));
-
-        let mut recovery = Vec::new();
+    /// Returns the tasks that follow a fault that has ended kubeadm: the repair, and a second attempt.
+    fn recovery_tasks(
+        &self,
+        label: &str,
+        trial: &Trial,
+        baseline: &Baseline,
+        requirements: &Value,
+    ) -> Vec<Value> {
+        let mut tasks = Vec::new();
         if trial.fault.kind == FaultKind::PowerOff {
-            recovery.push(json!({"name": format!("{label}: the node starts"), "wait": {"time": RESTART_TIME}}));
+            let name = format!("{label}: the node starts");
+            tasks.push(json!({"name": name, "wait": {"time": RESTART_TIME}}));
         }
-        recovery.extend(self.repair_tasks(label, baseline));
-        let mut again = with_keys(
-            self.attempt(&format!("{label}: again")),
-            last_attempt.clone(),
-        );
-        // The first attempt may have made some of the writes.
-        if let Some(expectations) = again["expect"].as_object_mut() {
+        tasks.extend(self.repair_tasks(label, baseline));
+
+        let name = format!("{label}: again");
+        let mut second_attempt = with_keys(self.watched_task(&name), requirements.clone());
+        // The first attempt may have made some of the writes, so the second one need not make them all.
+        if let Some(expectations) = second_attempt["expect"].as_object_mut() {
             expectations.remove("calls");
         }
-        recovery.push(again);
-
-        names.recovery = recovery
-            .iter()
-            .filter_map(|task| task["name"].as_str().map(str::to_owned))
-            .collect();
-        tasks.extend(recovery);
-        names
+        tasks.push(second_attempt);
+        tasks
     }
 
     /// Returns the tasks that clean up after an interrupted kubeadm, before the next attempt. Only a join needs any.
@@ -259,22 +284,20 @@ impl Subject {
         tasks
     }
 
-    /// The task under another name, with its calls recorded.
-    fn attempt(&self, name: &str) -> Value {
+    /// Returns the subject's task under another name, with its calls recorded.
+    fn watched_task(&self, name: &str) -> Value {
         let mut task = with_keys(self.task.clone(), json!({"name": name, "watchCalls": true}));
-        let group = task
-            .pointer_mut("/group/tasks")
-            .and_then(Value::as_array_mut);
-        for inner in group.into_iter().flatten() {
-            inner["name"] = json!(format!(
-                "{name}: {}",
-                inner["name"].as_str().unwrap_or_default()
-            ));
+        // A workflow can have several copies of a group, so the names of the group's tasks get a prefix.
+        if let Some(Value::Array(inner_tasks)) = task.pointer_mut("/group/tasks") {
+            for inner in inner_tasks {
+                let inner_name = inner["name"].as_str().unwrap_or_default();
+                inner["name"] = json!(format!("{name}: {inner_name}"));
+            }
         }
         task
     }
 
-    /// The cluster is that of a good run, each of its writes was made, and no data is lost.
+    /// Expects the state of a good run, each of its writes, and no lost data.
     fn complete_expectations(&self, baseline: &Baseline) -> Value {
         let mut expect = json!({"state": baseline.after});
         expect_writes(&mut expect, &baseline.writes);
@@ -287,33 +310,19 @@ impl Subject {
     /// Builds the expectations for a workflow that shows one symptom: a kubeadm with the bug fails them, and a fixed
     /// kubeadm meets them. They name only the facts and writes that were wrong, and lost data if there was any.
     fn expectations_against(&self, baseline: &Baseline, symptom: &Symptom) -> Value {
-        let mut state = ExpectedState::default();
         // After an error, the differences refer to the state before the task, so they do not say what a successful run
         // should leave. The failed command is then enough to show the bug.
-        if symptom.error.is_none() {
-            for difference in &symptom.differences {
-                let lists = if difference.is_missing {
-                    &mut state.has
-                } else {
-                    &mut state.lacks
-                };
-                lists
-                    .entry(difference.source.clone())
-                    .or_default()
-                    .insert(difference.fact.clone());
-            }
-        }
-
-        let mut expect = if state == ExpectedState::default() {
-            json!({"state": any_state()})
+        let state = if symptom.error.is_some() || symptom.differences.is_empty() {
+            any_state()
         } else {
-            json!({"state": state})
+            json!(state_without(&symptom.differences))
         };
-        let writes = baseline.writes.iter();
-        expect_writes(
-            &mut expect,
-            writes.filter(|(call, _)| symptom.missing_writes.contains(call)),
-        );
+        let mut expect = json!({"state": state});
+
+        let mut missing_writes = baseline.writes.clone();
+        missing_writes.retain(|call, _| symptom.missing_writes.contains(call));
+        expect_writes(&mut expect, &missing_writes);
+
         if symptom.severity == Severity::LostData && self.has_load {
             expect["lostWrites"] = json!({"max": 0});
         }
@@ -341,18 +350,33 @@ impl Subject {
 
 /// Adds to `expect` that each write succeeds at least as often as its count says. Writes that a workflow cannot name
 /// are left out.
-fn expect_writes<'a>(
-    expect: &mut Value,
-    writes: impl IntoIterator<Item = (&'a String, &'a usize)>,
-) {
-    let counts: Vec<Value> = writes
-        .into_iter()
-        .filter(|(call, _)| call.parse::<CallSelector>().is_ok())
-        .map(|(call, count)| json!({"method": call, "answer": "ok", "count": {"min": count}}))
-        .collect();
-    if !counts.is_empty() {
-        expect["calls"] = Value::Array(counts);
+fn expect_writes(expect: &mut Value, writes: &BTreeMap<String, usize>) {
+    let mut calls = Vec::new();
+    for (call, count) in writes {
+        if call.parse::<CallSelector>().is_ok() {
+            calls.push(json!({"method": call, "answer": "ok", "count": {"min": count}}));
+        }
     }
+    if !calls.is_empty() {
+        expect["calls"] = Value::Array(calls);
+    }
+}
+
+/// Returns the state that rules out these differences: it has each missing fact, and lacks each extra fact.
+fn state_without(differences: &[Difference]) -> ExpectedState {
+    let mut state = ExpectedState::default();
+    for difference in differences {
+        let facts_by_source = if difference.is_missing {
+            &mut state.has
+        } else {
+            &mut state.lacks
+        };
+        let facts = facts_by_source
+            .entry(difference.source.clone())
+            .or_default();
+        facts.insert(difference.fact.clone());
+    }
+    state
 }
 
 /// Returns a `state` expectation that only asks for `cp1` to run. Its purpose is to make the task record the cluster's

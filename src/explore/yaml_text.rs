@@ -1,4 +1,5 @@
-//! Writes a workflow as people do: its keys in the usual order, and short values on one line. A YAML library would sort them by the alphabet.
+//! Writes a workflow as people do: its keys in the usual order, and short values on one line. A YAML library would sort
+//! them by the alphabet.
 
 use std::fmt::Write as _;
 
@@ -29,29 +30,33 @@ pub(super) fn to_yaml(workflow: &Value) -> String {
     text
 }
 
-/// Appends a map in YAML's block style. A value stays on its key's line if it fits there, except for `tasks` and
-/// `faults`. `first_prefix` begins the first line, so that it can have a list's dash, and `indent` begins all others.
+/// Appends a map in YAML's block style. `first_prefix` begins the first line, so that it can have a list's dash, and
+/// `indent` begins all others.
 fn write_map(text: &mut String, map: &Map<String, Value>, first_prefix: &str, indent: &str) {
     for (position, (key, value)) in in_usual_order(map).into_iter().enumerate() {
         let prefix = if position == 0 { first_prefix } else { indent };
-        let start = format!("{prefix}{}:", quote(key));
-        let in_one_line = format!("{start} {}", flow_style(value));
-        let fits =
-            in_one_line.len() <= MAX_LINE_LENGTH && !matches!(key.as_str(), "tasks" | "faults");
+        write_entry(text, key, value, prefix, indent);
+    }
+}
 
-        match value {
-            Value::Object(inner) if !fits && !inner.is_empty() => {
-                let _ = writeln!(text, "{start}");
-                let deeper = format!("{indent}  ");
-                write_map(text, inner, &deeper, &deeper);
-            }
-            Value::Array(items) if !fits && !items.is_empty() => {
-                let _ = writeln!(text, "{start}");
-                write_list(text, items, indent);
-            }
-            _ => {
-                let _ = writeln!(text, "{in_one_line}");
-            }
+/// Appends `key: value` after `prefix`. A long map or list goes below its key, and so do `tasks` and `faults`.
+fn write_entry(text: &mut String, key: &str, value: &Value, prefix: &str, indent: &str) {
+    let key_line = format!("{prefix}{}:", quote(key));
+    let single_line = format!("{key_line} {}", flow_style(value));
+    let needs_block = single_line.len() > MAX_LINE_LENGTH || matches!(key, "tasks" | "faults");
+
+    match value {
+        Value::Object(map) if needs_block && !map.is_empty() => {
+            let _ = writeln!(text, "{key_line}");
+            let deeper = format!("{indent}  ");
+            write_map(text, map, &deeper, &deeper);
+        }
+        Value::Array(items) if needs_block && !items.is_empty() => {
+            let _ = writeln!(text, "{key_line}");
+            write_list(text, items, indent);
+        }
+        _ => {
+            let _ = writeln!(text, "{single_line}");
         }
     }
 }
@@ -91,12 +96,26 @@ fn flow_style(value: &Value) -> String {
 
 fn in_usual_order(map: &Map<String, Value>) -> Vec<(&String, &Value)> {
     let mut entries: Vec<_> = map.iter().collect();
-    entries.sort_by_key(|(key, _)| {
-        let among_first = FIRST_KEYS.iter().position(|first| first == key);
-        let among_last = LAST_KEYS.iter().position(|last| last == key);
-        (among_last, among_first.unwrap_or(FIRST_KEYS.len()))
-    });
+    entries.sort_by_key(|(key, _)| place_of_key(key));
     entries
+}
+
+/// Where a key stands in its map. The numbers are indexes into `FIRST_KEYS` and `LAST_KEYS`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum KeyPlace {
+    First(usize),
+    Middle,
+    Last(usize),
+}
+
+fn place_of_key(key: &str) -> KeyPlace {
+    if let Some(index) = FIRST_KEYS.iter().position(|first| *first == key) {
+        return KeyPlace::First(index);
+    }
+    if let Some(index) = LAST_KEYS.iter().position(|last| *last == key) {
+        return KeyPlace::Last(index);
+    }
+    KeyPlace::Middle
 }
 
 /// Returns the text as a YAML scalar: unchanged if it is simple enough, and otherwise as a JSON string, which is also
@@ -104,15 +123,17 @@ fn in_usual_order(map: &Map<String, Value>) -> Vec<(&String, &Value)> {
 fn quote(text: &str) -> String {
     let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic())
         && !text.ends_with(' ')
-        && text
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || " -_./".contains(c))
+        && text.chars().all(is_plain_character)
         && !RESERVED_WORDS.contains(&text.to_ascii_lowercase().as_str());
     if is_plain {
         text.to_owned()
     } else {
         Value::from(text).to_string()
     }
+}
+
+fn is_plain_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || " -_./".contains(c)
 }
 
 #[cfg(test)]
