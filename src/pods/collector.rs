@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tokio::io::BufReader;
+use tokio::process::Child;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval};
@@ -17,7 +18,7 @@ use super::error::PodsError;
 use super::exit_codes::{EXIT_FAILED, EXIT_TERMINATED, HOPELESS_EXIT_CODES, is_result};
 use super::inbox::Inbox;
 use super::kubectl::{Kubectl, error_message};
-use super::part_state::{Connection, PartState};
+use super::part_state::{Attempts, Connection, PartState};
 use super::protocol::{Assignment, CommandEnd, RunIdentity, joinder_version};
 use super::session::{Report, Reports, Session};
 use super::stalled::{explain_pending_pods, find_refusal};
@@ -62,6 +63,22 @@ pub(crate) struct Collected {
     pub(crate) output_of_failure: Option<String>,
 }
 
+impl Collected {
+    fn ended_on_request() -> Self {
+        Self {
+            is_complete: true,
+            output_of_failure: None,
+        }
+    }
+}
+
+/// What one poll has read from Kubernetes.
+struct JobAndPods {
+    /// `None` if the Job no longer exists.
+    job: Option<Job>,
+    pods: Vec<Pod>,
+}
+
 pub(super) struct WatchedJob {
     pub(super) kubectl: Kubectl,
     pub(super) name: String,
@@ -75,6 +92,30 @@ pub(super) struct WatchedJob {
     pub(super) inputs: PathBuf,
     pub(super) session_command: Vec<String>,
     pub(super) scheduling_limit: Duration,
+}
+
+impl WatchedJob {
+    async fn read_job_and_pods(&self) -> Result<JobAndPods, PodsError> {
+        // The Job is read first: if it has ended, the pods that are read afterwards are in their final state.
+        let job = self.kubectl.get("job", &self.name).await?;
+        let selector = format!("--selector=batch.kubernetes.io/controller-uid={}", self.uid);
+        let pods = self.kubectl.list("pods", &selector).await?;
+        Ok(JobAndPods { job, pods })
+    }
+
+    fn assignment_for_part(&self, index: usize, earlier_results: Vec<String>) -> Assignment {
+        Assignment {
+            identity: self.identity.clone(),
+            part: Part {
+                index,
+                count: self.part_count,
+            },
+            arguments: self.arguments.clone(),
+            sent_paths: self.sent_paths.clone(),
+            current_dir: self.current_dir.clone(),
+            earlier_results,
+        }
+    }
 }
 
 pub(super) struct Collector<'a> {
@@ -131,16 +172,14 @@ impl<'a> Collector<'a> {
 
         while self.give_up_reason.is_none() && self.has_active_parts() {
             if self.has_enough_results || stop.soft.is_cancelled() {
-                return Ok(Collected {
-                    is_complete: true,
-                    output_of_failure: None,
-                });
+                return Ok(Collected::ended_on_request());
             }
             tokio::select! {
                 () = stop.soft.cancelled() => {}
                 Some((part, report)) = reports.recv() => self.apply_report(part, report)?,
                 _ = poll_timer.tick() => {
-                    if let Some(result) = stop.soft.run_until_cancelled(self.poll(&sender)).await {
+                    let poll = self.poll_kubernetes(&sender);
+                    if let Some(result) = stop.soft.run_until_cancelled(poll).await {
                         result?;
                         poll_timer.reset();
                     }
@@ -192,7 +231,9 @@ impl<'a> Collector<'a> {
             .receiver
             .receive(delivery)
             .map_err(PodsError::UnusableResult)?;
-        self.has_enough_results |= flow.is_break();
+        if flow.is_break() {
+            self.has_enough_results = true;
+        }
         Ok(())
     }
 
@@ -205,32 +246,33 @@ impl<'a> Collector<'a> {
             return Err(failed_in_pod(index, end));
         }
 
-        let part_number = index + 1;
-        let is_first_report = self.parts[index].end.as_ref() != Some(&end);
+        let is_already_known = self.parts[index].end.as_ref() == Some(&end);
         if is_result(end.exit_code) {
             self.receiver.show_activity(index, None);
-        } else if end.exit_code == EXIT_TERMINATED && is_first_report {
+        } else if !is_already_known {
+            self.show_early_end(index, &end);
+        }
+        self.parts[index].end = Some(end);
+        Ok(())
+    }
+
+    fn show_early_end(&self, index: usize, end: &CommandEnd) {
+        let part_number = index + 1;
+        if end.exit_code == EXIT_TERMINATED {
             self.receiver.show(&format!(
                 "the pod of part {part_number} was stopped; its next one does what is left"
             ));
-        } else if is_first_report {
+        } else {
             let last_line = end.last_output.lines().last().unwrap_or_default();
             self.receiver.warn(&format!(
                 "a pod of part {part_number} has ended with exit code {}: {last_line}",
                 end.exit_code
             ));
         }
-        self.parts[index].end = Some(end);
-        Ok(())
     }
 
-    /// Updates the connection state of part `index` after its session has ended, with `error` if the session failed.
-    ///
-    /// Normally the next poll simply starts a new session if one is needed. But a pod that no session has reached for
-    /// [`MAX_TIME_UNREACHABLE`] is given up as lost.
-    ///
-    /// # Errors
-    /// If no session with any pod has ever worked, and the attempts have lasted longer than the scheduling limit.
+    /// Records that the session of part `index` has ended, with `error` if it has failed. The next poll starts a new
+    /// session if one is needed.
     fn apply_closed_session(
         &mut self,
         index: usize,
@@ -239,17 +281,28 @@ impl<'a> Collector<'a> {
         // Free the tasks of the sessions that have ended.
         while self.sessions.try_join_next().is_some() {}
 
-        let connection = &mut self.parts[index].connection;
-        let previous_state = std::mem::replace(connection, Connection::Closed);
-        // Only a session that has failed before its pod answered counts as a failed attempt.
-        let Connection::Opening(attempts) = previous_state else {
-            return Ok(());
-        };
-        let Some(error) = error else {
-            return Ok(());
-        };
+        let previous_state =
+            std::mem::replace(&mut self.parts[index].connection, Connection::Closed);
+        if let Connection::Opening(attempts) = previous_state
+            && let Some(error) = error
+        {
+            self.record_failure_to_connect(index, attempts, &error)?;
+        }
+        Ok(())
+    }
 
-        if !self.has_connected && attempts.since.elapsed() > self.job.scheduling_limit {
+    /// Records that a session has failed before its pod answered. After [`MAX_TIME_UNREACHABLE`], the pod is given up.
+    ///
+    /// # Errors
+    /// If no session with any pod has ever worked, and the attempts have lasted longer than the scheduling limit.
+    fn record_failure_to_connect(
+        &mut self,
+        index: usize,
+        attempts: Attempts,
+        error: &str,
+    ) -> Result<(), PodsError> {
+        let time_unreachable = attempts.since.elapsed();
+        if !self.has_connected && time_unreachable > self.job.scheduling_limit {
             return Err(PodsError::CannotStart {
                 problem: format!("the pods run, but `kubectl exec` does not reach them: {error}"),
                 hint: "joinder sends its files and fetches the results in this way",
@@ -260,26 +313,28 @@ impl<'a> Collector<'a> {
             return Ok(());
         }
 
-        *connection = if attempts.since.elapsed() > MAX_TIME_UNREACHABLE {
+        if time_unreachable > MAX_TIME_UNREACHABLE {
+            let pod = attempts.pod;
+            let part_number = index + 1;
             self.receiver.warn(&format!(
-                "the pod {} of part {} cannot be reached: {error}",
-                attempts.pod,
-                index + 1
+                "the pod {pod} of part {part_number} cannot be reached: {error}"
             ));
-            Connection::Lost { pod: attempts.pod }
+            self.parts[index].connection = Connection::Lost { pod };
         } else {
-            Connection::Failed(attempts)
-        };
+            self.parts[index].connection = Connection::Failed(attempts);
+        }
         Ok(())
     }
 
     /// Reads the status of the Job and its pods, and connects to each running pod that has no session.
     ///
     /// If no session exists after that, checks whether the Job can still make progress, and gives up if it cannot.
-    async fn poll(&mut self, reports: &Reports) -> Result<(), PodsError> {
-        let Some((job, pods)) = self.read_job_and_pods().await? else {
-            return Ok(());
+    async fn poll_kubernetes(&mut self, reports: &Reports) -> Result<(), PodsError> {
+        let JobAndPods { job, pods } = match self.job.read_job_and_pods().await {
+            Ok(job_and_pods) => job_and_pods,
+            Err(error) => return self.record_api_failure(&error),
         };
+        self.record_api_answer();
 
         for pod in &pods {
             self.apply_pod_status(pod, reports)?;
@@ -332,39 +387,8 @@ impl<'a> Collector<'a> {
         explain_pending_pods(pods, self.idle_since.elapsed(), self.job.scheduling_limit)
     }
 
-    /// Reads the Job and its pods from Kubernetes. The Job is `None` if it no longer exists.
-    ///
-    /// Returns `None` if the API server does not answer at the moment.
-    ///
-    /// # Errors
-    /// If the API server has not answered for [`MAX_TIME_UNREACHABLE`].
-    async fn read_job_and_pods(&mut self) -> Result<Option<(Option<Job>, Vec<Pod>)>, PodsError> {
-        let WatchedJob {
-            kubectl, name, uid, ..
-        } = self.job;
-        let selector = format!("--selector=batch.kubernetes.io/controller-uid={uid}");
-        // The Job is read first: if it has ended, the pods that are read afterwards are in their final state.
-        let read = async {
-            Ok::<_, PodsError>((
-                kubectl.get("job", name).await?,
-                kubectl.list("pods", &selector).await?,
-            ))
-        };
-
-        match read.await {
-            Ok(job_and_pods) => {
-                self.record_api_answer();
-                Ok(Some(job_and_pods))
-            }
-            Err(error) => {
-                self.record_api_failure(&error)?;
-                Ok(None)
-            }
-        }
-    }
-
-    /// Records that the API server has answered. If that ends an outage, tells the user, and restarts the time for which
-    /// the pods count as idle.
+    /// Records that the API server has answered. If that ends an outage, tells the user, and restarts the time for
+    /// which the pods count as idle.
     fn record_api_answer(&mut self) {
         let was_silent = self.api_silent_since.take().is_some();
         if was_silent {
@@ -398,13 +422,13 @@ impl<'a> Collector<'a> {
 
     /// Acts on the status of one pod: connects to it if it runs, shows why it waits if it is pending, and records its
     /// exit if it has ended.
-    ///
-    /// Does nothing if the pod's part already has a session or has finished, or if the pod was given up as lost.
     fn apply_pod_status(&mut self, pod: &Pod, reports: &Reports) -> Result<(), PodsError> {
-        let Some(index) = pod.part_index().filter(|index| *index < self.parts.len()) else {
+        let Some(index) = pod.part_index() else {
             return Ok(());
         };
-        let part = &self.parts[index];
+        let Some(part) = self.parts.get(index) else {
+            return Ok(());
+        };
         if part.has_session() || part.has_done_its_work() || part.has_lost(&pod.metadata.name) {
             return Ok(());
         }
@@ -415,12 +439,7 @@ impl<'a> Collector<'a> {
             let activity = pod.reason_unscheduled().unwrap_or("its pod is starting");
             self.receiver.show_activity(index, Some(activity));
         } else if let Some(end) = pod.joinder_end() {
-            // An earlier joinder process has let this pod exit, or it has ended before any session reached it.
-            let end = CommandEnd {
-                exit_code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
-                last_output: end.message.trim_end().to_owned(),
-            };
-            // A part can have several ended pods. Only one that has finished the work replaces an end that is known.
+            // A part can have several ended pods. The end that counts is that of the pod that has finished the work.
             if part.end.is_none() || is_result(end.exit_code) {
                 self.apply_end(index, end)?;
             }
@@ -437,30 +456,14 @@ impl<'a> Collector<'a> {
         reports: &Reports,
     ) -> Result<(), PodsError> {
         let job = self.job;
-        let deliveries_of_part = self
-            .inbox
-            .deliveries
-            .iter()
-            .filter(|delivery| delivery.part == index);
+        let earlier_results = self
+            .receiver
+            .earlier_results()
+            .map_err(PodsError::UnusableResult)?;
         let session = Session {
-            assignment: Assignment {
-                identity: job.identity.clone(),
-                part: Part {
-                    index,
-                    count: job.part_count,
-                },
-                arguments: job.arguments.clone(),
-                sent_paths: job.sent_paths.clone(),
-                current_dir: job.current_dir.clone(),
-                earlier_results: self
-                    .receiver
-                    .earlier_results()
-                    .map_err(PodsError::UnusableResult)?,
-            },
+            assignment: job.assignment_for_part(index, earlier_results),
             inputs: job.inputs.clone(),
-            stored_units: deliveries_of_part
-                .map(|delivery| delivery.unit.clone())
-                .collect(),
+            stored_units: self.inbox.stored_units_of_part(index),
             reports: reports.clone(),
         };
         let kubectl = job
@@ -479,23 +482,19 @@ impl<'a> Collector<'a> {
     /// If the command of a part has ended with an error, and no result has arrived from any part.
     fn finish(self) -> Result<Collected, PodsError> {
         let reason = self.give_up_reason.unwrap_or_default();
-        let mut collected = Collected {
-            is_complete: true,
-            output_of_failure: None,
-        };
+        let is_complete = self.parts.iter().all(PartState::has_done_its_work);
+        let mut output_of_failure = None;
 
         for (index, part) in self.parts.into_iter().enumerate() {
-            collected.is_complete &= part.has_done_its_work();
-
-            // A command that was terminated from outside counts as one that has not ended.
-            let Some(end) = part.end.filter(|end| end.exit_code != EXIT_TERMINATED) else {
+            let Some(end) = part.into_end_unless_terminated() else {
+                let part_number = index + 1;
                 self.receiver
-                    .warn(&format!("part {} has not finished: {reason}", index + 1));
+                    .warn(&format!("part {part_number} has not finished: {reason}"));
                 continue;
             };
 
             if end.exit_code == EXIT_FAILED {
-                collected.output_of_failure = Some(end.last_output);
+                output_of_failure = Some(end.last_output);
             } else if !is_result(end.exit_code) {
                 let error = failed_in_pod(index, end);
                 // As in a local run, a command that fails before it has produced any result is an error.
@@ -505,7 +504,10 @@ impl<'a> Collector<'a> {
                 self.receiver.warn(&error.to_string());
             }
         }
-        Ok(collected)
+        Ok(Collected {
+            is_complete,
+            output_of_failure,
+        })
     }
 }
 
@@ -518,26 +520,27 @@ fn failed_in_pod(index: usize, end: CommandEnd) -> PodsError {
 }
 
 /// Runs a session over the streams of `kubectl exec`, and then tells the collector that the session has ended.
-///
-/// If the session has failed, the report has kubectl's error message, or the session's own if kubectl printed nothing.
-async fn run_session(session: Session, mut kubectl: tokio::process::Child) {
+async fn run_session(session: Session, mut kubectl: Child) {
     let result = match (kubectl.stdout.take(), kubectl.stdin.take()) {
         (Some(from_pod), Some(to_pod)) => session.run(BufReader::new(from_pod), to_pod).await,
         _ => Err(io::Error::other("kubectl has no pipes")),
     };
 
-    let kubectl_message = match timeout(MAX_EXIT_TIME, kubectl.wait_with_output()).await {
-        Ok(Ok(output)) => error_message(&output.stderr),
-        _ => String::new(),
+    let kubectl_message = wait_for_error_message(kubectl).await;
+    let error = match result {
+        Ok(()) => None,
+        Err(session_error) if kubectl_message.is_empty() => Some(session_error.to_string()),
+        Err(_) => Some(kubectl_message),
     };
-    let error = result.err().map(|session_error| {
-        if kubectl_message.is_empty() {
-            session_error.to_string()
-        } else {
-            kubectl_message
-        }
-    });
 
     // This only fails if the collector has already ended, and then nobody needs the report.
     let _ = session.report(Report::Closed(error)).await;
+}
+
+/// Waits for kubectl to exit, and returns the error that it has printed, or an empty text.
+async fn wait_for_error_message(kubectl: Child) -> String {
+    match timeout(MAX_EXIT_TIME, kubectl.wait_with_output()).await {
+        Ok(Ok(output)) => error_message(&output.stderr),
+        _ => String::new(),
+    }
 }

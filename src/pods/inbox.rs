@@ -46,17 +46,22 @@ impl Inbox {
         }
 
         let deliveries = read_delivery_log(&mut delivery_log).map_err(PodsError::file(&path))?;
-        let open_ledger =
-            |path| LedgerWriter::open_for_merging(path).map_err(PodsError::file(path));
+        let stored_units = deliveries
+            .iter()
+            .map(|delivery| delivery.unit.clone())
+            .collect();
+        let ledger = match ledger {
+            Some(path) => {
+                Some(LedgerWriter::open_for_merging(path).map_err(PodsError::file(path))?)
+            }
+            None => None,
+        };
         Ok(Self {
             folder: folder.to_owned(),
             delivery_log,
-            ledger: ledger.map(open_ledger).transpose()?,
-            stored_units: deliveries
-                .iter()
-                .map(|delivery| delivery.unit.clone())
-                .collect(),
+            ledger,
             deliveries,
+            stored_units,
         })
     }
 
@@ -76,16 +81,18 @@ impl Inbox {
         Ok(true)
     }
 
+    pub(super) fn stored_units_of_part(&self, part: usize) -> Vec<String> {
+        let deliveries = self
+            .deliveries
+            .iter()
+            .filter(|delivery| delivery.part == part);
+        deliveries.map(|delivery| delivery.unit.clone()).collect()
+    }
+
     /// Unpacks the delivery's artifacts, and appends its rounds to the ledger. The delivery is logged last, so that it
     /// only counts as stored once everything else is written.
     fn write(&mut self, delivery: &Delivery, archive: File) -> io::Result<()> {
-        for entry in tar::Archive::new(GzDecoder::new(archive)).entries()? {
-            let mut entry = entry?;
-            // Only regular files are unpacked, because a link could redirect later files out of the folder.
-            if entry.header().entry_type() == EntryType::Regular {
-                entry.unpack_in(&self.folder)?;
-            }
-        }
+        unpack_regular_files(archive, &self.folder)?;
 
         if let Some(ledger) = &mut self.ledger {
             for round in &delivery.rounds {
@@ -102,6 +109,18 @@ impl Inbox {
         // An error is ignored, because leftover files do no harm.
         let _ = fs::remove_dir_all(self.folder.join(IN_PROGRESS_FOLDER));
     }
+}
+
+/// Other entries are skipped, because a link could redirect later files out of the folder.
+fn unpack_regular_files(archive: File, folder: &Path) -> io::Result<()> {
+    let mut archive = tar::Archive::new(GzDecoder::new(archive));
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        if entry.header().entry_type() == EntryType::Regular {
+            entry.unpack_in(folder)?;
+        }
+    }
+    Ok(())
 }
 
 fn open_delivery_log(path: &Path) -> io::Result<File> {
@@ -121,12 +140,12 @@ fn open_delivery_log(path: &Path) -> io::Result<File> {
 fn read_delivery_log(delivery_log: &mut File) -> io::Result<Vec<Delivery>> {
     let mut bytes = Vec::new();
     delivery_log.read_to_end(&mut bytes)?;
-    let complete_length = bytes
-        .iter()
-        .rposition(|byte| *byte == b'\n')
-        .map_or(0, |last_newline| last_newline + 1);
-    delivery_log.set_len(complete_length as u64)?;
+    let complete_lines = match bytes.iter().rposition(|byte| *byte == b'\n') {
+        Some(last_newline) => &bytes[..=last_newline],
+        None => &[],
+    };
+    delivery_log.set_len(complete_lines.len() as u64)?;
 
-    let deliveries = serde_json::Deserializer::from_slice(&bytes[..complete_length]).into_iter();
+    let deliveries = serde_json::Deserializer::from_slice(complete_lines).into_iter();
     Ok(deliveries.collect::<Result<_, _>>()?)
 }

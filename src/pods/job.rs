@@ -85,7 +85,8 @@ pub(crate) struct PodJob {
 }
 
 impl PodJob {
-    /// Creates the Kubernetes Job for a command, or attaches to the Job that an earlier call of the same command has left.
+    /// Creates the Kubernetes Job for a command, or attaches to the Job that an earlier call of the same command has
+    /// left.
     ///
     /// # Errors
     /// If Kubernetes cannot be used, or the existing Job was made from other files or another pod template.
@@ -96,12 +97,7 @@ impl PodJob {
         kubectl.check_rights().await?;
 
         let name = request.job_name();
-        let mut existing: Option<Job> = kubectl.get("job", &name).await?;
-        if existing.as_ref().is_some_and(Job::is_being_deleted) {
-            // Deleting it again waits until it is gone, so that a new Job can have its name.
-            kubectl.delete_job(&name).await?;
-            existing = None;
-        }
+        let existing = find_job_to_attach_to(&kubectl, &name).await?;
         let is_new = existing.is_none();
         let job = match existing {
             Some(job) => job,
@@ -144,38 +140,38 @@ impl PodJob {
         receiver: &mut dyn Receiver,
         stop: &Stop,
     ) -> Result<Collected, PodsError> {
-        let WatchedJob {
-            name, part_count, ..
-        } = &self.watched;
-        let start_message = if self.is_new {
-            format!("created the Job {name}; parts: {part_count}")
-        } else {
-            format!(
-                "attached to the Job {name}; {} results are already here",
-                inbox.deliveries.len()
-            )
-        };
-        receiver.show(&start_message);
+        let name = &self.watched.name;
+        receiver.show(&self.describe_start(&inbox));
 
-        let result = Collector::new(&self.watched, &mut inbox, receiver)
-            .run(stop)
-            .await;
+        let collector = Collector::new(&self.watched, &mut inbox, receiver);
+        let result = collector.run(stop).await;
         match &result {
             // This error's own message already tells the user that the Job goes on.
-            Err(PodsError::ConnectionLost { .. }) => return result,
-            Err(PodsError::File { .. }) => {
-                receiver.warn(&format!("the Job goes on, and the same command attaches to it again; to end it: kubectl delete job {name}"));
-                return result;
-            }
-            _ => {}
-        }
-
-        let is_deleted = self.delete(receiver, stop).await;
-        if is_deleted {
-            receiver.show(&format!("deleted the Job {name}"));
-            inbox.discard_progress();
+            Err(PodsError::ConnectionLost { .. }) => {}
+            Err(PodsError::File { .. }) => receiver.warn(&format!(
+                "the Job goes on, and the same command attaches to it again; to end it: kubectl delete job {name}"
+            )),
+            _ => match self.delete(stop).await {
+                Ok(()) => {
+                    receiver.show(&format!("deleted the Job {name}"));
+                    inbox.discard_progress();
+                }
+                Err(reason) => receiver.warn(&format!(
+                    "the Job may still exist ({reason}); to remove it: kubectl delete job {name}"
+                )),
+            },
         }
         result
+    }
+
+    fn describe_start(&self, inbox: &Inbox) -> String {
+        let name = &self.watched.name;
+        if self.is_new {
+            format!("created the Job {name}; parts: {}", self.watched.part_count)
+        } else {
+            let result_count = inbox.deliveries.len();
+            format!("attached to the Job {name}; {result_count} results are already here")
+        }
     }
 
     /// Deletes the Job if this process has created it. A command calls this if it fails right after [`Self::start`].
@@ -186,21 +182,13 @@ impl PodJob {
         }
     }
 
-    /// Deletes the Job, and returns whether it is gone. If the deletion fails, or a second Ctrl-C interrupts it, a
-    /// warning tells the user how to delete the Job by hand.
-    async fn delete(&self, receiver: &dyn Receiver, stop: &Stop) -> bool {
-        let name = &self.watched.name;
-        let reason = tokio::select! {
-            result = self.watched.kubectl.delete_job(name) => match result {
-                Ok(()) => return true,
-                Err(error) => error.to_string(),
-            },
-            () = stop.hard.cancelled() => "stopped".to_owned(),
-        };
-        receiver.warn(&format!(
-            "the Job may still exist ({reason}); to remove it: kubectl delete job {name}"
-        ));
-        false
+    /// Deletes the Job. If that fails, or a second Ctrl-C interrupts it, returns the reason for the user.
+    async fn delete(&self, stop: &Stop) -> Result<(), String> {
+        let deletion = self.watched.kubectl.delete_job(&self.watched.name);
+        tokio::select! {
+            result = deletion => result.map_err(|error| error.to_string()),
+            () = stop.hard.cancelled() => Err("stopped".to_owned()),
+        }
     }
 }
 
@@ -221,6 +209,17 @@ pub(crate) async fn collect_into_folder(
             Err(error)
         }
     }
+}
+
+/// Returns the Job with this name. If that Job is being deleted, waits until it is gone and returns `None`, so that a
+/// new Job can have the name.
+async fn find_job_to_attach_to(kubectl: &Kubectl, name: &str) -> Result<Option<Job>, PodsError> {
+    let job: Option<Job> = kubectl.get("job", name).await?;
+    if job.as_ref().is_some_and(Job::is_being_deleted) {
+        kubectl.delete_job(name).await?;
+        return Ok(None);
+    }
+    Ok(job)
 }
 
 /// Reads the run id and the seed from a Job's annotations.

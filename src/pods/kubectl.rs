@@ -95,12 +95,8 @@ impl Kubectl {
         kind: &str,
         name: &str,
     ) -> Result<Option<T>, PodsError> {
-        let text = self
-            .run(
-                &["get", kind, name, "--ignore-not-found", "--output=json"],
-                None,
-            )
-            .await?;
+        let arguments = ["get", kind, name, "--ignore-not-found", "--output=json"];
+        let text = self.run(&arguments, None).await?;
         if text.trim().is_empty() {
             return Ok(None);
         }
@@ -160,12 +156,13 @@ impl Kubectl {
     async fn run(&self, arguments: &[&str], input: Option<String>) -> Result<String, PodsError> {
         let output = self.output(arguments, input).await?;
         if !output.status.success() {
-            return Err(failure(arguments, &output.stderr));
+            return Err(kubectl_error(arguments, &output.stderr));
         }
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
-    /// Runs kubectl with `input` on its standard input, and returns its output and exit status, whatever that status is.
+    /// Runs kubectl with `input` on its standard input, and returns its output and exit status, whatever that status
+    /// is.
     ///
     /// # Errors
     /// If kubectl cannot be run, or does not end in time.
@@ -179,19 +176,20 @@ impl Kubectl {
             .args(arguments)
             .spawn()
             .map_err(PodsError::NoKubectl)?;
-        if let (Some(mut stdin), Some(input)) = (child.stdin.take(), input) {
+        if let Some(mut stdin) = child.stdin.take()
+            && let Some(input) = input
+        {
             // A write error is ignored: if kubectl does not read its input, its own error message says why.
             let _ = stdin.write_all(input.as_bytes()).await;
         }
 
-        let limit = if arguments[0] == "delete" {
-            DELETION_TIMEOUT
-        } else {
-            CALL_TIMEOUT
+        let limit = match arguments {
+            ["delete", ..] => DELETION_TIMEOUT,
+            _ => CALL_TIMEOUT,
         };
         match timeout(limit, child.wait_with_output()).await {
             Ok(output) => output.map_err(PodsError::NoKubectl),
-            Err(_) => Err(failure(arguments, b"it has not ended in time")),
+            Err(_) => Err(kubectl_error(arguments, b"it has not ended in time")),
         }
     }
 
@@ -202,7 +200,8 @@ impl Kubectl {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            // In a process group of its own, kubectl does not get Ctrl-C. joinder still needs it then to delete the Job.
+            // In a process group of its own, kubectl does not get Ctrl-C. joinder still needs it then to delete the
+            // Job.
             .process_group(0)
             .kill_on_drop(true);
         command
@@ -212,12 +211,10 @@ impl Kubectl {
 /// Returns the kubectl flags that select the current context and its namespace, or no flags if there is no current
 /// context. `config` is the output of `kubectl config view --minify`, which lists only that context.
 fn context_flags(config: &Value) -> Vec<String> {
-    let Some(context) = config["current-context"]
-        .as_str()
-        .filter(|name| !name.is_empty())
-    else {
+    let context = config["current-context"].as_str().unwrap_or_default();
+    if context.is_empty() {
         return Vec::new();
-    };
+    }
     let namespace = config["contexts"][0]["context"]["namespace"]
         .as_str()
         .unwrap_or("default");
@@ -234,23 +231,27 @@ fn parse_output<T: DeserializeOwned>(verb: &str, text: &str) -> Result<T, PodsEr
     })
 }
 
-fn failure(arguments: &[&str], stderr: &[u8]) -> PodsError {
+fn kubectl_error(arguments: &[&str], stderr: &[u8]) -> PodsError {
     PodsError::Kubectl {
         verb: arguments[0].to_owned(),
         message: error_message(stderr),
     }
 }
 
-/// Extracts the error message from kubectl's standard error, without its warnings and the lines that it logs for each retry.
+/// Extracts the error message from kubectl's standard error, without its warnings and its log lines about retries.
 pub(super) fn error_message(stderr: &[u8]) -> String {
-    let is_noise = |line: &&str| {
-        // A log line begins with its severity and the date, as in `E1228 18:16:16.000000`.
-        let is_klog_line = line.starts_with(['E', 'W', 'I'])
-            && line[1..].starts_with(|c: char| c.is_ascii_digit());
-        is_klog_line || line.starts_with("Warning:")
-    };
-
     let text = String::from_utf8_lossy(stderr);
-    let lines: Vec<&str> = text.lines().filter(|line| !is_noise(line)).collect();
+    let lines: Vec<&str> = text
+        .lines()
+        .filter(|line| !is_log_line(line) && !line.starts_with("Warning:"))
+        .collect();
     lines.join("\n").trim_start_matches("error: ").to_owned()
+}
+
+/// A log line begins with its severity and the date, as in `E1228 18:16:16.000000`.
+fn is_log_line(line: &str) -> bool {
+    let Some(after_severity) = line.strip_prefix(['E', 'W', 'I']) else {
+        return false;
+    };
+    after_severity.starts_with(|c: char| c.is_ascii_digit())
 }

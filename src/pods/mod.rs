@@ -8,7 +8,8 @@
 //!                                                  └── assignment ──▶ supervisor, which starts the command
 //! ```
 //!
-//! A pod keeps its results until they are stored on the user's machine, so nothing is lost while joinder is not running there.
+//! A pod keeps its results until they are stored on the user's machine, so nothing is lost while joinder is not running
+//! there.
 
 mod collector;
 mod delivery;

@@ -118,8 +118,8 @@ impl Outbox {
         Ok(rounds)
     }
 
-    /// Packs these files and folders into the new file `archive`, named by their paths below the artifacts folder. Paths
-    /// that do not exist are skipped.
+    /// Packs these files and folders into the new file `archive`, named by their paths below the artifacts folder.
+    /// Paths that do not exist are skipped.
     fn pack(&self, paths: &[PathBuf], archive: &Path) -> io::Result<()> {
         let mut builder =
             tar::Builder::new(GzEncoder::new(File::create(archive)?, Compression::fast()));

@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use super::exit_codes::is_result;
+use super::exit_codes::{EXIT_TERMINATED, is_result};
 use super::protocol::CommandEnd;
 
 #[derive(Default)]
@@ -38,6 +38,11 @@ impl PartState {
         self.end
             .as_ref()
             .is_some_and(|end| is_result(end.exit_code))
+    }
+
+    /// Returns how the command has ended by itself. Returns `None` if it has not ended, or was terminated from outside.
+    pub(super) fn into_end_unless_terminated(self) -> Option<CommandEnd> {
+        self.end.filter(|end| end.exit_code != EXIT_TERMINATED)
     }
 
     pub(super) fn has_session(&self) -> bool {

@@ -18,6 +18,10 @@ pub(super) const FOLDER_VARIABLE: &str = "JOINDER_POD_FOLDER";
 pub(super) struct PodFolder(pub(super) PathBuf);
 
 impl PodFolder {
+    pub(super) fn path(&self) -> &Path {
+        &self.0
+    }
+
     pub(super) fn assignment(&self) -> PathBuf {
         self.0.join("assignment.json")
     }
@@ -54,7 +58,8 @@ impl PodFolder {
         self.0.join("end.json")
     }
 
-    /// Returns the path of the file that appears when the user's machine has stored all results, so that the pod may exit.
+    /// Returns the path of the file that appears when the user's machine has stored all results, so that the pod may
+    /// exit.
     pub(super) fn release(&self) -> PathBuf {
         self.0.join("release.json")
     }
@@ -69,8 +74,10 @@ impl PodFolder {
 
     /// Returns whether a session with the user's machine is open. Each open session holds a lock on the folder.
     pub(super) fn has_session(&self) -> bool {
-        File::open(&self.0)
-            .is_ok_and(|folder| matches!(folder.try_lock(), Err(TryLockError::WouldBlock)))
+        let Ok(folder) = File::open(self.path()) else {
+            return false;
+        };
+        matches!(folder.try_lock(), Err(TryLockError::WouldBlock))
     }
 }
 

@@ -115,7 +115,8 @@ pub(super) async fn send_archive(
     stream.flush().await
 }
 
-/// Copies the next `size` bytes of the stream into a temporary file, and returns the file, ready to be read from its start.
+/// Copies the next `size` bytes of the stream into a temporary file, and returns the file, ready to be read from its
+/// start.
 pub(super) async fn receive_archive(
     stream: &mut (impl AsyncBufRead + Unpin),
     size: u64,

@@ -12,8 +12,8 @@ use tokio::time::{Instant, sleep};
 use super::delivery::Delivery;
 use super::pod_folder::{PodFolder, read_json, write_json};
 use super::protocol::{
-    CommandEnd, FromPod, HEARTBEAT_INTERVAL, ToPod, joinder_version, receive, receive_archive,
-    send, send_archive, unexpected_message,
+    Assignment, CommandEnd, FromPod, HEARTBEAT_INTERVAL, ToPod, joinder_version, receive,
+    receive_archive, send, send_archive, unexpected_message,
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -40,16 +40,7 @@ pub(crate) async fn serve(
                 assignment,
                 archive_size,
             } => {
-                let is_already_assigned = folder.assignment().exists();
-                if is_already_assigned {
-                    return Err(unexpected_message());
-                }
-
-                let archive = receive_archive(&mut input, archive_size).await?;
-                std::fs::create_dir_all(folder.inputs())?;
-                tar::Archive::new(GzDecoder::new(archive)).unpack(folder.inputs())?;
-                // The assignment is written last, because the supervisor starts the command as soon as it appears.
-                write_json(&folder.assignment(), &assignment)?;
+                accept_assignment(&folder, &assignment, archive_size, &mut input).await?;
             }
             ToPod::Follow { stored_units } => {
                 stream_results(&folder, &stored_units, &mut output).await?;
@@ -59,10 +50,27 @@ pub(crate) async fn serve(
     }
 }
 
-/// Sends each result of the pod's command as it appears in the folder, and finally how the command has ended.
-///
-/// The results of `stored_units` are skipped, because the user's machine already has them. While the command runs, its
-/// last line of output is sent regularly as a heartbeat.
+/// Receives the archive with the user's files that follows an assignment, and stores both in the pod's folder.
+async fn accept_assignment(
+    folder: &PodFolder,
+    assignment: &Assignment,
+    archive_size: u64,
+    input: &mut (impl AsyncBufRead + Unpin),
+) -> io::Result<()> {
+    let is_already_assigned = folder.assignment().exists();
+    if is_already_assigned {
+        return Err(unexpected_message());
+    }
+
+    let archive = receive_archive(input, archive_size).await?;
+    std::fs::create_dir_all(folder.inputs())?;
+    tar::Archive::new(GzDecoder::new(archive)).unpack(folder.inputs())?;
+    // The assignment is written last, because the supervisor starts the command as soon as it appears.
+    write_json(&folder.assignment(), assignment)
+}
+
+/// Sends each result of the pod's command as it appears in the folder, and finally how the command has ended. The
+/// results of `stored_units` are skipped, because the user's machine already has them.
 async fn stream_results(
     folder: &PodFolder,
     stored_units: &[String],
@@ -76,14 +84,7 @@ async fn stream_results(
 
         while let Some(delivery) = read_json::<Delivery>(&folder.delivery(next_number))? {
             if !stored_units.contains(&delivery.unit) {
-                let archive = File::open(folder.archive(next_number)).await?;
-                let archive_size = archive.metadata().await?.len();
-                let message = FromPod::Result {
-                    delivery,
-                    archive_size,
-                };
-                send(output, &message).await?;
-                send_archive(output, archive).await?;
+                send_result(output, delivery, &folder.archive(next_number)).await?;
             }
             next_number += 1;
         }
@@ -92,10 +93,32 @@ async fn stream_results(
         }
 
         if Instant::now() >= next_heartbeat {
-            let text = read_json(&folder.activity())?.unwrap_or_default();
-            send(output, &FromPod::Activity { text }).await?;
+            send_heartbeat(output, folder).await?;
             next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+async fn send_result(
+    output: &mut (impl AsyncWrite + Unpin),
+    delivery: Delivery,
+    archive: &Path,
+) -> io::Result<()> {
+    let archive = File::open(archive).await?;
+    let message = FromPod::Result {
+        delivery,
+        archive_size: archive.metadata().await?.len(),
+    };
+    send(output, &message).await?;
+    send_archive(output, archive).await
+}
+
+/// Sends the command's last line of output, which also shows that the connection is alive.
+async fn send_heartbeat(
+    output: &mut (impl AsyncWrite + Unpin),
+    folder: &PodFolder,
+) -> io::Result<()> {
+    let text = read_json(&folder.activity())?.unwrap_or_default();
+    send(output, &FromPod::Activity { text }).await
 }

@@ -91,7 +91,8 @@ impl Session {
         send_archive(output, archive).await
     }
 
-    /// Forwards the pod's results and activity to the collector until the pod's command has ended, and returns how it ended.
+    /// Forwards the pod's results and activity to the collector until the pod's command has ended, and returns how it
+    /// ended.
     async fn forward_results(
         &self,
         input: &mut (impl AsyncBufRead + Unpin),

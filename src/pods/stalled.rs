@@ -19,39 +19,47 @@ pub(super) fn explain_pending_pods(
     waited: Duration,
     scheduling_limit: Duration,
 ) -> Option<PodsError> {
-    let pending = pods.iter().filter(|pod| pod.is_pending());
-    let (unscheduled, scheduled): (Vec<&Pod>, Vec<&Pod>) =
-        pending.partition(|pod| pod.reason_unscheduled().is_some());
+    let pending: Vec<&Pod> = pods.iter().filter(|pod| pod.is_pending()).collect();
 
-    // The problem of one machine must not end the Job, so a problem only counts if every scheduled pod has one.
-    let all_fail_to_start = scheduled.iter().all(|pod| pod.start_problem().is_some());
-    if all_fail_to_start
-        && let Some(problem) = scheduled.first().and_then(|pod| pod.start_problem())
-        && waited > TIME_FOR_SECOND_ATTEMPT.min(scheduling_limit)
+    if waited > TIME_FOR_SECOND_ATTEMPT.min(scheduling_limit)
+        && let Some(problem) = start_problem_if_all_scheduled_fail(&pending)
     {
         return Some(problem);
     }
 
-    if let Some(reason) = unscheduled.first().and_then(|pod| pod.reason_unscheduled())
-        && scheduled.is_empty()
-        && waited > scheduling_limit
+    if waited > scheduling_limit
+        && let Some(reason) = reason_if_all_unscheduled(&pending)
     {
+        let limit = human_duration(scheduling_limit);
         return Some(PodsError::CannotStart {
-            problem: format!(
-                "no machine has taken a pod in {}: {reason}",
-                human_duration(scheduling_limit)
-            ),
+            problem: format!("no machine has taken a pod in {limit}: {reason}"),
             hint: "ask for less with --pod-template; if the cluster adds machines, wait longer with --pod-timeout",
         });
     }
 
-    if waited <= MAX_START_TIME.max(scheduling_limit) {
+    if waited > MAX_START_TIME.max(scheduling_limit) {
+        return Some(PodsError::CannotStart {
+            problem: format!("no pod has started in {}", human_duration(waited)),
+            hint: "`kubectl get events` may say why",
+        });
+    }
+    None
+}
+
+/// Returns the first scheduled pod's problem if every scheduled pod has a problem. The trouble of a single machine must
+/// not end the Job.
+fn start_problem_if_all_scheduled_fail(pending: &[&Pod]) -> Option<PodsError> {
+    let mut scheduled = pending.iter().filter(|pod| !pod.is_unscheduled());
+    let first_problem = scheduled.next()?.start_problem()?;
+    let others_fail_too = scheduled.all(|pod| pod.start_problem().is_some());
+    others_fail_too.then_some(first_problem)
+}
+
+fn reason_if_all_unscheduled<'a>(pending: &[&'a Pod]) -> Option<&'a str> {
+    if !pending.iter().all(|pod| pod.is_unscheduled()) {
         return None;
     }
-    Some(PodsError::CannotStart {
-        problem: format!("no pod has started in {}", human_duration(waited)),
-        hint: "`kubectl get events` may say why",
-    })
+    pending.first()?.reason_unscheduled()
 }
 
 /// Returns the error that explains why Kubernetes refuses to create the pods of a Job. The Job controller only reports

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::error::PodsError;
+use super::protocol::CommandEnd;
 use super::template::CONTAINER;
 
 const INDEX_ANNOTATION: &str = "batch.kubernetes.io/job-completion-index";
@@ -80,10 +81,10 @@ struct ContainerState {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct StateDetails {
+struct StateDetails {
     reason: String,
-    pub(super) message: String,
-    pub(super) exit_code: i32,
+    message: String,
+    exit_code: i32,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -120,14 +121,22 @@ impl Pod {
         self.status.phase == "Pending"
     }
 
+    pub(super) fn is_unscheduled(&self) -> bool {
+        self.reason_unscheduled().is_some()
+    }
+
     pub(super) fn runs_joinder(&self) -> bool {
         self.joinder_state()
             .is_some_and(|state| state.running.is_some())
     }
 
     /// Returns how joinder's container in this pod has ended, or `None` if it has not.
-    pub(super) fn joinder_end(&self) -> Option<&StateDetails> {
-        self.joinder_state()?.terminated.as_ref()
+    pub(super) fn joinder_end(&self) -> Option<CommandEnd> {
+        let terminated = self.joinder_state()?.terminated.as_ref()?;
+        Some(CommandEnd {
+            exit_code: u8::try_from(terminated.exit_code).unwrap_or(u8::MAX),
+            last_output: terminated.message.trim_end().to_owned(),
+        })
     }
 
     fn joinder_state(&self) -> Option<&ContainerState> {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{ChildStderr, Command};
+use tokio::process::{Child, ChildStderr, Command};
 
 use super::exit_codes::{EXIT_INCONCLUSIVE, EXIT_TERMINATED, EXIT_UNEXPECTED};
 use super::pod_folder::{FOLDER_VARIABLE, PodFolder, read_json, write_json};
@@ -25,8 +25,8 @@ const MAX_WAIT_AFTER_STOP: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const KEPT_OUTPUT_LINES: usize = 20;
 
-/// Runs as the main process of a pod: waits for an assignment from the user's joinder, runs its command, and stays until
-/// the results have been fetched.
+/// Runs as the main process of a pod: waits for an assignment from the user's joinder, runs its command, and stays
+/// until the results have been fetched.
 ///
 /// Returns the exit code for the pod. `show` is called with each line of the command's output.
 pub(crate) async fn supervise(folder: &Path, stop: &Stop, show: &dyn Fn(&str)) -> io::Result<u8> {
@@ -36,28 +36,37 @@ pub(crate) async fn supervise(folder: &Path, stop: &Stop, show: &dyn Fn(&str)) -
     );
     wait_until(|| folder.assignment().exists(), MAX_WAIT_FOR_USER, stop).await;
     let Some(assignment) = read_json(&folder.assignment())? else {
-        return Ok(if stop.soft.is_cancelled() {
-            EXIT_TERMINATED
-        } else {
-            EXIT_INCONCLUSIVE
-        });
+        if stop.soft.is_cancelled() {
+            return Ok(EXIT_TERMINATED);
+        }
+        return Ok(EXIT_INCONCLUSIVE);
     };
 
     let end = run_command(&folder, &assignment, stop, show).await?;
     write_json(&folder.command_end(), &end)?;
 
-    // The user's joinder releases the pod when it has stored all results.
-    wait_until(|| folder.release().exists(), MAX_WAIT_FOR_USER, stop).await;
-    // An open session may fetch the last results even after a stop, so this wait ignores `stop`.
-    wait_until(|| !folder.has_session(), MAX_WAIT_AFTER_STOP, &Stop::new()).await;
+    wait_until_results_are_fetched(&folder, stop).await;
 
     // If the pod is deleted before its results were fetched, `EXIT_TERMINATED` makes Kubernetes replace it.
     let has_lost_results = stop.soft.is_cancelled() && !folder.release().exists();
-    Ok(if has_lost_results {
-        EXIT_TERMINATED
-    } else {
-        end.exit_code
-    })
+    if has_lost_results {
+        return Ok(EXIT_TERMINATED);
+    }
+    Ok(end.exit_code)
+}
+
+async fn wait_until_results_are_fetched(folder: &PodFolder, stop: &Stop) {
+    // The user's joinder releases the pod when it has stored all results.
+    wait_until(|| folder.release().exists(), MAX_WAIT_FOR_USER, stop).await;
+
+    // An open session may fetch the last results even after a stop.
+    let never_stopped = Stop::new();
+    wait_until(
+        || !folder.has_session(),
+        MAX_WAIT_AFTER_STOP,
+        &never_stopped,
+    )
+    .await;
 }
 
 /// Waits until the condition holds, `limit` has passed, or a stop is requested. The caller finds out which it was.
@@ -77,53 +86,56 @@ async fn wait_until(condition: impl Fn() -> bool, limit: Duration, stop: &Stop) 
     let _ = wait("the user's joinder", &options, check).await;
 }
 
-/// Runs the user's command line in a child process of joinder, on the pod's copies of the user's files. Returns its exit
-/// code and its last lines of output.
+/// Runs the user's command line in a child process of joinder, on the pod's copies of the user's files. Returns its
+/// exit code and its last lines of output.
 async fn run_command(
     folder: &PodFolder,
     assignment: &Assignment,
     stop: &Stop,
     show: &dyn Fn(&str),
 ) -> io::Result<CommandEnd> {
+    let mut child = spawn_command(folder, assignment)?;
+    let Some(stderr) = child.stderr.take() else {
+        return Err(io::Error::other("the command has no pipe"));
+    };
+    let mut last_lines = tokio::select! {
+        lines = follow_output(stderr, folder, show) => lines?,
+        never = pass_on_stop(pid_of(&child), stop) => match never {},
+    };
+
+    let status = child.wait().await?;
+    let exit_code = if let Some(code) = status.code() {
+        u8::try_from(code).unwrap_or(EXIT_UNEXPECTED)
+    } else {
+        // A signal has killed the command, and the status names that signal.
+        last_lines.push(status.to_string());
+        EXIT_UNEXPECTED
+    };
+    Ok(CommandEnd {
+        exit_code,
+        last_output: last_lines.join("\n"),
+    })
+}
+
+fn spawn_command(folder: &PodFolder, assignment: &Assignment) -> io::Result<Child> {
     let current_dir = folder.input(&assignment.current_dir);
     std::fs::create_dir_all(&current_dir)?;
     let arguments = assignment
         .arguments
         .iter()
         .map(|argument| relocate_argument(argument, &assignment.sent_paths, folder));
-    let mut child = Command::new(std::env::current_exe()?)
+    Command::new(std::env::current_exe()?)
         .args(arguments)
         .current_dir(current_dir)
-        .env(FOLDER_VARIABLE, &folder.0)
+        .env(FOLDER_VARIABLE, folder.path())
         .stdin(Stdio::null())
         .stderr(Stdio::piped())
-        .spawn()?;
+        .spawn()
+}
 
-    let pid = child
-        .id()
-        .and_then(|id| i32::try_from(id).ok())
-        .map(Pid::from_raw);
-    let stderr = child
-        .stderr
-        .take()
-        .ok_or_else(|| io::Error::other("the command has no pipe"))?;
-    let mut last_lines = tokio::select! {
-        lines = follow_output(stderr, folder, show) => lines?,
-        never = pass_on_stop(pid, stop) => match never {},
-    };
-
-    let status = child.wait().await?;
-    let was_killed_by_signal = status.code().is_none();
-    if was_killed_by_signal {
-        last_lines.push(status.to_string());
-    }
-    Ok(CommandEnd {
-        exit_code: status
-            .code()
-            .and_then(|code| u8::try_from(code).ok())
-            .unwrap_or(EXIT_UNEXPECTED),
-        last_output: last_lines.join("\n"),
-    })
+fn pid_of(child: &Child) -> Option<Pid> {
+    let id = i32::try_from(child.id()?).ok()?;
+    Some(Pid::from_raw(id))
 }
 
 /// Sends SIGTERM to the command when a stop is requested. Never returns, so that the caller keeps reading its output.
@@ -161,28 +173,23 @@ async fn follow_output(
     Ok(last_lines.into())
 }
 
-/// Rewrites an argument that names a file or folder of the user's machine, so that it names the pod's copy instead.
-///
-/// This applies to `/PATH` and `NAME=/PATH` if the path was sent to the pod. A plain `/PATH` may also be a folder that
-/// contains a sent path, such as a folder of workflows. Any other argument is returned unchanged.
+/// Rewrites an argument `/PATH` or `NAME=/PATH` so that it names the pod's copy of that path, if the pod has a copy.
 pub(super) fn relocate_argument(
     argument: &str,
     sent_paths: &[PathBuf],
     folder: &PodFolder,
 ) -> String {
-    // `prefix` is `NAME=`, or empty.
-    let (prefix, path) = match argument.find("=/") {
-        Some(equals_sign) if !argument.starts_with('/') => argument.split_at(equals_sign + 1),
-        _ => ("", argument),
-    };
-    let path = Path::new(path);
-
-    let was_sent = sent_paths.iter().any(|sent| sent == path);
-    let contains_sent_path = sent_paths.iter().any(|sent| sent.starts_with(path));
-    let has_copy = was_sent || (prefix.is_empty() && contains_sent_path);
-    if path.is_absolute() && has_copy {
-        format!("{prefix}{}", folder.input(path).display())
-    } else {
-        argument.to_owned()
+    if argument.starts_with('/') {
+        // The path can also be a folder with sent files in it, such as a folder of workflows.
+        let path = Path::new(argument);
+        if sent_paths.iter().any(|sent| sent.starts_with(path)) {
+            return folder.input(path).display().to_string();
+        }
+    } else if let Some((name, below_root)) = argument.split_once("=/") {
+        let path = PathBuf::from(format!("/{below_root}"));
+        if sent_paths.contains(&path) {
+            return format!("{name}={}", folder.input(&path).display());
+        }
     }
+    argument.to_owned()
 }

@@ -51,60 +51,47 @@ enum TemplateError {
 /// programmers who use the YAML library.
 fn describe_yaml_error(error: &serde_saphyr::Error) -> String {
     let text = error.to_string();
-    let first_line = text
-        .lines()
-        .next()
-        .unwrap_or_default()
-        .trim_start_matches("error: ");
-    first_line
-        .split(", set ")
-        .next()
-        .unwrap_or(first_line)
-        .to_owned()
+    let first_line = text.lines().next().unwrap_or_default();
+    let message = first_line.trim_start_matches("error: ");
+    match message.split_once(", set ") {
+        Some((problem, _advice)) => problem.to_owned(),
+        None => message.to_owned(),
+    }
 }
 
 impl PodTemplate {
     /// Loads the pod template from `file`, or joinder's default template if no file is given. If `image` is given, it
     /// replaces the image of joinder's container.
     pub(crate) fn load(file: Option<&Path>, image: Option<&str>) -> Result<Self, BadTemplate> {
-        let text = match file {
-            Some(path) => {
-                input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).map_err(TemplateError::Read)
-            }
-            None => Ok(DEFAULT_TEMPLATE.to_owned()),
+        let template = match file {
+            Some(path) => Self::read(path, image),
+            None => Self::parse(DEFAULT_TEMPLATE, image),
         };
+        let path = file.unwrap_or(Path::new("pod-template.yaml")).to_owned();
+        template.map_err(|reason| BadTemplate { path, reason })
+    }
 
-        text.and_then(|text| Self::parse(&text, image))
-            .map_err(|reason| BadTemplate {
-                path: file.unwrap_or(Path::new("pod-template.yaml")).to_owned(),
-                reason,
-            })
+    fn read(path: &Path, image: Option<&str>) -> Result<Self, TemplateError> {
+        let text =
+            input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).map_err(TemplateError::Read)?;
+        Self::parse(&text, image)
     }
 
     /// Parses the YAML of a pod, or of a Job with a pod template, and adds the settings that joinder needs. If `image`
     /// is given, it replaces the image of joinder's container.
     fn parse(text: &str, image: Option<&str>) -> Result<Self, TemplateError> {
-        // Kubernetes reads the mode 0400 as an octal number.
-        let options = serde_saphyr::options! { legacy_octal_numbers: true };
-        let documents: Vec<Value> = serde_saphyr::from_multiple_with_options(text, options)
-            .map_err(|error| TemplateError::Yaml(Box::new(error)))?;
-        let [document] = documents.as_slice() else {
-            return Err(TemplateError::DocumentCount(documents.len()));
-        };
-
+        let document = parse_single_document(text)?;
         // A whole Job is accepted too, so that the user can edit the output of `--dry-run` and pass it back.
-        let pod = document.pointer("/spec/template").unwrap_or(document);
-        let mut keys = pod.as_object().into_iter().flat_map(|keys| keys.keys());
-        if let Some(unknown) = keys.find(|key| !KEYS_OF_POD.contains(&key.as_str())) {
-            return Err(TemplateError::UnknownKey(unknown.clone()));
+        let pod = document.pointer("/spec/template").unwrap_or(&document);
+        if let Some(key) = find_unknown_key(pod) {
+            return Err(TemplateError::UnknownKey(key.clone()));
         }
 
-        let mut containers = pod["spec"]["containers"].as_array().into_iter().flatten();
-        let container_index = containers.position(|container| container["name"] == CONTAINER);
+        let container_index = find_joinder_container(pod).ok_or(TemplateError::NoContainer)?;
         let metadata = pod.get("metadata").cloned().unwrap_or_else(|| json!({}));
         let mut template = Self {
             pod: json!({"metadata": metadata, "spec": pod["spec"]}),
-            container_index: container_index.ok_or(TemplateError::NoContainer)?,
+            container_index,
         };
         template.add_required_settings(image)?;
         Ok(template)
@@ -114,41 +101,20 @@ impl PodTemplate {
     fn add_required_settings(&mut self, image: Option<&str>) -> Result<(), TemplateError> {
         let spec = &mut self.pod["spec"];
         spec["restartPolicy"] = json!("Never");
-        append_unless_name_exists(
-            spec,
-            "volumes",
-            json!({"name": WORK_VOLUME, "emptyDir": {}}),
-        )?;
+        let work_volume = json!({"name": WORK_VOLUME, "emptyDir": {}});
+        append_unless_name_exists(spec, "volumes", work_volume)?;
 
         let container = &mut spec["containers"][self.container_index];
-        if let Some(image) = image {
-            container["image"] = json!(image);
-        } else if container["image"].is_null() {
-            container["image"] = json!(default_image());
-        }
-        if container["command"].is_null() {
-            container["command"] = json!(["joinder"]);
-        }
-        container["args"] = json!(["pod", "supervise", MOUNT_PATH]);
-        container["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
-        append_unless_name_exists(
-            container,
-            "volumeMounts",
-            json!({"name": WORK_VOLUME, "mountPath": MOUNT_PATH}),
-        )?;
+        set_image_and_command(container, image);
+        let work_mount = json!({"name": WORK_VOLUME, "mountPath": MOUNT_PATH});
+        append_unless_name_exists(container, "volumeMounts", work_mount)?;
 
         let node_name = json!({"fieldRef": {"fieldPath": "spec.nodeName"}});
-        append_unless_name_exists(
-            container,
-            "env",
-            json!({"name": "JOINDER_MACHINE", "valueFrom": node_name}),
-        )?;
+        let machine_variable = json!({"name": "JOINDER_MACHINE", "valueFrom": node_name});
+        append_unless_name_exists(container, "env", machine_variable)?;
         // An image without /tmp must work too.
-        append_unless_name_exists(
-            container,
-            "env",
-            json!({"name": "TMPDIR", "value": MOUNT_PATH}),
-        )
+        let temp_dir_variable = json!({"name": "TMPDIR", "value": MOUNT_PATH});
+        append_unless_name_exists(container, "env", temp_dir_variable)
     }
 
     /// Returns the command that `kubectl exec` runs in a pod to start a session: the container's own command, which is
@@ -167,6 +133,44 @@ impl PodTemplate {
     }
 }
 
+fn parse_single_document(text: &str) -> Result<Value, TemplateError> {
+    // Kubernetes reads the mode 0400 as an octal number.
+    let options = serde_saphyr::options! { legacy_octal_numbers: true };
+    let documents: Vec<Value> = serde_saphyr::from_multiple_with_options(text, options)
+        .map_err(|error| TemplateError::Yaml(Box::new(error)))?;
+    match documents.as_slice() {
+        [document] => Ok(document.clone()),
+        _ => Err(TemplateError::DocumentCount(documents.len())),
+    }
+}
+
+fn find_unknown_key(pod: &Value) -> Option<&String> {
+    let mut keys = pod.as_object()?.keys();
+    keys.find(|key| !KEYS_OF_POD.contains(&key.as_str()))
+}
+
+/// Returns the index of joinder's container in `spec.containers`.
+fn find_joinder_container(pod: &Value) -> Option<usize> {
+    let containers = pod["spec"]["containers"].as_array()?;
+    containers
+        .iter()
+        .position(|container| container["name"] == CONTAINER)
+}
+
+/// Makes the container run `joinder pod supervise`. The template's own image stays unless `image` is given.
+fn set_image_and_command(container: &mut Value, image: Option<&str>) {
+    if let Some(image) = image {
+        container["image"] = json!(image);
+    } else if container["image"].is_null() {
+        container["image"] = json!(default_image());
+    }
+    if container["command"].is_null() {
+        container["command"] = json!(["joinder"]);
+    }
+    container["args"] = json!(["pod", "supervise", MOUNT_PATH]);
+    container["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
+}
+
 /// Appends `item` to the list `parent[key]`, unless the list already has an item with the same `name`. A missing list
 /// is created.
 fn append_unless_name_exists(
@@ -174,11 +178,15 @@ fn append_unless_name_exists(
     key: &'static str,
     item: Value,
 ) -> Result<(), TemplateError> {
-    match &mut parent[key] {
-        Value::Array(items) if items.iter().any(|other| other["name"] == item["name"]) => {}
-        Value::Array(items) => items.push(item),
-        missing @ Value::Null => *missing = json!([item]),
-        _ => return Err(TemplateError::NoList(key)),
+    if parent[key].is_null() {
+        parent[key] = json!([]);
+    }
+    let items = parent[key]
+        .as_array_mut()
+        .ok_or(TemplateError::NoList(key))?;
+    let name_exists = items.iter().any(|other| other["name"] == item["name"]);
+    if !name_exists {
+        items.push(item);
     }
     Ok(())
 }
