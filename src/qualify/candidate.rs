@@ -65,6 +65,10 @@ impl ImageContents {
         }
     }
 
+    fn has_known_etcd(&self) -> bool {
+        self.etcd_version().is_some()
+    }
+
     /// Whether an image has these contents. An image whose version of etcd was not recorded matches any version.
     fn matches(&self, image: &UsedImage) -> bool {
         self.custom_id == image.custom_id && (image.etcd.is_empty() || self.etcd == image.etcd)
@@ -124,8 +128,8 @@ impl Candidates {
         ends_with_new && self.image_counts_for(Side::Old, &round.node_image())
     }
 
-    /// Finds, for each of the two compared versions (sides), the node image that most of these recorded rounds ran
-    /// with. If no image was set for a side with `use_image`, only the rounds with this most frequent image count.
+    /// Chooses for each side the image that most of these rounds ran with. Only the rounds with that image count,
+    /// unless `use_image` has set another image for the side.
     pub(super) fn choose_most_recorded_images(&mut self, rounds: &[LedgerEntry]) {
         self.most_recorded.clear();
         for side in Side::BOTH {
@@ -135,8 +139,8 @@ impl Candidates {
         }
     }
 
-    /// Removes the recorded rounds that say nothing about the two compared versions, because they ran with another image or
-    /// setup. Returns one warning for each cause, with the number of rounds.
+    /// Removes the recorded rounds that say nothing about the two compared versions, because they ran with another
+    /// image or setup. Returns one warning for each cause, with the number of rounds.
     pub(super) fn remove_unrelated_rounds(&self, rounds: &mut Vec<LedgerEntry>) -> Vec<String> {
         let mut removed_by_cause: BTreeMap<String, usize> = BTreeMap::new();
         for round in std::mem::take(rounds) {
@@ -146,14 +150,10 @@ impl Candidates {
             }
         }
 
-        let mut warnings = Vec::new();
-        for (cause, count) in removed_by_cause {
-            warnings.push(match count {
-                1 => format!("1 round does not count: it ran with {cause}"),
-                _ => format!("{count} rounds do not count: they ran with {cause}"),
-            });
-        }
-        warnings
+        removed_by_cause
+            .iter()
+            .map(|(cause, count)| warn_of_removed_rounds(*count, cause))
+            .collect()
     }
 
     /// The contents of the one image whose rounds count for a side: the image in use, or else the one with the most
@@ -164,8 +164,7 @@ impl Candidates {
             .or_else(|| self.most_recorded.get(&side))
     }
 
-    /// Whether a node image is what one side of the comparison (the new or the old version) is meant to test, going by its
-    /// version of Kubernetes and its name. Its version of etcd and its build are not compared.
+    /// Whether an image has the version of Kubernetes and the name that a side tests, whatever its etcd and its build.
     fn has_version_and_name_of(&self, side: Side, image: &UsedImage) -> bool {
         let candidate = self.get(side);
         if candidate.version != image.kubernetes {
@@ -185,38 +184,36 @@ impl Candidates {
 
     /// Whether rounds with this image count for a side: it has the side's version and name, and the chosen contents.
     fn image_counts_for(&self, side: Side, image: &UsedImage) -> bool {
-        self.has_version_and_name_of(side, image)
-            && self
-                .chosen_contents(side)
-                .is_some_and(|contents| contents.matches(image))
+        let Some(contents) = self.chosen_contents(side) else {
+            return false;
+        };
+        self.has_version_and_name_of(side, image) && contents.matches(image)
     }
 
-    /// Node images with the same name and version of Kubernetes can still differ in their contents: their version of
-    /// etcd, or their build. This finds the contents that most of the recorded rounds of one side of the comparison ran
-    /// with. `None` if that side has no rounds.
+    /// Images with the same name can differ in their etcd or their build. This returns the contents that the most
+    /// rounds of a side ran with, or `None` if that side has no rounds.
     fn most_frequent_contents(&self, side: Side, rounds: &[LedgerEntry]) -> Option<ImageContents> {
+        let images = rounds
+            .iter()
+            .filter(|round| has_standard_setup(round))
+            .flat_map(images_of_round)
+            .filter(|image| self.has_version_and_name_of(side, image));
+
         let mut counts: BTreeMap<ImageContents, usize> = BTreeMap::new();
-        for round in rounds {
-            // A round in which a program or a configuration was replaced never counts, nor does a fast one.
-            if round.is_fast || !round.customizations.is_empty() {
-                continue;
-            }
-            for image in images_of_round(round) {
-                if self.has_version_and_name_of(side, &image) {
-                    *counts.entry(ImageContents::from_image(&image)).or_default() += 1;
-                }
-            }
+        for image in images {
+            *counts.entry(ImageContents::from_image(&image)).or_default() += 1;
         }
 
         // Contents with a known version of etcd are preferred, even to more frequent ones.
-        let (contents, _count) = counts
-            .into_iter()
-            .max_by_key(|(contents, count)| (contents.etcd_version().is_some(), *count))?;
+        if counts.keys().any(ImageContents::has_known_etcd) {
+            counts.retain(|contents, _| contents.has_known_etcd());
+        }
+        let (contents, _count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
         Some(contents)
     }
 
-    /// If a recorded round ran with something other than the two compared versions, names that, in words that complete the
-    /// sentence "it ran with …". `None` if the round belongs to the comparison.
+    /// If a recorded round ran with something other than the two compared versions, names that, in words that complete
+    /// the sentence "it ran with …". `None` if the round belongs to the comparison.
     fn describe_unrelated_setup(&self, round: &LedgerEntry) -> Option<String> {
         if round.is_fast {
             return Some("--fast".to_owned());
@@ -235,8 +232,9 @@ impl Candidates {
         None
     }
 
-    /// Says how a node image differs from those of the two compared versions, in words that complete the sentence "it ran
-    /// with …". It names the first difference: in the version of Kubernetes, the image's name, its build, or its etcd.
+    /// Says how a node image differs from those of the two compared versions, in words that complete the sentence "it
+    /// ran with …". It names the first difference: in the version of Kubernetes, the image's name, its build, or its
+    /// etcd.
     fn describe_unrelated_image(&self, image: &UsedImage) -> String {
         let UsedImage {
             name,
@@ -274,6 +272,18 @@ impl Candidates {
     }
 }
 
+fn warn_of_removed_rounds(count: usize, cause: &str) -> String {
+    match count {
+        1 => format!("1 round does not count: it ran with {cause}"),
+        _ => format!("{count} rounds do not count: they ran with {cause}"),
+    }
+}
+
+/// Whether the round ran without `--fast`, and without a replaced program or configuration.
+fn has_standard_setup(round: &LedgerEntry) -> bool {
+    !round.is_fast && round.customizations.is_empty()
+}
+
 /// The image that a round's cluster started with and, if it was upgraded to another one, that image too.
 fn images_of_round(round: &LedgerEntry) -> impl Iterator<Item = UsedImage> {
     std::iter::once(round.node_image()).chain(round.upgrade_image.clone())
@@ -281,8 +291,8 @@ fn images_of_round(round: &LedgerEntry) -> impl Iterator<Item = UsedImage> {
 
 /// Makes the result of a round with the user's own build of Kubernetes comparable to that of a round with a release.
 ///
-/// A workflow only expects a known bug in releases, where the ledger lists it in `known_failures`. In a custom build the
-/// same bug is listed as an ordinary failure, in `reasons`. This moves it to `known_failures`.
+/// A workflow only expects a known bug in releases, where the ledger lists it in `known_failures`. In a custom build
+/// the same bug is listed as an ordinary failure, in `reasons`. This moves it to `known_failures`.
 pub(super) fn reclassify_known_bugs(round: &mut LedgerEntry) {
     let has_custom_build = images_of_round(round).any(|image| image.custom_id.is_some());
     if !has_custom_build {

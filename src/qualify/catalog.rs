@@ -44,6 +44,8 @@ const TESTS: [&str; 30] = [
     "bugs/reset-takes-quorum",
     "bugs/killed-at-boundary",
 ];
+/// The workflow whose times are compared.
+const TIMED_TEST: &str = TESTS[0];
 /// The workflow that upgrades from the old version to the new one.
 const UPGRADE_TEST: &str = "lifecycle/upgrade";
 
@@ -63,8 +65,7 @@ impl VersionPair<'_> {
 
 /// Lists the tests of a comparison: one for each set of matrix values of each workflow in [`TESTS`].
 ///
-/// The upgrade test depends on the two `versions`: it is told to upgrade to the new one, or is left out if kubeadm
-/// cannot upgrade from the old one to it. Without `versions`, which is enough to print the list, it stays as it is.
+/// `versions` decide what becomes of the upgrade test. They are not needed to print the list.
 pub(crate) fn load_tests(
     versions: Option<VersionPair<'_>>,
     durations: &Durations,
@@ -72,19 +73,24 @@ pub(crate) fn load_tests(
     let mut tests = Vec::new();
     for workflow in load_test_workflows()? {
         for plan in &workflow.contents.plans {
-            let mut test = test_from_plan(&workflow, plan, durations);
-            if test.is_upgrade
-                && let Some(versions) = versions
-            {
-                if !versions.allows_upgrade() {
-                    continue;
-                }
-                set_upgrade_target(&mut test, versions.new);
-            }
-            tests.push(test);
+            tests.push(test_from_plan(&workflow, plan, durations));
         }
     }
+    if let Some(versions) = versions {
+        adapt_upgrade_test(&mut tests, versions);
+    }
     Ok(tests)
+}
+
+/// Makes the upgrade test upgrade to the new version, or removes that test if kubeadm cannot make this upgrade.
+fn adapt_upgrade_test(tests: &mut Vec<Test>, versions: VersionPair<'_>) {
+    if !versions.allows_upgrade() {
+        tests.retain(|test| !test.is_upgrade);
+        return;
+    }
+    for test in tests.iter_mut().filter(|test| test.is_upgrade) {
+        set_upgrade_target(test, versions.new);
+    }
 }
 
 /// Makes the upgrade test run with `--var to=VERSION`. The ledger records that assignment as the round's case, so the
@@ -95,8 +101,7 @@ fn set_upgrade_target(test: &mut Test, version: &Version) {
     test.case = assignment;
 }
 
-/// Describes one case of a workflow file as a test for the comparison of two versions. A file has one case, and one
-/// plan for it, for each combination of the values in its matrix.
+/// Builds the test for one case of a workflow file, that is, for one set of values from its matrix.
 fn test_from_plan(file: &WorkflowFile, plan: &Plan, durations: &Durations) -> Test {
     let workflow = file.path.display().to_string();
     let matrix_values: Vec<String> = plan
@@ -111,23 +116,22 @@ fn test_from_plan(file: &WorkflowFile, plan: &Plan, durations: &Durations) -> Te
         vec!["--case".to_owned(), matrix_values.join(",")]
     };
 
+    let is_timed = workflow == TIMED_TEST;
+    let has_upgrade_step = plan
+        .tasks
+        .iter()
+        .any(|task| matches!(task.step, Step::Upgrade(_)));
+
     Test {
         is_upgrade: workflow == UPGRADE_TEST,
-        timed_rounds: if workflow == TESTS[0] {
-            MAX_TIMED_ROUNDS
-        } else {
-            0
-        },
+        timed_rounds: if is_timed { MAX_TIMED_ROUNDS } else { 0 },
         round_time: durations.of(plan),
         only_side: None,
         workflow,
         case: matrix_values.join(" "),
         summary: plan.summary.clone(),
         options,
-        has_upgrade_step: plan
-            .tasks
-            .iter()
-            .any(|task| matches!(task.step, Step::Upgrade(_))),
+        has_upgrade_step,
         has_kubernetes_variable: file.contents.vars.contains("kubernetes"),
     }
 }

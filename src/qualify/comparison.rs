@@ -36,9 +36,8 @@ impl Comparison {
         self.candidates.use_image(side, image);
     }
 
-    /// Loads the results of the tests from ledger files, in place of those loaded before. A ledger has one line for each
-    /// execution (round) of a test. Rounds that ran with neither of the two compared versions are left out. Returns warnings
-    /// about what was left out.
+    /// Loads the rounds of these ledgers, in place of those loaded before. Rounds that ran with neither of the two
+    /// compared versions are left out. Returns warnings about what was left out.
     pub(crate) fn read_ledgers(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
         self.ledger = file::read_ledgers(ledgers)?;
         let rounds = &mut self.ledger.entries;
@@ -108,14 +107,12 @@ impl Comparison {
         results
     }
 
-    /// Describes the result of a test with one version so far, such as `failed in 2 of 3 rounds`. The upgrade test gets
-    /// a dash for the old version, because its rounds count for the new version only.
+    /// Describes the result of a test with one version so far, such as `failed in 2 of 3 rounds`.
     pub(crate) fn describe_result(&self, test: &Test, side: Side) -> String {
-        if test.is_upgrade && side == Side::Old {
-            "–".to_owned()
-        } else {
-            self.results(test, side).describe()
+        if side == Side::Old && !test.runs_with_old_version_alone() {
+            return "–".to_owned();
         }
+        self.results(test, side).describe()
     }
 
     /// Whether a recorded round is an execution of this test with this side's version. The upgrade test uses both

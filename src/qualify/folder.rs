@@ -44,8 +44,7 @@ impl ComparisonFolder {
         self.path.join("qualify.md")
     }
 
-    /// The artifacts folder and the log file for one execution (round) of a test with a node image. Their name consists of
-    /// the test, the version of Kubernetes, the build, and the round's name.
+    /// Returns the artifacts folder and the log file for one round of a test with a node image.
     pub(super) fn round_paths(
         &self,
         test: &Test,
@@ -57,11 +56,9 @@ impl ComparisonFolder {
             Some(id) => id.clone(),
             None => format!("etcd{}", image.etcd),
         };
-        let name = to_file_name(&format!(
-            "{} {} {build} {round_name}",
-            test.name(),
-            image.kubernetes
-        ));
+        let test_name = test.name();
+        let version = &image.kubernetes;
+        let name = to_file_name(&format!("{test_name} {version} {build} {round_name}"));
 
         RoundPaths {
             artifacts: self.path.join(&name),
@@ -93,8 +90,8 @@ impl ComparisonFolder {
         Ok(page.finding)
     }
 
-    /// Creates the folder and locks it, so that only one comparison uses it. If another one has locked it, this tells the
-    /// user and waits. The lock ends when the returned file is closed, and the child processes have ended.
+    /// Creates the folder and locks it, so that only one comparison uses it. If another one has locked it, this tells
+    /// the user and waits. The lock ends when the returned file is closed, and the child processes have ended.
     pub(crate) async fn lock(
         &self,
         stop: &Stop,
@@ -135,8 +132,8 @@ fn try_lock(folder: &File) -> bool {
     !matches!(folder.try_lock(), Err(TryLockError::WouldBlock))
 }
 
-/// Tries to lock the folder again and again, until that succeeds or the user presses Ctrl-C. `description` names the wait
-/// in the error.
+/// Tries to lock the folder again and again, until that succeeds or the user presses Ctrl-C. `description` names the
+/// wait in the error.
 async fn wait_for_lock(folder: &File, description: &str, stop: &Stop) -> Result<(), WaitError> {
     let options = WaitOptions {
         limit: FOREVER,

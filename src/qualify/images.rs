@@ -44,8 +44,8 @@ impl ImagePair {
     }
 }
 
-/// Pulls or builds the node image for one side of the comparison, the new or the old version, and checks that it is what
-/// the user has asked for.
+/// Pulls or builds the node image for one side of the comparison, the new or the old version, and checks that it is
+/// what the user has asked for.
 async fn provide_image(
     comparison: &Comparison,
     side: Side,
@@ -82,8 +82,8 @@ async fn provide_release_image(
     Ok(describe_node_image(&image, image_reference(&image), provider).await?)
 }
 
-/// Returns the image if it fits what the user wants to test. It is refused if it has another version of Kubernetes, or if
-/// it is a custom build although the user has asked for the release.
+/// Returns the image if it fits what the user wants to test. It is refused if it has another version of Kubernetes, or
+/// if it is a custom build although the user has asked for the release.
 fn check_image(image: UsedImage, wanted: &Candidate) -> Result<UsedImage, QualifyError> {
     if image.kubernetes != wanted.version {
         return Err(QualifyError::WrongVersion {

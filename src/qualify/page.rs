@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::candidate::Side;
 use super::comparison::Comparison;
 use super::results::RoundFailure;
+use super::schedule::TIMED_TEST_INDEX;
 use super::test_definition::Test;
 use super::timing::{MIN_TIMED_ROUNDS, TimeComparison};
 use crate::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
@@ -101,19 +102,18 @@ impl Section {
     fn for_test(test: &Test, comparison: &Comparison) -> Self {
         let new = comparison.results(test, Side::New);
         let old = comparison.results(test, Side::Old);
-
         if new.conclusive_count() == 0 {
             return Self::NoResult;
         }
+
         if !new.has_failures() {
             // It counts as fixed if the old version fails too often for these passes to be luck.
             let is_fixed = old.is_fixed_by_passes(new.passed);
             return if is_fixed { Self::Fixed } else { Self::Passed };
         }
 
-        // A failure needs a result of the old version to compare it with. The test that upgrades from the old version
-        // to the new one is exempt, because it cannot run with the old version alone.
-        if old.conclusive_count() == 0 && !test.is_upgrade {
+        let awaits_old_result = test.runs_with_old_version_alone() && old.conclusive_count() == 0;
+        if awaits_old_result {
             Self::NoResult
         } else if new.is_worse_than(&old) {
             Self::NewProblems
@@ -265,9 +265,8 @@ impl<'a> PageWriter<'a> {
     fn warnings(&self) -> String {
         let mut text = String::new();
         for side in Side::BOTH {
-            if let Some(warning) =
-                warn_of_newer_kubernetes(&self.comparison.candidate(side).version)
-            {
+            let version = &self.comparison.candidate(side).version;
+            if let Some(warning) = warn_of_newer_kubernetes(version) {
                 let _ = writeln!(text, "\nWarning: {warning}");
             }
         }
@@ -318,35 +317,22 @@ impl<'a> PageWriter<'a> {
         text
     }
 
-    /// The Markdown list item for a test that has failed with at least one version: both results, one error of each
-    /// version, and a command that repeats the failure. Of the new version's errors, one that the old version lacks is
-    /// preferred.
+    /// Returns the Markdown list item for a test that has failed with at least one version: its results, an error of
+    /// each version that has failed, and a command that repeats the failure.
     fn describe_problem(&self, test: &Test) -> String {
         let new_results = self.comparison.results(test, Side::New);
         let old_results = self.comparison.results(test, Side::Old);
-
-        let mut text = format!(
-            "- **{}**\n  - {}: {}",
-            test_title(test),
-            self.new_name,
-            new_results.describe()
-        );
-        if !test.is_upgrade {
-            let _ = write!(text, "; {}: {}", self.old_name, old_results.describe());
-        }
-        text.push('\n');
-
-        let new_failure = new_results
-            .find_regression(&old_results)
-            .or_else(|| new_results.failures().next());
+        let new_failure = new_results.most_telling_failure(&old_results);
         let old_failure = old_results.failures().next();
+
+        let mut text = format!("- **{}**\n", test_title(test));
+        let _ = writeln!(text, "  - {}", self.describe_both_results(test));
         if let Some(failure) = new_failure {
             text += &describe_failure(&self.new_name, failure);
         }
         if let Some(failure) = old_failure {
             text += &describe_failure(&self.old_name, failure);
         }
-
         if let Some(failure) = new_failure.or(old_failure) {
             let command = repeat_command(test, failure.round);
             let _ = writeln!(text, "  - Repeat it: {}", code_span(&command));
@@ -354,16 +340,26 @@ impl<'a> PageWriter<'a> {
         text
     }
 
-    /// The section that compares how long the two versions take. The times are those of the first test, which is
-    /// repeated for that purpose. It is empty if there are no times.
+    /// For example `v1.37.3: failed in 2 of 3 rounds; v1.37.2: passed`.
+    fn describe_both_results(&self, test: &Test) -> String {
+        let new_result = self.comparison.describe_result(test, Side::New);
+        let mut text = format!("{}: {new_result}", self.new_name);
+        if test.runs_with_old_version_alone() {
+            let old_result = self.comparison.describe_result(test, Side::Old);
+            let _ = write!(text, "; {}: {old_result}", self.old_name);
+        }
+        text
+    }
+
+    /// Returns the section that compares how long the two versions take, or an empty text if there are no times.
     fn times_section(&self, operations: &[TimedOperation]) -> String {
         if operations.is_empty() {
             return String::new();
         }
 
-        let first_test = escape_markdown(&self.comparison.test(0).summary);
+        let timed_test = escape_markdown(&self.comparison.test(TIMED_TEST_INDEX).summary);
         let mut text = format!(
-            "\n## Times\n\n{first_test}: {TIMES_NOTE}.\n\n| | {} | {} | ratio | |\n|---|---|---|---|---|\n",
+            "\n## Times\n\n{timed_test}: {TIMES_NOTE}.\n\n| | {} | {} | ratio | |\n|---|---|---|---|---|\n",
             self.new_name, self.old_name
         );
         for TimedOperation { name, times } in operations {
@@ -467,10 +463,10 @@ impl ComparedOperation {
     }
 }
 
-/// Compares how long `kubeadm init` and the joins took with the two versions. The times are those of the first test, which
-/// is repeated for this purpose. An operation with too few measurements is left out.
+/// Compares how long `kubeadm init` and the joins took with the two versions. The times are those of the first test,
+/// which is repeated for this purpose. An operation with too few measurements is left out.
 fn compare_times(comparison: &Comparison) -> Vec<TimedOperation> {
-    let Some(test) = comparison.tests().first() else {
+    let Some(test) = comparison.tests().get(TIMED_TEST_INDEX) else {
         return Vec::new();
     };
 
@@ -486,7 +482,7 @@ fn compare_times(comparison: &Comparison) -> Vec<TimedOperation> {
     timed_operations
 }
 
-/// How long an operation took in each of these recorded executions (rounds) of a test that has passed.
+/// Returns how long the operation took in each of these rounds that has passed.
 fn times_of_passed_rounds<'a>(
     rounds: impl Iterator<Item = &'a LedgerEntry>,
     operation: ComparedOperation,

@@ -48,12 +48,17 @@ impl<'a> TestResults<'a> {
 
     /// Finds a failure in these results whose check never fails in the `old` results, or fails much less often there.
     /// The check of a known bug names its issue, so two different bugs do not count as the same failure.
-    pub(super) fn find_regression(&self, old: &Self) -> Option<RoundFailure<'a>> {
+    fn find_regression(&self, old: &Self) -> Option<RoundFailure<'a>> {
         self.failures().find(|failure| {
             let old_rate = old.failure_rate_of(&failure.reason.check);
             let new_rate = self.failure_rate_of(&failure.reason.check);
             old_rate.failed == 0 || new_rate.is_much_higher_than(old_rate)
         })
+    }
+
+    /// Returns a regression against the `old` results if there is one, and otherwise the first failure.
+    pub(super) fn most_telling_failure(&self, old: &Self) -> Option<RoundFailure<'a>> {
+        self.find_regression(old).or_else(|| self.failures().next())
     }
 
     /// Whether these results are worse than the `old` ones: they fail much more often, or in a check in which the old

@@ -1,7 +1,7 @@
 //! Runs the tests of a comparison, each as a `joinder run` of its own.
 
 use std::fs::File;
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
@@ -49,55 +49,93 @@ struct StartedRound {
     program: Program,
 }
 
+/// A round whose process has ended, or could not be started.
+struct EndedRound {
+    started: StartedRound,
+    exit: Result<ProcessExit, QualifyError>,
+}
+
+/// Keeps track of which rounds may start, and in which cluster.
+struct RoundSlots {
+    /// The last one is used first.
+    free_cluster_names: Vec<String>,
+    running: Vec<Round>,
+    /// Rounds that have left no result. They are not tried again.
+    without_result: Vec<Round>,
+}
+
+impl RoundSlots {
+    fn new(cluster_names: &[String]) -> Self {
+        Self {
+            free_cluster_names: cluster_names.iter().rev().cloned().collect(),
+            running: Vec::new(),
+            without_result: Vec::new(),
+        }
+    }
+
+    /// Marks the next missing round as running, and returns it with a cluster name. Returns `None` if no round can
+    /// start now.
+    fn claim_next(&mut self, comparison: &Comparison) -> Option<(Round, String)> {
+        let round = next_round_during(comparison, &self.running, &self.without_result)?;
+        let cluster_name = self.free_cluster_names.pop()?;
+        self.running.push(round);
+        Some((round, cluster_name))
+    }
+
+    fn release(&mut self, ended: StartedRound) {
+        self.running.retain(|round| *round != ended.round);
+        self.free_cluster_names.push(ended.cluster_name);
+    }
+}
+
 impl RoundRunner<'_> {
-    /// Runs the rounds that the comparison still lacks. It ends when none is missing, the time `budget` is used up, or a stop is requested.
+    /// Runs the rounds that the comparison still lacks, until all have run, the `budget` is used up, or a stop is
+    /// requested.
     pub(crate) async fn run_missing_rounds(
         &self,
         comparison: &mut Comparison,
         budget: Duration,
     ) -> Result<(), QualifyError> {
-        let mut free_names: Vec<String> = self.cluster_names.iter().rev().cloned().collect();
+        let mut slots = RoundSlots::new(&self.cluster_names);
         let mut processes = FuturesUnordered::new();
-        let mut running = Vec::new();
-        // A round that has left no result is not tried again.
-        let mut without_result = Vec::new();
-
         loop {
-            while self.started.elapsed() < budget
-                && !self.stop.soft.is_cancelled()
-                && let Some(round) = next_round_during(comparison, &running, &without_result)
-                && let Some(cluster_name) = free_names.pop()
+            while self.may_start_round(budget)
+                && let Some((round, cluster_name)) = slots.claim_next(comparison)
             {
-                let started = self.prepare_round(comparison, round, cluster_name)?;
-                running.push(round);
-                processes.push(async move {
-                    (
-                        self.run_with_log(&started.program, &started.paths.log)
-                            .await,
-                        started,
-                    )
-                });
+                let prepared = self.prepare_round(comparison, round, cluster_name)?;
+                processes.push(self.run_round(prepared));
             }
 
-            let Some((exit, ended)) = processes.next().await else {
+            let Some(EndedRound { started, exit }) = processes.next().await else {
                 break;
             };
-            if !self.read_result(comparison, &ended, &exit?)? {
-                without_result.push(ended.round);
+            let has_result = self.read_result(comparison, &started, &exit?)?;
+            if !has_result {
+                slots.without_result.push(started.round);
             }
-            running.retain(|round| *round != ended.round);
-            free_names.push(ended.cluster_name);
+            slots.release(started);
         }
 
         // In a pod, missing results are an error, so that the part gets another pod, whose machine may work.
-        if self.outbox.is_some() && !without_result.is_empty() {
-            return Err(QualifyError::NoResults(without_result.len()));
+        let is_in_pod = self.outbox.is_some();
+        if is_in_pod && !slots.without_result.is_empty() {
+            return Err(QualifyError::NoResults(slots.without_result.len()));
         }
         Ok(())
     }
 
-    /// Tells the user which test runs next, and prepares the command and the file paths for that round. The process is
-    /// not started yet. The current number of recorded rounds is kept, to tell later whether this round added a result.
+    fn may_start_round(&self, budget: Duration) -> bool {
+        self.started.elapsed() < budget && !self.stop.soft.is_cancelled()
+    }
+
+    async fn run_round(&self, started: StartedRound) -> EndedRound {
+        let exit = self
+            .run_with_log(&started.program, &started.paths.log)
+            .await;
+        EndedRound { started, exit }
+    }
+
+    /// Tells the user which test runs next, and prepares the command and the file paths for that round.
     fn prepare_round(
         &self,
         comparison: &Comparison,
@@ -113,18 +151,9 @@ impl RoundRunner<'_> {
         ));
 
         let earlier_rounds = comparison.round_count(test, round.side);
-        let round_name = match self.outbox {
-            // Two parts may run the same test with the old version.
-            Some(outbox) => format!(
-                "{} part {}",
-                earlier_rounds + 1,
-                outbox.assignment.part.number()
-            ),
-            None => (earlier_rounds + 1).to_string(),
-        };
-        let paths = self
-            .folder
-            .round_paths(test, self.images.get(round.side), &round_name);
+        let round_name = self.round_name(earlier_rounds + 1);
+        let image = self.images.get(round.side);
+        let paths = self.folder.round_paths(test, image, &round_name);
 
         Ok(StartedRound {
             program: self.program_for(test, round.side, &paths.artifacts, &cluster_name)?,
@@ -133,6 +162,14 @@ impl RoundRunner<'_> {
             earlier_rounds,
             paths,
         })
+    }
+
+    /// In a pod, the name includes the part, because two parts may run the same test with the old version.
+    fn round_name(&self, number: usize) -> String {
+        match self.outbox {
+            Some(outbox) => format!("{number} part {}", outbox.assignment.part.number()),
+            None => number.to_string(),
+        }
     }
 
     /// Reads the ledger again after a round's process has ended, and updates the page. In a pod, also sends the round's
@@ -157,10 +194,7 @@ impl RoundRunner<'_> {
         }
 
         if let Some(outbox) = self.outbox {
-            let artifacts = [ended.paths.artifacts.clone(), ended.paths.log.clone()];
-            random::run_id()
-                .and_then(|unit| outbox.send(&unit, Vec::new(), &artifacts))
-                .map_err(QualifyError::Deliver)?;
+            deliver_round(outbox, &ended.paths).map_err(QualifyError::Deliver)?;
         }
         Ok(has_result)
     }
@@ -227,4 +261,12 @@ impl RoundRunner<'_> {
         .await;
         Ok(result.exit)
     }
+}
+
+/// Sends a round's files and the new lines of the ledger from this pod to the user's machine.
+fn deliver_round(outbox: &Outbox, paths: &RoundPaths) -> io::Result<()> {
+    let unit = random::run_id()?;
+    let journal_lines = Vec::new();
+    let files = [paths.artifacts.clone(), paths.log.clone()];
+    outbox.send(&unit, journal_lines, &files)
 }

@@ -10,7 +10,7 @@ pub(super) const PRIORITY_TESTS: usize = 12;
 /// Rounds of a test with one version, unless there is a reason to repeat it.
 const MIN_ROUNDS: usize = 1;
 /// The test whose times are compared comes first, if this part has it.
-const TIMED_TEST_INDEX: usize = 0;
+pub(super) const TIMED_TEST_INDEX: usize = 0;
 
 /// One execution of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,17 @@ pub(crate) struct Round {
     pub(crate) side: Side,
 }
 
-/// Chooses which test runs next, and with which version (together, a round); `None` if the comparison is complete.
+impl Round {
+    fn new(test_index: usize, side: Side) -> Self {
+        Self { test_index, side }
+    }
+
+    fn is_timed(self, comparison: &Comparison) -> bool {
+        comparison.test(self.test_index).is_timed()
+    }
+}
+
+/// Chooses which test runs next, and with which version. Returns `None` if the comparison is complete.
 /// `excluded` are rounds that were tried and left no result.
 ///
 /// Time may run out, so there are two stages. The first covers only the most valuable tests, which are at the start of
@@ -44,18 +54,23 @@ pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<
 }
 
 /// Chooses the next round to start while the `running` rounds go on. Returns `None` if no round is missing, or if the
-/// next round has to wait: the test whose times are compared never runs together with another round, which would
-/// distort its times.
+/// next round has to wait.
 pub(super) fn next_round_during(
     comparison: &Comparison,
     running: &[Round],
     excluded: &[Round],
 ) -> Option<Round> {
-    let round = next_round(comparison, &[running, excluded].concat())?;
-    let is_timed = |round: &Round| comparison.test(round.test_index).timed_rounds > 0;
+    let running_or_excluded = [running, excluded].concat();
+    let next = next_round(comparison, &running_or_excluded)?;
 
-    let may_start = running.is_empty() || !(is_timed(&round) || running.iter().any(is_timed));
-    may_start.then_some(round)
+    // The timed test runs alone, because other rounds would distort its times.
+    if next.is_timed(comparison) && !running.is_empty() {
+        return None;
+    }
+    if running.iter().any(|round| round.is_timed(comparison)) {
+        return None;
+    }
+    Some(next)
 }
 
 /// A complete comparison of the first `test_count` tests.
@@ -74,58 +89,49 @@ impl Stage<'_> {
             .or_else(|| self.next_to_compare_times())
     }
 
-    /// Chooses the next execution (round) of a test that is needed to find out whether the new version has new
-    /// problems; `None` if no such round is missing.
-    ///
-    /// Each test has to run with the new version and, if it fails there, also with the old one.
     fn next_to_find_problems(&self) -> Option<Round> {
-        for test_index in 0..self.test_count {
-            let test = self.comparison.test(test_index);
-            if !test.is_due_with(Side::New) {
-                continue;
-            }
-            let new_results = self.comparison.results(test, Side::New);
-            // A failure that is not a known bug may be chance, so it has to be confirmed.
-            let required_rounds = if new_results.has_unknown_failure() {
-                CONFIRMATION_ROUNDS
-            } else {
-                MIN_ROUNDS
-            };
+        (0..self.test_count).find_map(|test_index| self.next_to_find_problem_in(test_index))
+    }
 
-            let with_new = Round {
-                test_index,
-                side: Side::New,
-            };
-            if self.needs_another_round(with_new, required_rounds) {
-                return Some(with_new);
-            }
+    /// Chooses the next round that shows whether one test has a new problem. The test has to run with the new version
+    /// and, if it fails there, also with the old one.
+    fn next_to_find_problem_in(&self, test_index: usize) -> Option<Round> {
+        let test = self.comparison.test(test_index);
+        if !test.is_due_with(Side::New) {
+            return None;
+        }
+        let new_results = self.comparison.results(test, Side::New);
+        // A failure that is not a known bug may be chance.
+        let needs_confirmation = new_results.has_unknown_failure();
+        let required_rounds = if needs_confirmation {
+            CONFIRMATION_ROUNDS
+        } else {
+            MIN_ROUNDS
+        };
 
-            // If the old version is left to another part, that part runs only one round, which is too few to confirm an
-            // unknown failure. The upgrade test has no rounds of the old version alone, because it uses both.
-            let is_compared_here = test.is_due_with(Side::Old) || new_results.has_unknown_failure();
-            let needs_comparison =
-                new_results.has_failures() && !test.is_upgrade && is_compared_here;
-            let with_old = Round {
-                test_index,
-                side: Side::Old,
-            };
-            if needs_comparison && self.needs_another_round(with_old, required_rounds) {
-                return Some(with_old);
-            }
+        let with_new = Round::new(test_index, Side::New);
+        if self.needs_another_round(with_new, required_rounds) {
+            return Some(with_new);
+        }
+        if !new_results.has_failures() || !test.runs_with_old_version_alone() {
+            return None;
+        }
+
+        // If another part has the old version, that part runs only one round, which is too few for a confirmation.
+        let runs_old_version_here = test.is_due_with(Side::Old) || needs_confirmation;
+        let with_old = Round::new(test_index, Side::Old);
+        if runs_old_version_here && self.needs_another_round(with_old, required_rounds) {
+            return Some(with_old);
         }
         None
     }
 
-    /// Chooses the first test that has no result with the old version yet, to run it with that version. The test that
-    /// upgrades from the old version to the new one is skipped, because it cannot run with the old one alone.
+    /// Chooses the first test that has no result with the old version yet, to run it with that version.
     fn next_with_old_version(&self) -> Option<Round> {
         for test_index in 0..self.test_count {
             let test = self.comparison.test(test_index);
-            let round = Round {
-                test_index,
-                side: Side::Old,
-            };
-            if !test.is_upgrade
+            let round = Round::new(test_index, Side::Old);
+            if test.runs_with_old_version_alone()
                 && test.is_due_with(Side::Old)
                 && self.needs_another_round(round, MIN_ROUNDS)
             {
@@ -135,16 +141,13 @@ impl Stage<'_> {
         None
     }
 
-    /// Chooses the next repetition (round) of the one test whose times are compared between the two versions. The version
-    /// with fewer rounds is next, so that the two take turns. `None` once both have enough.
+    /// Chooses the next round of the timed test, or `None` once both versions have enough. The version with fewer
+    /// rounds is next, so that the two take turns.
     fn next_to_compare_times(&self) -> Option<Round> {
         let timed_test = self.comparison.tests().get(TIMED_TEST_INDEX)?;
         let required_rounds = self.timed_rounds.min(timed_test.timed_rounds);
 
-        let one_round_per_version = Side::BOTH.map(|side| Round {
-            test_index: TIMED_TEST_INDEX,
-            side,
-        });
+        let one_round_per_version = Side::BOTH.map(|side| Round::new(TIMED_TEST_INDEX, side));
         one_round_per_version
             .into_iter()
             .filter(|round| self.needs_another_round(*round, required_rounds))

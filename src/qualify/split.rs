@@ -25,28 +25,29 @@ pub(crate) fn limit_timed_rounds(tests: &mut [Test]) {
     }
 }
 
-/// Returns the tests that one part of a split comparison runs, in their original order. A long test may be given to
-/// this part with only one of the two versions. The parts are chosen to take about equally long, assuming that no test
-/// is repeated to confirm a failure.
+/// Returns the tests that one part of a split comparison runs, in their original order. The parts take about equally
+/// long, so a part may get a long test with only one of the two versions.
 pub(crate) fn select_part(tests: &[Test], part: Part) -> Vec<Test> {
-    let mut selected: Vec<(usize, Test)> = Vec::new();
-    for unit in part.select(list_units(tests, part.count), |unit| unit.duration) {
-        match selected.last_mut() {
-            // The test was split by version, but this part has got both halves.
-            Some((index, test)) if *index == unit.test_index => test.only_side = None,
-            _ => {
-                let test = tests[unit.test_index].clone();
-                selected.push((
-                    unit.test_index,
-                    Test {
-                        only_side: unit.only_side,
-                        ..test
-                    },
-                ));
-            }
-        }
+    let all_units = list_units(tests, part.count);
+    let own_units = part.select(all_units, |unit| unit.duration);
+
+    let mut selected = Vec::new();
+    for (test_index, test) in tests.iter().enumerate() {
+        let units_of_test: Vec<&Unit> = own_units
+            .iter()
+            .filter(|unit| unit.test_index == test_index)
+            .collect();
+        let only_side = match units_of_test.as_slice() {
+            [] => continue,
+            [unit] => unit.only_side,
+            _units_of_both_versions => None,
+        };
+        selected.push(Test {
+            only_side,
+            ..test.clone()
+        });
     }
-    selected.into_iter().map(|(_, test)| test).collect()
+    selected
 }
 
 /// How long these tests take on one machine, if no test is repeated to confirm a failure.
@@ -54,23 +55,21 @@ pub(crate) fn expected_time(tests: &[Test]) -> Duration {
     tests.iter().map(Test::expected_time).sum()
 }
 
-/// Divides the tests into the units of work that are distributed among `part_count` parts.
-///
-/// A test is one unit, unless it takes longer than an average part. Then it becomes one unit for each version. The
-/// upgrade test is never split, because each round uses both versions. Nor is the timed test, because its times must
-/// come from one machine.
+/// Divides the tests into the units of work that are distributed among `part_count` parts. A test is one unit, unless
+/// it takes longer than an average part. Then it becomes one unit for each version, if that is possible.
 fn list_units(tests: &[Test], part_count: usize) -> Vec<Unit> {
-    let average_part = expected_time(tests) / u32::try_from(part_count).unwrap_or(u32::MAX);
+    let time_per_part = expected_time(tests) / u32::try_from(part_count).unwrap_or(u32::MAX);
 
     let mut units = Vec::new();
     for (test_index, test) in tests.iter().enumerate() {
-        let can_be_split = !test.is_upgrade && test.timed_rounds == 0;
-        if can_be_split && test.expected_time() > average_part {
-            units.extend(Side::BOTH.map(|side| Unit {
-                test_index,
-                only_side: Some(side),
-                duration: test.round_time,
-            }));
+        if test.expected_time() > time_per_part && can_split_by_version(test) {
+            for side in Side::BOTH {
+                units.push(Unit {
+                    test_index,
+                    only_side: Some(side),
+                    duration: test.round_time,
+                });
+            }
         } else {
             units.push(Unit {
                 test_index,
@@ -80,6 +79,11 @@ fn list_units(tests: &[Test], part_count: usize) -> Vec<Unit> {
         }
     }
     units
+}
+
+/// The timed test stays whole, because its times must come from one machine.
+fn can_split_by_version(test: &Test) -> bool {
+    test.runs_with_old_version_alone() && !test.is_timed()
 }
 
 #[cfg(test)]

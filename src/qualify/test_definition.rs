@@ -36,6 +36,17 @@ impl Test {
         name.trim_end().to_owned()
     }
 
+    /// Whether the old version has rounds of its own. In the upgrade test it has not: each round starts with the old
+    /// version, upgrades to the new one, and counts for the new one.
+    pub(super) fn runs_with_old_version_alone(&self) -> bool {
+        !self.is_upgrade
+    }
+
+    /// Whether this is the test whose times are compared.
+    pub(super) fn is_timed(&self) -> bool {
+        self.timed_rounds > 0
+    }
+
     /// Whether this part of the comparison is responsible for running the test with this side's version.
     pub(super) fn is_due_with(&self, side: Side) -> bool {
         self.only_side.is_none_or(|own_side| own_side == side)
@@ -44,11 +55,8 @@ impl Test {
     /// How long all rounds of this test are expected to take in this part of the comparison, not counting repetitions
     /// that confirm a failure.
     pub(super) fn expected_time(&self) -> Duration {
-        let side_count = if self.is_upgrade || self.only_side.is_some() {
-            1
-        } else {
-            2
-        };
+        let runs_both_versions = self.runs_with_old_version_alone() && self.only_side.is_none();
+        let side_count = if runs_both_versions { 2 } else { 1 };
         let rounds_per_side = u32::try_from(self.timed_rounds.max(1)).unwrap_or(u32::MAX);
         self.round_time * side_count * rounds_per_side
     }
