@@ -19,6 +19,12 @@ pub(super) enum SkipReason {
     Contradicted,
 }
 
+impl SkipReason {
+    fn is_same_kind(&self, other: &Self) -> bool {
+        discriminant(self) == discriminant(other)
+    }
+}
+
 /// The skipped lines of one file, grouped by the kind of reason, so that a large file gives few warnings.
 #[derive(Debug, Default)]
 pub(super) struct SkippedLines {
@@ -34,13 +40,12 @@ struct Group {
 }
 
 impl SkippedLines {
-    /// Notes that a line of a ledger file was skipped. Lines whose reasons are the same enum variant form a group, for which
-    /// the user gets a single warning.
+    /// Records a skipped line. Lines with the same kind of reason form a group, for which the user gets one warning.
     pub(super) fn add(&mut self, line_number: usize, reason: SkipReason) {
         let matching_group = self
             .groups
             .iter_mut()
-            .find(|group| discriminant(&group.first_reason) == discriminant(&reason));
+            .find(|group| group.first_reason.is_same_kind(&reason));
         let Some(group) = matching_group else {
             self.groups.push(Group {
                 first_reason: reason,
@@ -62,8 +67,8 @@ impl SkippedLines {
         self.groups.is_empty()
     }
 
-    /// Describes the first line that could not be parsed, as evidence that the file is not a ledger. `None` if there is no
-    /// such line, or if the file is a ledger after all.
+    /// Describes the first line that could not be parsed, as evidence that the file is not a ledger. `None` if there is
+    /// no such line, or if the file is a ledger after all.
     pub(super) fn first_invalid_line(&self) -> Option<String> {
         let is_ledger_of_newer_joinder = self
             .groups

@@ -85,15 +85,14 @@ impl Tally {
         quantile(&self.join_times, fraction).map(human_duration)
     }
 
-    /// One line with the pass count, the upper bound of the failure rate, and the times of the joins. A round is conclusive if it passed
-    /// or failed.
+    /// Returns one line with the number of passed rounds, the upper bound of the failure rate, and the joins' times.
     fn summarize(&self) -> String {
-        let mut parts = Vec::new();
-        match self.conclusive() {
-            0 if self.inconclusive == 0 => parts.push("no round has come to its end".to_owned()),
-            0 => parts.push("all rounds were inconclusive".to_owned()),
-            conclusive => parts.push(format!("{} of {conclusive} rounds passed", self.passed)),
-        }
+        let pass_count = match self.conclusive() {
+            0 if self.inconclusive == 0 => "no round has come to its end".to_owned(),
+            0 => "all rounds were inconclusive".to_owned(),
+            conclusive => format!("{} of {conclusive} rounds passed", self.passed),
+        };
+        let mut parts = vec![pass_count];
         if self.inconclusive > 0 {
             parts.push(format!("{} inconclusive", self.inconclusive));
         }
@@ -140,33 +139,40 @@ struct RepeatedCase<'a> {
     tally: Tally,
 }
 
-/// Counts the results of each case that was executed several times (in rounds). The cases are in the order of their
-/// first rounds.
+impl<'a> RepeatedCase<'a> {
+    fn from_first_round(round: &'a Case) -> Self {
+        let mut tally = Tally::default();
+        tally.add_finished_round(round);
+        Self {
+            name: round.name_without_round(),
+            file: &round.file,
+            tally,
+        }
+    }
+
+    fn has_round(&self, round: &Case) -> bool {
+        self.name == round.name_without_round() && self.file == round.file
+    }
+}
+
+/// Counts the results of each case that has several rounds. The cases are in the order of their first rounds.
 fn tally_repeated_cases(run: &RunState) -> Vec<RepeatedCase<'_>> {
     let mut cases: Vec<RepeatedCase<'_>> = Vec::new();
     // The run lists each round as a case of its own.
     for round in run.finished_cases.iter().filter(|case| case.rounds > 1) {
-        let name = round.name_without_round();
-        let file = round.file.as_str();
-        let known_case = cases
-            .iter_mut()
-            .find(|case| case.name == name && case.file == file);
-
-        if let Some(case) = known_case {
-            case.tally.add_finished_round(round);
-        } else {
-            let mut tally = Tally::default();
-            tally.add_finished_round(round);
-            cases.push(RepeatedCase { name, file, tally });
+        match cases.iter_mut().find(|case| case.has_round(round)) {
+            Some(case) => case.tally.add_finished_round(round),
+            None => cases.push(RepeatedCase::from_first_round(round)),
         }
     }
     cases
 }
 
-/// The highest failure rate that is plausible after `failures` in `rounds`, with 95 % confidence (the one-sided Clopper-Pearson bound).
+/// The highest failure rate that is plausible after `failures` in `rounds`, with 95 % confidence (the one-sided
+/// Clopper-Pearson bound).
 ///
-/// It is the rate at which so few failures would be seen in only 5 % of all series, and is found by bisection. Without failures, 300
-/// rounds give 1 %.
+/// It is the rate at which so few failures would be seen in only 5 % of all series, and is found by bisection. Without
+/// failures, 300 rounds give 1 %.
 fn failure_rate_bound(rounds: usize, failures: usize) -> f64 {
     if failures >= rounds {
         return 1.0;
@@ -217,7 +223,8 @@ pub(crate) fn count_as_f64(number: usize) -> f64 {
     f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
-/// The smallest of the durations that at least this `fraction` of them do not exceed (the nearest-rank quantile); `None` for an empty list.
+/// The smallest of the durations that at least this `fraction` of them do not exceed (the nearest-rank quantile);
+/// `None` for an empty list.
 pub(crate) fn quantile(durations: &[Duration], fraction: f64) -> Option<Duration> {
     let mut sorted = durations.to_vec();
     sorted.sort();

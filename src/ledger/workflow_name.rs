@@ -18,7 +18,8 @@ pub(crate) fn short_name(file: &Path) -> String {
     parts.join("/")
 }
 
-/// The path without its extension. It is relative if the file is below the current folder, so that it is the same in each checkout.
+/// The path without its extension. It is relative if the file is below the current folder, so that it is the same in
+/// each checkout.
 pub(super) fn path_name(file: &Path) -> String {
     let path = absolute(file).unwrap_or_else(|_| file.to_owned());
     let current_dir = absolute(".").unwrap_or_default();
@@ -47,13 +48,20 @@ pub(super) fn ambiguous_names(workflows: Vec<WorkflowOfRound<'_>>) -> BTreeSet<S
 
     let mut ambiguous = BTreeSet::new();
     for (name, uses) in uses_by_name {
-        let paths = uses.iter().map(|workflow| workflow.path_name).collect();
-        // Different runs may reach one file by different paths, but a single run cannot.
-        if has_run_with_several_paths(&uses) || !may_be_one_file(&paths) {
+        if are_several_files(&uses) {
             ambiguous.insert(name.to_owned());
         }
     }
     ambiguous
+}
+
+/// Different runs may reach one file by different paths, but a single run cannot.
+fn are_several_files(workflows: &[WorkflowOfRound<'_>]) -> bool {
+    let paths = workflows
+        .iter()
+        .map(|workflow| workflow.path_name)
+        .collect();
+    has_run_with_several_paths(workflows) || !may_be_one_file(&paths)
 }
 
 /// Whether two of these workflows belong to the same run, but have different paths.
@@ -68,8 +76,9 @@ fn has_run_with_several_paths(workflows: &[WorkflowOfRound<'_>]) -> bool {
     paths_by_run.values().any(|paths| paths.len() > 1)
 }
 
-/// Whether these paths could all be the same file, seen from different current folders, as `workflows/join/parallel` and
-/// `../join/parallel` could. That is assumed if the longest path ends with each of the others, apart from leading `../`.
+/// Whether these paths could all be the same file, seen from different current folders, as `workflows/join/parallel`
+/// and `../join/parallel` could. That is assumed if the longest path ends with each of the others, apart from leading
+/// `../`.
 fn may_be_one_file(paths: &BTreeSet<&str>) -> bool {
     let Some(longest) = paths.iter().max_by_key(|path| path.len()) else {
         return true;

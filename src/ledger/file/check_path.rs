@@ -32,22 +32,18 @@ impl CheckPath {
         }
     }
 
-    /// The `CHECK` of a path of the form `TASK / CHECK`; `None` if the path only names a task.
-    ///
-    /// A task's name may contain the separator too, so the check is what follows the last one. The exception is the check of
-    /// a known bug, which ends with the user's text: it is recognized by its beginning, and may contain separators itself.
+    /// Returns the `CHECK` of a path of the form `TASK / CHECK`, or `None` if the path only names a task.
     pub(crate) fn check_id(&self) -> Option<CheckId> {
+        // A task's name may contain the separator too, so the check is what follows the last one.
         let (_task, mut rest) = self.0.split_once(SEPARATOR)?;
-        loop {
-            let check = CheckId::parse(rest);
-            if matches!(check, CheckId::KnownBad { .. }) {
-                return Some(check);
+        while let Some((_part_of_task, after_separator)) = rest.split_once(SEPARATOR) {
+            // Only the check of a known bug can itself contain the separator, because it ends with the user's text.
+            if let known_bug @ CheckId::KnownBad { .. } = CheckId::parse(rest) {
+                return Some(known_bug);
             }
-            match rest.split_once(SEPARATOR) {
-                Some((_part_of_task, after_separator)) => rest = after_separator,
-                None => return Some(check),
-            }
+            rest = after_separator;
         }
+        Some(CheckId::parse(rest))
     }
 }
 

@@ -1,4 +1,5 @@
-//! Ledger files: runs append a JSON line for each round of a case, and `joinder report --rounds` merges them into a table.
+//! Ledger files: runs append a JSON line for each round of a case, and `joinder report --rounds` merges them into a
+//! table.
 //!
 //! A ledger may come from other versions of joinder and may be merged by hand, so its lines are not trusted.
 

@@ -29,7 +29,7 @@ pub(crate) struct LedgerContents {
     pub(crate) is_incomplete: bool,
 }
 
-/// Reads the rounds of all ledger files, with secrets masked. Lines that are no valid rounds, or copies of other lines, are skipped with
+/// Reads the rounds of all ledger files, with secrets masked. Invalid lines and copies of other lines are skipped with
 /// a warning. Only a file that cannot be read is an error.
 pub(crate) fn read_ledgers(paths: &[PathBuf]) -> io::Result<LedgerContents> {
     let mut reader = LedgerReader::default();
@@ -72,6 +72,20 @@ impl From<&LedgerEntry> for RoundIdentity {
     }
 }
 
+/// What is known about the file that is being read.
+#[derive(Default)]
+struct FileScan {
+    line_number: usize,
+    has_round: bool,
+    skipped: SkippedLines,
+}
+
+impl FileScan {
+    fn skip_current_line(&mut self, reason: SkipReason) {
+        self.skipped.add(self.line_number, reason);
+    }
+}
+
 #[derive(Default)]
 struct LedgerReader {
     contents: LedgerContents,
@@ -79,41 +93,45 @@ struct LedgerReader {
 }
 
 impl LedgerReader {
-    /// Adds the rounds of one ledger file, and warnings about the lines that are skipped. A line normally is one round, but in a
-    /// damaged file it can hold several.
+    /// Adds the rounds of one ledger file, and warnings about the lines that are skipped.
     fn read_file(&mut self, path: &Path) -> io::Result<()> {
         let mut file = input::open(path)?;
-        let mut skipped = SkippedLines::default();
-        let mut line_number = 0;
-        let mut has_round = false;
-
+        let mut scan = FileScan::default();
         while let Some(line) = read_line(&mut file)? {
-            line_number += 1;
+            scan.line_number += 1;
+            // A line normally is one round, but in a damaged file it can hold several.
             for part in split_at_rounds(&line.bytes) {
-                match parse_round(part, line.is_complete) {
-                    Ok(round) => {
-                        has_round = true;
-                        if let Err(reason) = self.add_round(round) {
-                            skipped.add(line_number, reason);
-                        }
-                    }
-                    Err(reason) => {
-                        self.contents.is_incomplete = true;
-                        skipped.add(line_number, reason);
-                    }
-                }
+                let parsed = parse_round(part, line.is_complete);
+                self.add_or_skip(parsed, &mut scan);
             }
         }
 
-        if has_round {
-            self.contents.warnings.extend(skipped.warnings(path));
+        if scan.has_round {
+            self.contents.warnings.extend(scan.skipped.warnings(path));
         } else {
-            self.warn_of_file_without_rounds(path, &skipped);
+            self.warn_of_file_without_rounds(path, &scan.skipped);
         }
         Ok(())
     }
 
-    /// Adds a round. If the same round has been read before, the two are merged instead, and the error says why this line is not counted.
+    fn add_or_skip(&mut self, parsed: Result<LedgerEntry, SkipReason>, scan: &mut FileScan) {
+        match parsed {
+            Ok(round) => {
+                scan.has_round = true;
+                if let Err(reason) = self.add_round(round) {
+                    scan.skip_current_line(reason);
+                }
+            }
+            Err(reason) => {
+                // What cannot be read may have been a failure.
+                self.contents.is_incomplete = true;
+                scan.skip_current_line(reason);
+            }
+        }
+    }
+
+    /// Adds a round. If the same round has been read before, the two are merged instead, and the error says why this
+    /// line is not counted.
     fn add_round(&mut self, round: LedgerEntry) -> Result<(), SkipReason> {
         let identity = RoundIdentity::from(&round);
         if let Some(&index) = self.entry_indexes.get(&identity) {
@@ -126,8 +144,8 @@ impl LedgerReader {
         Ok(())
     }
 
-    /// Adds the warning for a file in which no line is a round: it is empty, it is no ledger at all, or its lines were skipped for other
-    /// reasons, such as a newer format.
+    /// Adds the warning for a file without any round: it is empty, it is not a ledger, or its lines were skipped for
+    /// another reason, such as a newer format.
     fn warn_of_file_without_rounds(&mut self, path: &Path, skipped: &SkippedLines) {
         let name = path.display();
         let warnings = &mut self.contents.warnings;
@@ -146,12 +164,13 @@ impl LedgerReader {
 }
 
 /// Handles a second ledger line (`copy`) for a round that is already `counted`. If the two disagree, the worse outcome
-/// wins, so that the order of the ledgers cannot hide a failure. Returns why the copy is not counted as a further round.
+/// wins, so that the order of the ledgers cannot hide a failure. Returns why the copy is not counted as a further
+/// round.
 fn merge_copy(counted: &mut LedgerEntry, copy: LedgerEntry) -> SkipReason {
-    if counted.outcome == copy.outcome
+    let has_same_result = counted.outcome == copy.outcome
         && counted.reasons == copy.reasons
-        && counted.known_failures == copy.known_failures
-    {
+        && counted.known_failures == copy.known_failures;
+    if has_same_result {
         return SkipReason::Repeated;
     }
 
@@ -190,7 +209,8 @@ fn refuse_folder(path: &Path) -> io::Result<()> {
 
 /// Masks the secrets in a line of a ledger, which old versions of joinder have stored in clear text.
 fn mask_secrets(round: &mut LedgerEntry) {
-    // `case` lists variables as `NAME=VALUE`. If a name sounds secret, its value has to be masked in all other fields too.
+    // `case` lists variables as `NAME=VALUE`. If a name sounds secret, its value has to be masked in all other fields
+    // too.
     for variable in round.case.split(' ') {
         if let Some((name, value)) = variable.split_once('=') {
             secret::remember_variable(name, value);
@@ -231,7 +251,8 @@ fn first_part_length(bytes: &[u8]) -> usize {
         return objects.byte_offset();
     }
 
-    // The damage reaches up to the next round. Offset 0 is skipped, because the damaged text may begin like a round too.
+    // The damage reaches up to the next round. Offset 0 is skipped, because the damaged text may begin like a round
+    // too.
     let next_round = (1..bytes.len()).find(|&offset| bytes[offset..].starts_with(ROUND_START));
     next_round.unwrap_or(bytes.len())
 }
@@ -243,18 +264,8 @@ fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, Skip
         return Err(SkipReason::NewerFormat);
     }
 
-    let mut round: LedgerEntry = match serde_json::from_slice(bytes) {
-        Ok(round) => round,
-        Err(error) => {
-            // A data error is about wrong keys or values. An interrupted write only breaks the syntax.
-            let was_write_interrupted = !is_line_complete && !error.is_data();
-            if was_write_interrupted {
-                return Err(SkipReason::Incomplete);
-            }
-            let cause = describe_error(bytes, &error);
-            return Err(SkipReason::Invalid { cause });
-        }
-    };
+    let mut round: LedgerEntry = serde_json::from_slice(bytes)
+        .map_err(|error| explain_parse_error(bytes, &error, is_line_complete))?;
 
     // Failures are listed by their reasons, so each needs one.
     if round.outcome == RoundOutcome::Failed && round.reasons.is_empty() {
@@ -266,10 +277,27 @@ fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, Skip
     Ok(round)
 }
 
+fn explain_parse_error(
+    bytes: &[u8],
+    error: &serde_json::Error,
+    is_line_complete: bool,
+) -> SkipReason {
+    // A data error is about wrong keys or values. An interrupted write only breaks the syntax.
+    let was_write_interrupted = !is_line_complete && !error.is_data();
+    if was_write_interrupted {
+        return SkipReason::Incomplete;
+    }
+    let cause = describe_error(bytes, error);
+    SkipReason::Invalid { cause }
+}
+
 /// Whether this JSON is a round in a format that only a newer joinder can read.
 fn has_newer_format(bytes: &[u8]) -> bool {
-    serde_json::from_slice::<FormatOnly>(bytes)
-        .is_ok_and(|line| line.format > LEDGER_FORMAT && line.seq.is_none())
+    let Ok(line) = serde_json::from_slice::<FormatOnly>(bytes) else {
+        return false;
+    };
+    let is_event = line.seq.is_some();
+    line.format > LEDGER_FORMAT && !is_event
 }
 
 /// The part of a round that every format has.

@@ -105,8 +105,8 @@ pub(super) struct RowKey {
 }
 
 impl LedgerEntry {
-    /// Describes one execution (round) of a case that has just ended, as a line for the ledger. `None` if the round does not
-    /// count: a signal has stopped it, or the start of its run is unknown.
+    /// Describes one execution (round) of a case that has just ended, as a line for the ledger. `None` if the round
+    /// does not count: a signal has stopped it, or the start of its run is unknown.
     pub(super) fn from_case(run: &RunState, case: &Case) -> Option<Self> {
         let outcome = RoundOutcome::from_case(case)?;
         let run_info = run.info.as_ref()?;
@@ -182,8 +182,8 @@ impl LedgerEntry {
         }
     }
 
-    /// Names what the user has replaced with their own in this round: programs or configurations, the node image, and the
-    /// image of an upgrade. Only an image that the user has built has a custom id.
+    /// Names what the user has replaced with their own in this round: programs or configurations, the node image, and
+    /// the image of an upgrade. Only an image that the user has built has a custom id.
     fn replaced_parts(&self) -> Vec<String> {
         let mut parts = self.customizations.clone();
         if let Some(id) = &self.custom_image_id {
@@ -201,9 +201,10 @@ impl LedgerEntry {
 impl Reason {
     /// A reason as the ledger stores it: on one line, and without the cluster's name, which can differ between runs.
     fn new(case: &Case, check: &CheckPath, actual: &str) -> Self {
+        let check = case.strip_cluster_name(check.as_str());
         let one_line = case.strip_cluster_name(actual).replace('\n', " ");
         Self {
-            check: CheckPath::from(case.strip_cluster_name(check.as_str()).as_str()),
+            check: CheckPath::from(check.as_str()),
             actual: shorten_middle(&one_line, MAX_REASON_CHARS),
         }
     }
@@ -272,8 +273,7 @@ fn explain_outcome(case: &Case, outcome: RoundOutcome) -> Vec<Reason> {
     }
 }
 
-/// Lists everything in a case that has got this verdict: first the steps, then the expectations that the workflow has
-/// after its tasks, then the invariants, which must hold in every run.
+/// Lists everything in a case that has got this verdict: first the steps, then the expectations, then the invariants.
 pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     let mut reasons = Vec::new();
     if verdict == Verdict::Fail {
@@ -291,7 +291,7 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     reasons
 }
 
-/// One reason for each failed task whose step, the action that it carries out, has ended with an error.
+/// Returns one reason for each failed task whose step has ended with an error.
 fn failed_step_reasons(case: &Case) -> Vec<Reason> {
     let mut reasons = Vec::new();
     for task in &case.tasks {
@@ -325,14 +325,14 @@ fn expectation_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
 /// The variables of a case, from its workflow's matrix and from the command line, as in `order=serial n=3`. Those that
 /// hold the version of Kubernetes or etcd are left out, since a ledger stores the versions in separate fields.
 fn describe_variables(case: &Case) -> String {
-    let pairs: Vec<String> = case
-        .matrix_values
-        .iter()
-        .chain(&case.vars)
-        .filter(|(_, value)| *value != case.kubernetes && *value != case.etcd)
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect();
-    pairs.join(" ")
+    let mut assignments = Vec::new();
+    for (name, value) in case.matrix_values.iter().chain(&case.vars) {
+        let is_version = *value == case.kubernetes || *value == case.etcd;
+        if !is_version {
+            assignments.push(format!("{name}={value}"));
+        }
+    }
+    assignments.join(" ")
 }
 
 /// The case's number in its run, if one of its matrix values has a masked secret. Cases that differ only in a secret

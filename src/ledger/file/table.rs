@@ -42,20 +42,10 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
     })
 }
 
-/// Keeps the rounds of different workflow files from being counted together. A ledger names a workflow by a short name,
-/// such as `join/parallel`. Where several files have the same one, this replaces it with each file's path.
+/// Replaces a workflow's short name, such as `join/parallel`, with the path of its file if several files have that
+/// short name. Otherwise the rounds of those files would be counted together.
 fn disambiguate_workflows(rounds: &mut [LedgerEntry]) {
-    let mut workflows = Vec::new();
-    for round in rounds.iter() {
-        // Old ledgers have no paths.
-        if let Some(file) = &round.file {
-            workflows.push(WorkflowOfRound {
-                run: &round.run_id,
-                short_name: &round.workflow,
-                path_name: file,
-            });
-        }
-    }
+    let workflows = rounds.iter().filter_map(workflow_of_round).collect();
     let ambiguous = ambiguous_names(workflows);
 
     for round in rounds {
@@ -65,6 +55,15 @@ fn disambiguate_workflows(rounds: &mut [LedgerEntry]) {
             round.workflow.clone_from(file);
         }
     }
+}
+
+/// Returns `None` for a round from an old ledger, which has no paths.
+fn workflow_of_round(round: &LedgerEntry) -> Option<WorkflowOfRound<'_>> {
+    Some(WorkflowOfRound {
+        run: &round.run_id,
+        short_name: &round.workflow,
+        path_name: round.file.as_ref()?,
+    })
 }
 
 /// A list below the table.
@@ -107,7 +106,8 @@ struct SimilarRounds<'a> {
     count: usize,
 }
 
-/// A Markdown table with a row for each case and version, followed by lists of the failures, known bugs and inconclusive rounds.
+/// A Markdown table with a row for each case and version, followed by lists of the failures, known bugs and
+/// inconclusive rounds.
 fn format_table(rounds: &[LedgerEntry]) -> String {
     let mut rows: BTreeMap<RowKey, Vec<&LedgerEntry>> = BTreeMap::new();
     for round in rounds {
@@ -149,7 +149,8 @@ fn or_dash(cell: Option<String>) -> String {
     cell.unwrap_or_else(|| "–".into())
 }
 
-/// One of the lists below the table, with its title. It has an item for each group of similar rounds, and is empty without such rounds.
+/// One of the lists below the table, with its title. It has an item for each group of similar rounds, and is empty
+/// without such rounds.
 fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&LedgerEntry>>) -> String {
     let mut items = String::new();
     for (key, rounds) in rows {
@@ -165,28 +166,26 @@ fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&LedgerEntry>>) 
     }
 }
 
-/// Groups the rounds that belong in a section by which checks their reasons name, so that a repeated failure is listed once.
+/// Groups the rounds of a section by the checks that their reasons name, so that a repeated failure is listed once.
 fn group_by_checks<'a>(section: Section, rounds: &[&'a LedgerEntry]) -> Vec<SimilarRounds<'a>> {
-    let mut groups: BTreeMap<Vec<&str>, SimilarRounds<'a>> = BTreeMap::new();
+    let mut groups = BTreeMap::new();
     for &round in rounds {
-        if section.includes(round) {
-            let checks = section
-                .reasons(round)
-                .iter()
-                .map(|reason| reason.check.as_str())
-                .collect();
-            let group = groups.entry(checks).or_insert(SimilarRounds {
-                first: round,
-                count: 0,
-            });
-            group.count += 1;
+        if !section.includes(round) {
+            continue;
         }
+        let reasons = section.reasons(round);
+        let checks: Vec<&str> = reasons.iter().map(|reason| reason.check.as_str()).collect();
+        let empty_group = SimilarRounds {
+            first: round,
+            count: 0,
+        };
+        groups.entry(checks).or_insert(empty_group).count += 1;
     }
     groups.into_values().collect()
 }
 
-/// One item of a list below the table: the case and its versions, how many rounds had the same result, and the reasons of the first of
-/// them with what is needed to find it again.
+/// Formats one item of a list below the table: the case and its versions, the number of similar rounds, and the
+/// reasons, run and seed of the first of them.
 fn format_item(section: Section, key: &RowKey, group: &SimilarRounds<'_>) -> String {
     let example = group.first;
     let reasons: Vec<String> = section

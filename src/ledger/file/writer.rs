@@ -22,7 +22,8 @@ pub(crate) struct LedgerWriter {
 }
 
 impl LedgerWriter {
-    /// Opens a ledger to append rounds to it, and creates it if it is missing. An existing file that appending would damage is refused.
+    /// Opens a ledger to append rounds to it, and creates it if it is missing. An existing file that appending would
+    /// damage is refused.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         if path == Path::new("-") {
             return Err(io::Error::other(
@@ -89,7 +90,7 @@ impl LedgerWriter {
         bytes.extend(line.as_bytes());
         bytes.push(b'\n');
 
-        // one write, so that parallel runs do not mix their lines, and a killed run leaves a complete line or none
+        // With a single write, parallel runs do not mix their lines, and a killed run leaves no partial line.
         self.file.write_all(&bytes)
     }
 
@@ -106,8 +107,8 @@ impl LedgerWriter {
     }
 }
 
-/// Guesses from its beginning whether a file is a ledger, so that no other file is appended to by mistake. Each line of a
-/// ledger is a JSON object whose first key is `format`.
+/// Guesses from its beginning whether a file is a ledger, so that no other file is appended to by mistake. Each line of
+/// a ledger is a JSON object whose first key is `format`.
 fn may_be_ledger(path: &Path) -> io::Result<bool> {
     let mut bytes = Vec::new();
     input::open(path)?
