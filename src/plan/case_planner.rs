@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
@@ -12,6 +12,7 @@ use super::cluster_planner::{
 use super::{
     Language, Plan, Step, Task, client_load, cluster_checks, etcd_only, known_bad, task_checker,
 };
+use crate::cluster::Topology;
 use crate::expect::KnownBad;
 use crate::image::version::VersionRequest;
 use crate::invariant::Invariants;
@@ -84,8 +85,7 @@ pub(super) enum NoPlan {
     TasksUnchecked,
 }
 
-/// Makes the plan of one case from its YAML tree, in which templates are already evaluated. It decodes the tree, and checks first the
-/// cluster and then the tasks.
+/// Makes the plan of one case from its YAML tree, in which templates are already evaluated.
 ///
 /// All errors are added to `problems`. There can be some even if a plan is returned.
 pub(super) fn plan_case(
@@ -97,19 +97,12 @@ pub(super) fn plan_case(
     let mut workflow = decoded.value.ok_or(NoPlan::Unreadable)?;
     let mut findings = Findings::new(root, problems);
 
-    let has_kubernetes = workflow.cluster.etcd.members.is_none();
-    // Nodes get disks of their own if a fault needs them, even if the workflow does not ask for that.
-    if has_kubernetes && workflow.tasks.iter().any(Task::needs_disks) {
-        workflow.cluster.disks = true;
-    }
+    add_disks_for_faults(&mut workflow);
 
     let cluster = plan_and_check_cluster(&workflow.cluster, &inputs.cluster, &mut findings);
-    cluster_checks::check_settings(&workflow.cluster, &mut findings);
-    check_violated_are_judged(&workflow.invariants, &mut findings);
-    etcd_only::check_ignored_settings(&workflow.cluster, &mut findings);
-    client_load::check_load(&workflow.load, &mut findings);
+    check_settings(&workflow, &mut findings);
 
-    // If an error has caused a part of the file to be dropped, checking the tasks against each other would give false errors.
+    // If an error has removed a part of the file, checking the tasks against each other would give false errors.
     if !inputs.is_tree_complete || !decoded.is_complete {
         return Err(NoPlan::TasksUnchecked);
     }
@@ -121,21 +114,12 @@ pub(super) fn plan_case(
     if topology.spec.fast {
         workflow.load.lower_default_rate();
     }
-    cluster_checks::check_selected_nodes(
-        &workflow.cluster,
-        &topology,
-        &workflow.tasks,
-        &mut findings,
-    );
-    known_bad::check_entries(&workflow.known_bad, &workflow.tasks, &mut findings);
-    task_checker::check_tasks(
-        &workflow.tasks,
-        &topology,
-        &topology.spec,
-        &workflow.load,
-        &mut findings,
-    );
+    check_tasks_and_selectors(&workflow, &topology, &mut findings);
 
+    let line_warnings = match &config {
+        Some(report) => report.warnings.clone(),
+        None => Vec::new(),
+    };
     let plan = Plan {
         workflow: standalone_workflow(root, &workflow.cluster, &topology.spec),
         language: Language::V2,
@@ -150,15 +134,39 @@ pub(super) fn plan_case(
         known_bad: workflow.known_bad,
         invariants: workflow.invariants,
         tasks: workflow.tasks,
-        line_warnings: config
-            .iter()
-            .flat_map(|report| report.warnings.clone())
-            .collect(),
+        line_warnings,
         changes_by_flags: inputs.cluster.options.cluster.describe(),
         config,
     };
     check_supported_by_kubernetes(&plan, &mut findings);
     Ok(plan)
+}
+
+/// Gives the nodes disks of their own if a fault needs them, even if the workflow does not ask for that.
+fn add_disks_for_faults(workflow: &mut Workflow) {
+    let has_kubernetes = workflow.cluster.etcd.members.is_none();
+    if has_kubernetes && workflow.tasks.iter().any(Task::needs_disks) {
+        workflow.cluster.disks = true;
+    }
+}
+
+/// Checks the sections `cluster`, `invariants` and `load`, as far as that needs neither the tasks nor the nodes.
+fn check_settings(workflow: &Workflow, findings: &mut Findings<'_>) {
+    cluster_checks::check_settings(&workflow.cluster, findings);
+    check_violated_are_judged(&workflow.invariants, findings);
+    etcd_only::check_ignored_settings(&workflow.cluster, findings);
+    client_load::check_load(&workflow.load, findings);
+}
+
+fn check_tasks_and_selectors(
+    workflow: &Workflow,
+    topology: &Topology,
+    findings: &mut Findings<'_>,
+) {
+    let tasks = &workflow.tasks;
+    cluster_checks::check_selected_nodes(&workflow.cluster, topology, tasks, findings);
+    known_bad::check_entries(&workflow.known_bad, tasks, findings);
+    task_checker::check_tasks(tasks, topology, &topology.spec, &workflow.load, findings);
 }
 
 /// Converts the case's YAML tree into a workflow that runs without any flags or other files. `vars` and `env` are
@@ -184,10 +192,13 @@ fn standalone_workflow(root: &YamlNode, written: &ClusterSpec, planned: &Cluster
 fn without_nulls(value: Value) -> Value {
     match value {
         Value::Object(entries) => {
-            let set_entries = entries.into_iter().filter(|(_, value)| !value.is_null());
-            set_entries
-                .map(|(key, value)| (key, without_nulls(value)))
-                .collect()
+            let mut kept = Map::new();
+            for (key, value) in entries {
+                if !value.is_null() {
+                    kept.insert(key, without_nulls(value));
+                }
+            }
+            Value::Object(kept)
         }
         Value::Array(items) => items.into_iter().map(without_nulls).collect(),
         scalar => scalar,
@@ -209,7 +220,8 @@ fn check_violated_are_judged(invariants: &Invariants, findings: &mut Findings<'_
     }
 }
 
-/// Gives all tasks of a workflow their indexes. Reports a workflow without tasks, and names of tasks that are invalid or repeated.
+/// Gives all tasks of a workflow their indexes. Reports a workflow without tasks, and names of tasks that are invalid
+/// or repeated.
 fn number_all_tasks(tasks: &mut [Task], findings: &mut Findings<'_>) {
     let tasks_path = KeyPath::default().key("tasks");
     if tasks.is_empty() {
@@ -228,7 +240,8 @@ struct TaskNumbering {
 }
 
 impl TaskNumbering {
-    /// Gives each task of a list the next index, and checks its name. The tasks of a group are numbered right after the group.
+    /// Gives each task of a list the next index, and checks its name. The tasks of a group are numbered right after the
+    /// group.
     fn number_tasks(
         &mut self,
         tasks: &mut [Task],
@@ -247,8 +260,8 @@ impl TaskNumbering {
         }
     }
 
-    /// Checks that a task's name is printable and unique, and remembers it. If a task from an imported file repeats a name, that is no
-    /// error: the name is changed to one such as `join (2)`.
+    /// Checks that a task's name is printable and unique, and remembers it. If a task from an imported file repeats a
+    /// name, that is no error: the name is changed to one such as `join (2)`.
     fn register_name(
         &mut self,
         name: &mut String,
@@ -281,9 +294,9 @@ impl TaskNumbering {
         self.used_names.insert(name.clone());
     }
 
-    /// Returns the first of `NAME (2)`, `NAME (3)`, … that no task has yet. The search continues where the previous one for this name
-    /// has ended; the name without a number counts as the first.
+    /// Returns the first of `NAME (2)`, `NAME (3)`, … that no task has yet.
     fn next_free_name(&mut self, name: &str) -> String {
+        // The name without a number counts as number 1.
         let suffix = self.last_suffixes.entry(name.to_owned()).or_insert(1);
         loop {
             *suffix += 1;
@@ -295,13 +308,18 @@ impl TaskNumbering {
     }
 }
 
-/// If the file names a version of Kubernetes, checks that the oldest release that fits it can carry out the plan. The version of etcd is
-/// not known before the image is.
+/// If the file names a version of Kubernetes, checks that the oldest release that fits it can carry out the plan.
 fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
-    if let Some(version) = &plan.cluster.kubernetes
-        && let Ok(request) = VersionRequest::parse(version)
-        && let Err(error) = plan.check_supported_by(&request.oldest_release(), None)
-    {
+    let Some(version) = &plan.cluster.kubernetes else {
+        return;
+    };
+    let Ok(request) = VersionRequest::parse(version) else {
+        return;
+    };
+
+    // The version of etcd is not known before the image is.
+    let etcd = None;
+    if let Err(error) = plan.check_supported_by(&request.oldest_release(), etcd) {
         let path = KeyPath::default().key("cluster").key("kubernetes");
         findings.report(&path, error.to_string());
     }

@@ -31,15 +31,19 @@ pub(super) fn check_load(load: &Load, findings: &mut Findings<'_>) {
 
     check_value_size(load, &path.key("valueSize"), findings);
 
-    if let Some(preload) = load.preload
-        && !PRELOAD_SIZES.contains(&preload)
-    {
+    if let Some(preload) = load.preload {
+        check_preload(preload, &path.key("preload"), findings);
+    }
+}
+
+fn check_preload(preload: Size, path: &KeyPath, findings: &mut Findings<'_>) {
+    if !PRELOAD_SIZES.contains(&preload) {
         let message = format!(
             "{preload} is not between {} and {}",
             PRELOAD_SIZES.start(),
             PRELOAD_SIZES.end()
         );
-        findings.report(&path.key("preload"), message);
+        findings.report(path, message);
     }
 }
 
@@ -59,7 +63,8 @@ fn check_has_no_settings(load: &Load, path: &KeyPath, findings: &mut Findings<'_
     }
 }
 
-/// Checks the size of the values that joinder's clients write: by itself, and that at their rate they do not fill etcd's quota.
+/// Checks the size of the values that joinder's clients write: by itself, and that at their rate they do not fill
+/// etcd's quota.
 fn check_value_size(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
     let value_size = load.effective_value_size();
     if !VALUE_SIZES.contains(&value_size) {
@@ -72,7 +77,8 @@ fn check_value_size(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
         return;
     }
 
-    let bytes_per_second = Size(value_size.0.saturating_mul(load.write_rate().into()));
+    let Size(bytes_per_write) = value_size;
+    let bytes_per_second = Size(bytes_per_write.saturating_mul(load.write_rate().into()));
     if bytes_per_second > MAX_BYTES_PER_SECOND {
         let message = format!(
             "each writer would write {bytes_per_second} per second, and etcd's store holds only 2GiB"

@@ -1,12 +1,12 @@
 //! Mistakes in a workflow's `cluster` that its types do not rule out.
 
-use super::{Step, Task};
+use super::Task;
 use crate::cluster::{EmptySelection, NetworkOptions, Topology, check_selector};
 use crate::config_file;
 use crate::image::ImageError;
 use crate::image::version::{Version, VersionRequest};
 use crate::kubeadm::overrides::{INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides};
-use crate::workflow::{ClusterSpec, Findings, KeyPath, NodeSettings};
+use crate::workflow::{ClusterSpec, Findings, KeyPath, NodeSettings, OrderedMap, Scalar, Selector};
 
 /// Linux's `HOST_NAME_MAX`, less the zero at the end.
 const MAX_HOSTNAME_LENGTH: usize = 63;
@@ -16,7 +16,8 @@ const TEMPORARY_FOLDERS: [&str; 2] = ["/run/", "/tmp/"];
 /// Reports the mistakes in a workflow's `cluster` section that can be found without planning its nodes.
 pub(super) fn check_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     let path = KeyPath::default().key("cluster");
-    check_versions_and_documents(spec, &path, findings);
+    check_versions(spec, &path, findings);
+    check_cluster_documents(spec, &path, findings);
     check_endpoint(spec, &path, findings);
 
     for (index, settings) in spec.nodes.iter().enumerate() {
@@ -30,42 +31,34 @@ pub(super) fn check_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
 }
 
 /// Checks the selector of each entry of `cluster.nodes`. It must not depend on etcd's state, as `leader` does, and it
-/// must select a node of the cluster. The second check is skipped if a task can add nodes later.
+/// must select a node of the cluster, unless a task can add nodes later.
 pub(super) fn check_selected_nodes(
     spec: &ClusterSpec,
     topology: &Topology,
     tasks: &[Task],
     findings: &mut Findings<'_>,
 ) {
-    let mut all_tasks = tasks.iter().flat_map(Task::with_group_tasks);
-    let adds_nodes = all_tasks.any(|task| matches!(task.step, Step::Scale(_) | Step::Replace(_)));
+    let can_add_nodes = tasks.iter().any(Task::can_add_nodes);
+    let list_path = KeyPath::default().key("cluster").key("nodes");
 
     for (index, settings) in spec.nodes.iter().enumerate() {
-        let path = KeyPath::default()
-            .key("cluster")
-            .key("nodes")
-            .index(index)
-            .key("nodes");
-        if let Some(term) = settings.nodes.0.iter().find(|term| term.depends_on_etcd()) {
+        let path = list_path.index(index).key("nodes");
+        let selector = &settings.nodes;
+        let Selector(terms) = selector;
+        if let Some(term) = terms.iter().find(|term| term.depends_on_etcd()) {
             findings.report_with_help(
                 &path,
                 format!("`{term}` is not known when nodes are created"),
                 "name a node, such as `cp2`",
             );
-        } else if !adds_nodes {
-            check_selector(
-                &settings.nodes,
-                topology,
-                EmptySelection::Never,
-                &path,
-                findings,
-            );
+        } else if !can_add_nodes {
+            check_selector(selector, topology, EmptySelection::Never, &path, findings);
         }
     }
 }
 
-/// Checks that the versions of Kubernetes and etcd, and the kubeadm documents in the workflow, can be parsed.
-fn check_versions_and_documents(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) {
+/// Checks that the versions of Kubernetes and etcd can be parsed.
+fn check_versions(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) {
     if let Some(version) = &spec.kubernetes
         && let Err(error) = VersionRequest::parse(version)
     {
@@ -76,7 +69,9 @@ fn check_versions_and_documents(spec: &ClusterSpec, path: &KeyPath, findings: &m
     {
         report_invalid_version(&error, &path.key("etcd").key("version"), findings);
     }
+}
 
+fn check_cluster_documents(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) {
     // `kubeadm` holds either YAML documents or the path of a file. A file is checked when it is read.
     let documents = spec
         .kubeadm
@@ -147,11 +142,9 @@ fn check_hostname(settings: &NodeSettings, path: &KeyPath, findings: &mut Findin
 }
 
 fn check_env(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
-    for (name, _) in &settings.env.0 {
-        let has_valid_characters = name
-            .chars()
-            .all(|character| character.is_ascii_alphanumeric() || character == '_');
-        if name.is_empty() || !has_valid_characters {
+    let OrderedMap(variables) = &settings.env;
+    for (name, _value) in variables {
+        if !is_variable_name(name) {
             findings.report_with_help(
                 &path.key("env"),
                 format!("{name:?} cannot be the name of a variable"),
@@ -161,30 +154,33 @@ fn check_env(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_
     }
 }
 
+fn is_variable_name(name: &str) -> bool {
+    !name.is_empty()
+        && name
+            .chars()
+            .all(|character| character.is_ascii_alphanumeric() || character == '_')
+}
+
 /// Checks the files that are written into nodes. Each needs an absolute path outside the temporary folders. A path
 /// that ends in `/` creates a folder, and so must have an empty text.
 fn check_files(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
     let path = path.key("files");
-    for (file, text) in &settings.files.0 {
-        let has_parent_component = file.split('/').any(|part| part == "..");
-        let is_valid_path = file.starts_with('/') && file != "/" && !has_parent_component;
-        let temporary_folder = TEMPORARY_FOLDERS
-            .iter()
-            .find(|folder| file.starts_with(**folder));
-
-        if !is_valid_path {
+    let OrderedMap(files) = &settings.files;
+    for (file, Scalar(text)) in files {
+        let is_folder = file.ends_with('/');
+        if !is_absolute_path_below_root(file) {
             findings.report_with_help(
                 &path,
                 format!("{file:?} is not the absolute path of a file"),
                 "write it as in /etc/motd",
             );
-        } else if let Some(folder) = temporary_folder {
+        } else if let Some(folder) = temporary_folder_of(file) {
             findings.report_with_help(
                 &path,
                 format!("{file} would be lost: a node starts with an empty {folder}"),
                 "choose another folder, or write the file with `exec`",
             );
-        } else if file.ends_with('/') && !text.0.is_empty() {
+        } else if is_folder && !text.is_empty() {
             findings.report_with_help(
                 &path,
                 format!("{file} is a folder, and cannot have a text"),
@@ -194,15 +190,20 @@ fn check_files(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<
     }
 }
 
-/// Checks that each mount has the form `FROM:TO` or `FROM:TO:OPTIONS`, where `TO` is an absolute path.
+fn is_absolute_path_below_root(file: &str) -> bool {
+    let has_parent_component = file.split('/').any(|part| part == "..");
+    file.starts_with('/') && file != "/" && !has_parent_component
+}
+
+fn temporary_folder_of(file: &str) -> Option<&'static str> {
+    TEMPORARY_FOLDERS
+        .into_iter()
+        .find(|folder| file.starts_with(folder))
+}
+
 fn check_mounts(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
     for (index, mount) in settings.mounts.iter().enumerate() {
-        let parts: Vec<&str> = mount.split(':').collect();
-        let is_valid = match parts[..] {
-            [from, to] | [from, to, _] => !from.is_empty() && to.starts_with('/'),
-            _ => false,
-        };
-        if !is_valid {
+        if !is_valid_mount(mount) {
             findings.report_with_help(
                 &path.key("mounts").index(index),
                 format!("{mount:?} is not a mount"),
@@ -212,14 +213,20 @@ fn check_mounts(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings
     }
 }
 
+/// Whether the mount has the form `FROM:TO` or `FROM:TO:OPTIONS`, where `TO` is an absolute path.
+fn is_valid_mount(mount: &str) -> bool {
+    let parts: Vec<&str> = mount.split(':').collect();
+    match parts[..] {
+        [from, to] | [from, to, _] => !from.is_empty() && to.starts_with('/'),
+        _ => false,
+    }
+}
+
 /// Checks the kubeadm documents of an entry of `cluster.nodes`. They must be written in the workflow instead of in a
 /// file, and may only be an `InitConfiguration` or a `JoinConfiguration`.
 fn check_node_documents(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
-    if settings
-        .kubeadm
-        .as_deref()
-        .is_some_and(config_file::is_path)
-    {
+    let documents = settings.kubeadm.as_deref();
+    if documents.is_some_and(config_file::is_path) {
         findings.report_with_help(
             &path.key("kubeadm"),
             "only `cluster.kubeadm` can name a file",
@@ -228,7 +235,7 @@ fn check_node_documents(settings: &NodeSettings, path: &KeyPath, findings: &mut 
         return;
     }
 
-    let result = KubeadmOverrides::from_documents(settings.kubeadm.as_deref())
+    let result = KubeadmOverrides::from_documents(documents)
         .and_then(|patches| patches.check_kinds(&[INIT_CONFIGURATION, JOIN_CONFIGURATION]));
     if let Err(error) = result {
         findings.report(&path.key("kubeadm"), error.to_string());

@@ -1,11 +1,12 @@
 //! From a workflow's `cluster`, the command line and a user's configuration file to the cluster that is created.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::options::PlanOptions;
 use crate::cluster::{PodRanges, PodSubnetError, Topology, TopologyError, preferred_subnet};
 use crate::config_file::{self, ConfigFile, ConfigReport, VersionSource};
+use crate::engine::api::Subnet;
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::workflow::{ClusterSpec, Problems};
 
@@ -28,6 +29,13 @@ pub(crate) struct ClusterPlan {
     pub(crate) config: Option<ConfigReport>,
 }
 
+/// The user's configuration file of kubeadm or kind.
+struct ChosenConfigFile {
+    file: Arc<ConfigFile>,
+    /// Whether its version of Kubernetes or the workflow's takes precedence.
+    version_source: VersionSource,
+}
+
 pub(crate) enum ClusterError {
     Topology(Vec<TopologyError>),
     ConfigFile(Problems),
@@ -47,40 +55,74 @@ pub(crate) fn plan_cluster(
 ) -> Result<ClusterPlan, ClusterError> {
     apply_flags(&mut spec, inputs.options);
     resolve_mounts(&mut spec, inputs.folder);
-    let file = take_config_file(&mut spec, inputs)?;
+    let config = take_config_file(&mut spec, inputs)?;
     default_api_port_to_bind_port(&mut spec);
 
-    // The file is applied in two steps. First it fills in the settings on which the nodes and their addresses depend.
-    let mut config_report = None;
-    if let Some((file, version_source)) = &file {
-        config_report = Some(file.complete_topology(&mut spec, *version_source)?);
+    match config {
+        Some(config) => plan_with_config_file(spec, &config, inputs.options),
+        None => plan_without_config_file(spec, inputs),
     }
+}
 
-    let cluster_name = inputs.options.cluster_name.as_deref();
-    let mut draft = Topology::from_spec(&spec, cluster_name).map_err(ClusterError::Topology)?;
-    let needs_subnet_now = inputs.needs_addresses || file.is_some();
-    if draft.subnet.is_none() && needs_subnet_now {
-        let subnet = preferred_subnet(&draft.name, &inputs.options.networks);
-        spec.subnet = Some(subnet.ipv4_range().to_string());
-        draft.subnet = Some(subnet);
+fn plan_without_config_file(
+    mut spec: ClusterSpec,
+    inputs: &ClusterInputs<'_>,
+) -> Result<ClusterPlan, ClusterError> {
+    let mut draft = build_topology(&spec, inputs.options)?;
+    if inputs.needs_addresses {
+        ensure_subnet(&mut spec, &mut draft, inputs.options);
     }
     let hosts_warning = foreign_hosts_warning(&spec, &draft);
 
-    // Then the file's other settings are added to `spec`, with its addresses replaced by those of the test cluster.
-    if let Some((file, _)) = &file
-        && let Some(report) = &mut config_report
-        && let Some(subnet) = draft.subnet
-    {
-        file.translate(&mut spec, &draft, &draft.network_in(subnet), report)?;
-    }
-
-    // `spec` may have changed since the draft, so the topology is built again.
-    let mut topology = Topology::from_spec(&spec, cluster_name).map_err(ClusterError::Topology)?;
+    // `spec` may have got a subnet since the draft, so the topology is built again.
+    let mut topology = build_topology(&spec, inputs.options)?;
     topology.warnings.extend(hosts_warning);
     Ok(ClusterPlan {
         topology,
-        config: config_report,
+        config: None,
     })
+}
+
+fn plan_with_config_file(
+    mut spec: ClusterSpec,
+    config: &ChosenConfigFile,
+    options: &PlanOptions,
+) -> Result<ClusterPlan, ClusterError> {
+    // First the file fills in the settings on which the nodes and their addresses depend.
+    let mut report = config
+        .file
+        .complete_topology(&mut spec, config.version_source)?;
+    let mut draft = build_topology(&spec, options)?;
+    let subnet = ensure_subnet(&mut spec, &mut draft, options);
+    let hosts_warning = foreign_hosts_warning(&spec, &draft);
+
+    // Then its other settings are added to `spec`, with its addresses replaced by those of the test cluster.
+    let network = draft.network_in(subnet);
+    config
+        .file
+        .translate(&mut spec, &draft, &network, &mut report)?;
+
+    let mut topology = build_topology(&spec, options)?;
+    topology.warnings.extend(hosts_warning);
+    Ok(ClusterPlan {
+        topology,
+        config: Some(report),
+    })
+}
+
+fn build_topology(spec: &ClusterSpec, options: &PlanOptions) -> Result<Topology, ClusterError> {
+    Topology::from_spec(spec, options.cluster_name.as_deref()).map_err(ClusterError::Topology)
+}
+
+/// Returns the cluster's subnet. If it has no subnet yet, chooses one and records it in both `spec` and `draft`.
+fn ensure_subnet(spec: &mut ClusterSpec, draft: &mut Topology, options: &PlanOptions) -> Subnet {
+    if let Some(subnet) = draft.subnet {
+        return subnet;
+    }
+    let subnet = preferred_subnet(&draft.name, &options.networks);
+    spec.subnet = Some(subnet.ipv4_range().to_string());
+    draft.subnet = Some(subnet);
+    subnet
 }
 
 /// Overrides the settings in `spec` with `--ip-family`, `--fast` and `--endpoint`. The last two are ignored for a
@@ -100,45 +142,54 @@ fn apply_flags(spec: &mut ClusterSpec, options: &PlanOptions) {
 /// Makes the source of each mount absolute if it begins with `.`, by resolving it against `folder`. Otherwise the
 /// container engine would mistake the relative path for the name of a volume.
 fn resolve_mounts(spec: &mut ClusterSpec, folder: &Path) {
-    for mount in spec
-        .nodes
-        .iter_mut()
-        .flat_map(|settings| &mut settings.mounts)
-    {
-        if mount.starts_with('.')
-            && let Some((from, rest)) = mount.split_once(':')
-            && let Ok(absolute) = std::path::absolute(folder.join(from))
-        {
-            *mount = format!("{}:{rest}", absolute.display());
+    for settings in &mut spec.nodes {
+        for mount in &mut settings.mounts {
+            if let Some(resolved) = resolve_relative_mount(mount, folder) {
+                *mount = resolved;
+            }
         }
     }
 }
 
-/// Returns the user's configuration file, and whether its version or the workflow's takes precedence. The file is
-/// that of `--config`, or else the one whose path is in `spec.kubeadm`. Such a path is removed from `spec` in either
-/// case.
-///
-/// Returns `None` if there is no file, or if the cluster consists of etcd alone.
+/// Turns `./audit:/etc/audit:ro` into `/FOLDER/audit:/etc/audit:ro`. Returns `None` unless the mount begins with `.`.
+fn resolve_relative_mount(mount: &str, folder: &Path) -> Option<String> {
+    if !mount.starts_with('.') {
+        return None;
+    }
+    let (source, target_and_options) = mount.split_once(':')?;
+    let absolute_source = std::path::absolute(folder.join(source)).ok()?;
+    Some(format!(
+        "{}:{target_and_options}",
+        absolute_source.display()
+    ))
+}
+
+/// Returns the configuration file of `--config`, or else the one whose path is in `spec.kubeadm`. Such a path is
+/// removed from `spec` in either case. A cluster of etcd alone has no configuration file.
 fn take_config_file(
     spec: &mut ClusterSpec,
     inputs: &ClusterInputs<'_>,
-) -> Result<Option<(Arc<ConfigFile>, VersionSource)>, Problems> {
-    if spec.etcd.members.is_some() {
+) -> Result<Option<ChosenConfigFile>, Problems> {
+    let is_etcd_only = spec.etcd.members.is_some();
+    if is_etcd_only {
         return Ok(None);
     }
-    let path: Option<PathBuf> = spec
-        .kubeadm
-        .take_if(|value| config_file::is_path(value))
-        .map(|value| inputs.folder.join(value.trim()));
+    let path_in_workflow = spec.kubeadm.take_if(|value| config_file::is_path(value));
 
     if let Some(file) = &inputs.options.cluster.config {
-        return Ok(Some((file.clone(), inputs.version_source)));
+        return Ok(Some(ChosenConfigFile {
+            file: file.clone(),
+            version_source: inputs.version_source,
+        }));
     }
-    let Some(path) = path else {
+    let Some(path) = path_in_workflow else {
         return Ok(None);
     };
-    let file = Arc::new(ConfigFile::read(&path)?);
-    Ok(Some((file, VersionSource::PreferWorkflow)))
+    let file = ConfigFile::read(&inputs.folder.join(path.trim()))?;
+    Ok(Some(ChosenConfigFile {
+        file: Arc::new(file),
+        version_source: VersionSource::PreferWorkflow,
+    }))
 }
 
 /// If the workflow's kubeadm documents give the API server a `bindPort`, copies it to `ports.apiServer`, unless that
@@ -159,16 +210,8 @@ fn inline_patches(spec: &ClusterSpec) -> KubeadmOverrides {
 /// Returns a warning if the kubeadm documents in the workflow name hosts outside the test cluster, and otherwise
 /// `None`. Call this before the documents of a configuration file are added to `spec`.
 fn foreign_hosts_warning(spec: &ClusterSpec, topology: &Topology) -> Option<String> {
-    let documents_of_nodes = spec.nodes.iter().map(|settings| &settings.kubeadm);
-    let texts: Vec<&str> = std::iter::once(&spec.kubeadm)
-        .chain(documents_of_nodes)
-        .flatten()
-        .map(String::as_str)
-        .collect();
-
-    let hosts: Vec<String> = config_file::find_foreign_hosts(&texts.join("\n---\n"), topology)
-        .into_iter()
-        .collect();
+    let documents = join_kubeadm_documents(spec);
+    let hosts = Vec::from_iter(config_file::find_foreign_hosts(&documents, topology));
     if hosts.is_empty() {
         return None;
     }
@@ -180,8 +223,18 @@ fn foreign_hosts_warning(spec: &ClusterSpec, topology: &Topology) -> Option<Stri
     ))
 }
 
-/// Copies the pod subnets from kubeadm's configuration into the topology. If they cannot be divided into a range for each node, that is
-/// an error, and the topology stays as it is.
+/// Returns the kubeadm documents of the cluster and of all its nodes as one YAML text.
+fn join_kubeadm_documents(spec: &ClusterSpec) -> String {
+    let mut texts = Vec::new();
+    texts.extend(spec.kubeadm.as_deref());
+    for settings in &spec.nodes {
+        texts.extend(settings.kubeadm.as_deref());
+    }
+    texts.join("\n---\n")
+}
+
+/// Copies the pod subnets from kubeadm's configuration into the topology. If they cannot be divided into a range for
+/// each node, that is an error, and the topology stays as it is.
 pub(crate) fn set_pod_subnets(topology: &mut Topology) -> Result<(), PodSubnetError> {
     let settings = inline_patches(&topology.spec).pod_settings(topology.network.ip_family)?;
 

@@ -1,7 +1,7 @@
 //! The values of `{{ .cluster.… }}` for one case.
 
 use super::cluster_planner::{ClusterInputs, plan_cluster};
-use crate::cluster::{ClusterNetwork, FIRST_NODE_INDEX, Host, url_host};
+use crate::cluster::{ClusterNetwork, FIRST_NODE_INDEX, Host, PlannedNode, url_host};
 use crate::workflow::expand::ClusterValues;
 use crate::workflow::file::{YamlNode, decode};
 use crate::workflow::{ClusterSpec, IpVersion};
@@ -14,54 +14,69 @@ pub(super) fn find_cluster_values(
     workflow: &YamlNode,
     inputs: &ClusterInputs<'_>,
 ) -> Option<ClusterValues> {
-    let spec = match workflow.get("cluster") {
-        Some(node) => decode::<ClusterSpec>(node, &mut Vec::new()).value?,
-        None => ClusterSpec::default(),
-    };
+    let spec = decode_cluster_section(workflow)?;
     let topology = plan_cluster(spec, inputs).ok()?.topology;
     let network = topology.network_in(topology.subnet?);
 
     let mut values = ClusterValues::new();
-    let mut add_machine = |machine: &str, fields: Vec<(&str, String)>| {
-        values.extend(
-            fields
-                .into_iter()
-                .map(|(field, value)| (format!("{machine}.{field}"), value)),
-        );
-    };
-
     for node in &topology.nodes {
-        let mut fields = address_fields(&network, node.host());
-        fields.push(("name", node.name.clone()));
-        fields.push(("host", url_host(network.address(node.host()))));
-        if let Some(subnet) = network.second_subnet() {
-            let address = node
-                .host()
-                .address(subnet, network.options.ip_family.primary());
-            fields.push(("secondAddress", address.to_string()));
-        }
-        add_machine(&node.numbered().to_string(), fields);
+        insert_node_values(&mut values, node, &network);
     }
-
     if !topology.is_etcd_only() {
-        let mut fields = address_fields(&network, network.endpoint_machine(FIRST_NODE_INDEX));
-        fields.push(("host", network.endpoint_host(FIRST_NODE_INDEX)));
-        fields.push(("port", network.options.endpoint_port.to_string()));
-        add_machine("endpoint", fields);
+        insert_endpoint_values(&mut values, &network);
     }
     Some(values)
 }
 
-/// Returns the template fields for a machine's addresses: `address` for the primary one, and `ipv4` and `ipv6` for
-/// each IP version that the cluster uses.
-fn address_fields(network: &ClusterNetwork, host: Host) -> Vec<(&'static str, String)> {
-    let mut fields = vec![("address", network.address(host).to_string())];
+fn decode_cluster_section(workflow: &YamlNode) -> Option<ClusterSpec> {
+    let Some(section) = workflow.get("cluster") else {
+        return Some(ClusterSpec::default());
+    };
+    let mut ignored_problems = Vec::new();
+    decode::<ClusterSpec>(section, &mut ignored_problems).value
+}
+
+/// Inserts values such as `cp1.name`, `cp1.host` and `cp1.address`.
+fn insert_node_values(values: &mut ClusterValues, node: &PlannedNode, network: &ClusterNetwork) {
+    let machine = node.numbered().to_string();
+    let host = node.host();
+
+    insert_addresses(values, &machine, host, network);
+    values.insert(format!("{machine}.name"), node.name.clone());
+    values.insert(format!("{machine}.host"), url_host(network.address(host)));
+    if let Some(subnet) = network.second_subnet() {
+        let address = host.address(subnet, network.options.ip_family.primary());
+        values.insert(format!("{machine}.secondAddress"), address.to_string());
+    }
+}
+
+fn insert_endpoint_values(values: &mut ClusterValues, network: &ClusterNetwork) {
+    let machine = network.endpoint_machine(FIRST_NODE_INDEX);
+    let host_in_url = network.endpoint_host(FIRST_NODE_INDEX);
+    let port = network.options.endpoint_port;
+
+    insert_addresses(values, "endpoint", machine, network);
+    values.insert("endpoint.host".to_owned(), host_in_url);
+    values.insert("endpoint.port".to_owned(), port.to_string());
+}
+
+/// Inserts `MACHINE.address` for the primary address, and `MACHINE.ipv4` and `MACHINE.ipv6` for each IP version that
+/// the cluster uses.
+fn insert_addresses(
+    values: &mut ClusterValues,
+    machine: &str,
+    host: Host,
+    network: &ClusterNetwork,
+) {
+    let primary_address = network.address(host);
+    values.insert(format!("{machine}.address"), primary_address.to_string());
+
     for &version in network.options.ip_family.versions() {
         let field = match version {
             IpVersion::V4 => "ipv4",
             IpVersion::V6 => "ipv6",
         };
-        fields.push((field, host.address(network.subnet, version).to_string()));
+        let address = host.address(network.subnet, version);
+        values.insert(format!("{machine}.{field}"), address.to_string());
     }
-    fields
 }

@@ -45,7 +45,8 @@ fn check_has_no_kubernetes_settings(
     }
 }
 
-/// Reports each setting that only applies to a cluster of etcd alone, in a cluster with Kubernetes, where it would be ignored.
+/// Reports each setting that only applies to a cluster of etcd alone, in a cluster with Kubernetes, where it would be
+/// ignored.
 fn check_has_no_etcd_only_settings(
     spec: &ClusterSpec,
     path: &KeyPath,

@@ -46,6 +46,15 @@ impl PlannedFile {
             values_of_axis.insert(value.clone());
         }
     }
+
+    fn add_case(&mut self, result: Result<Plan, NoPlan>) {
+        match result {
+            Ok(plan) => self.plans.push(plan),
+            Err(NoPlan::TasksUnchecked) => self.has_unchecked_tasks = true,
+            // The case's problems already say why it is unreadable.
+            Err(NoPlan::Unreadable) => {}
+        }
+    }
 }
 
 /// A second language for workflows: kinder's.
@@ -82,10 +91,11 @@ fn explain_config_file(path: &Path, format: Format) -> Problem {
     )
 }
 
-/// Plans each case of a workflow, whose text is treated as if it were in the file `path`. Any error makes the whole file fail, and all
-/// errors are returned together.
+/// Plans each case of a workflow, whose text is treated as if it were in the file `path`. Any error makes the whole
+/// file fail, and all errors are returned together.
 ///
-/// Besides joinder's own workflow language, the text may be in `other_language`: that of kinder, kubeadm's own test tool.
+/// Besides joinder's own workflow language, the text may be in `other_language`: that of kinder, kubeadm's own test
+/// tool.
 pub(crate) fn plan_text(
     path: &Path,
     text: &str,
@@ -118,22 +128,18 @@ pub(crate) fn plan_text(
         remember_secrets(plan);
     }
 
-    if problems.is_empty() {
-        Ok(PlannedFile {
-            source_files: sources.paths(),
-            ..planned
-        })
-    } else {
-        Err(Problems::new(
-            sources,
-            problems,
-            planned.has_unchecked_tasks,
-        ))
+    if !problems.is_empty() {
+        let has_skipped_checks = planned.has_unchecked_tasks;
+        return Err(Problems::new(sources, problems, has_skipped_checks));
     }
+    Ok(PlannedFile {
+        source_files: sources.paths(),
+        ..planned
+    })
 }
 
-/// Adds the secrets in a plan, such as the value after `--token`, to the process-wide list of known secrets. They are then masked in all
-/// output, also where nothing next to them shows that they are secret.
+/// Adds the secrets in a plan, such as the value after `--token`, to the process-wide list of known secrets. They are
+/// then masked in all output, also where nothing next to them shows that they are secret.
 fn remember_secrets(plan: &Plan) {
     secret::remember_from(&plan.workflow);
     for task in plan.all_tasks() {
@@ -143,8 +149,8 @@ fn remember_secrets(plan: &Plan) {
     }
 }
 
-/// Plans a file in joinder's language: resolves its imports, and plans one case for each combination of the values in its `matrix`.
-/// All errors are added to `problems`.
+/// Plans a file in joinder's language: resolves its imports, and plans one case for each combination of the values in
+/// its `matrix`. All errors are added to `problems`.
 fn plan_workflow(
     path: &Path,
     root: YamlNode,
@@ -201,8 +207,8 @@ fn settable_var_names(workflow: &FlattenedFile, matrix: Option<&YamlNode>) -> BT
     workflow.vars.keys().cloned().chain(axis_names).collect()
 }
 
-/// The values of `--var` whose names are among this file's `var_names`. Others are no error, since they may be meant for another file
-/// of the run.
+/// The values of `--var` whose names are among this file's `var_names`. Others are no error, since they may be meant
+/// for another file of the run.
 fn select_var_overrides(
     options: &PlanOptions,
     var_names: &BTreeSet<String>,
@@ -210,13 +216,11 @@ fn select_var_overrides(
     let mut overrides = BTreeMap::new();
     for (name, text) in &options.vars {
         if var_names.contains(name) {
-            overrides.insert(
-                name.clone(),
-                RawText {
-                    text: text.clone(),
-                    position: None,
-                },
-            );
+            let value = RawText {
+                text: text.clone(),
+                position: None,
+            };
+            overrides.insert(name.clone(), value);
         }
     }
     overrides
@@ -233,57 +237,67 @@ struct MatrixPlanner<'a> {
     case_size: CaseSize,
 }
 
+/// What the combinations so far have yielded.
+#[derive(Default)]
+struct MatrixProgress {
+    planned: PlannedFile,
+    tally: ProblemTally,
+    selected_count: usize,
+}
+
 impl MatrixPlanner<'_> {
-    /// Plans a case for each combination of the matrix's values that `--case` selects.
-    ///
-    /// The cases come from the same file, so they often have the same errors. These are collected in a tally, and each is added to
-    /// `problems` only once.
+    /// Plans a case for each combination of the matrix's values that `--case` selects. An error that several cases
+    /// have is added to `problems` only once.
     fn plan_combinations(
         &self,
         combinations: &[Combination],
         problems: &mut Vec<Problem>,
     ) -> PlannedFile {
-        let mut planned = PlannedFile::default();
-        let mut tally = ProblemTally::default();
-        let mut selected_count = 0;
-
+        let mut progress = MatrixProgress::default();
         for combination in combinations {
-            if tally.should_stop_checking() {
+            if progress.tally.should_stop_checking() {
                 break;
             }
-
-            // A value of the matrix may be a template, so the case's name is only known once its vars are evaluated.
-            let mut case_problems = Vec::new();
-            let template_values = self.evaluate_vars(combination, &mut case_problems);
-            let matrix_values = evaluated_matrix_values(combination, &template_values);
-            planned.add_axis_values(&matrix_values);
-
-            if self.is_selected(&matrix_values) {
-                selected_count += 1;
-                if let Err(problem) = self.case_size.check_limits_for_plans(selected_count) {
-                    problems.push(problem);
-                    break;
-                }
-
-                match self.plan_one_case(&template_values, &matrix_values, &mut case_problems) {
-                    Ok(plan) => planned.plans.push(plan),
-                    Err(NoPlan::TasksUnchecked) => planned.has_unchecked_tasks = true,
-                    // the reasons are in `case_problems`
-                    Err(NoPlan::Unreadable) => {}
-                }
+            if let Err(too_large) = self.plan_combination(combination, &mut progress) {
+                problems.push(too_large);
+                break;
             }
-
-            // errors in the vars are reported also for a case that is not selected
-            let case_name = CaseFilter::from_pairs(&matrix_values);
-            tally.add(case_problems, &case_name);
         }
 
-        problems.extend(tally.into_problems(selected_count));
-        planned
+        problems.extend(progress.tally.into_problems(progress.selected_count));
+        progress.planned
     }
 
-    /// Evaluates the vars and the environment for one combination of the matrix's values. `--var` overrides the matrix, and that overrides
-    /// the file's vars.
+    /// Plans the case of one combination if `--case` selects it, and adds the plan and its errors to `progress`.
+    ///
+    /// # Errors
+    /// If this case makes the file too large to plan.
+    fn plan_combination(
+        &self,
+        combination: &Combination,
+        progress: &mut MatrixProgress,
+    ) -> Result<(), Problem> {
+        // A value of the matrix may be a template, so the vars are evaluated even if the case is not selected.
+        let mut case_problems = Vec::new();
+        let template_values = self.evaluate_vars(combination, &mut case_problems);
+        let matrix_values = evaluated_matrix_values(combination, &template_values);
+        progress.planned.add_axis_values(&matrix_values);
+
+        if self.is_selected(&matrix_values) {
+            progress.selected_count += 1;
+            self.case_size
+                .check_limits_for_plans(progress.selected_count)?;
+            let result = self.plan_one_case(&template_values, &matrix_values, &mut case_problems);
+            progress.planned.add_case(result);
+        }
+
+        let case_name = CaseFilter::from_pairs(&matrix_values);
+        progress.tally.add(case_problems, &case_name);
+        Ok(())
+    }
+
+    /// Evaluates the vars and the environment for one combination of the matrix's values. `--var` overrides the matrix,
+    /// and that overrides the file's vars.
     fn evaluate_vars(
         &self,
         combination: &Combination,
@@ -313,8 +327,8 @@ impl MatrixPlanner<'_> {
         filters.is_empty() || filters.iter().any(|filter| filter.matches(matrix_values))
     }
 
-    /// Evaluates the file's templates with the `values` of one case, and plans the result. `case_problems` must hold only the errors of this
-    /// case so far, and gets the new ones.
+    /// Evaluates the file's templates with the `values` of one case, and plans the result. `case_problems` must hold
+    /// only the errors of this case so far, and gets the new ones.
     fn plan_one_case(
         &self,
         values: &TemplateValues,
@@ -381,8 +395,8 @@ impl MatrixPlanner<'_> {
         expand::render_case(&self.workflow, &values, self.sources, problems)
     }
 
-    /// The environment variables that the file defines, with their evaluated values. The others in `values` are inherited from
-    /// joinder's own process.
+    /// The environment variables that the file defines, with their evaluated values. The others in `values` are
+    /// inherited from joinder's own process.
     fn env_of_file(&self, values: &TemplateValues) -> Vec<(String, String)> {
         let mut env = Vec::new();
         for name in self.workflow.env.keys() {
@@ -417,8 +431,8 @@ struct CaseSize {
 }
 
 impl CaseSize {
-    /// Estimates how many tasks each case of a file will have, and how much memory its variables and its plan will take. Each value
-    /// counts with the length of its text, plus a fixed overhead.
+    /// Estimates how many tasks each case of a file will have, and how much memory its variables and its plan will
+    /// take. Each value counts with the length of its text, plus a fixed overhead.
     fn measure(workflow: &FlattenedFile) -> Self {
         let tree_size = workflow.root.size();
         let plan_bytes = tree_size.bytes + tree_size.values * OVERHEAD_BYTES_PER_VALUE;
@@ -436,8 +450,8 @@ impl CaseSize {
         }
     }
 
-    /// Checks, before any case is planned, that a matrix with this many combinations does not make the file too large to plan.
-    /// `case_filters` are the arguments of `--case`.
+    /// Checks, before any case is planned, that a matrix with this many combinations does not make the file too large
+    /// to plan. `case_filters` are the arguments of `--case`.
     fn check_matrix(
         &self,
         combination_count: usize,
@@ -474,10 +488,9 @@ fn count_tasks(parent: &YamlNode) -> usize {
     let Some(YamlValue::List(tasks)) = parent.get("tasks").map(|node| &node.value) else {
         return 0;
     };
-    tasks
-        .iter()
-        .map(|task| 1 + task.get("group").map_or(0, count_tasks))
-        .sum()
+    let groups = tasks.iter().filter_map(|task| task.get("group"));
+    let tasks_in_groups: usize = groups.map(count_tasks).sum();
+    tasks.len() + tasks_in_groups
 }
 
 /// The problems of all cases, each once.
@@ -502,11 +515,11 @@ impl ProblemTally {
     /// Counts the errors of one case. For an error that no earlier case had, this `case` is remembered as the first.
     fn add(&mut self, problems: Vec<Problem>, case: &CaseFilter) {
         for problem in problems.into_iter().take(MAX_PROBLEMS) {
-            match self
+            let known = self
                 .entries
                 .iter_mut()
-                .find(|entry| entry.problem == problem)
-            {
+                .find(|entry| entry.problem == problem);
+            match known {
                 Some(entry) => entry.count += 1,
                 None => self.entries.push(CountedProblem {
                     problem,

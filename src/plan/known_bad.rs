@@ -3,10 +3,10 @@
 use super::suggest::suggest_name;
 use super::{Step, Task};
 use crate::expect::KnownBad;
-use crate::workflow::{Findings, KeyPath};
+use crate::workflow::{Findings, KeyPath, VersionConstraint};
 
-/// Checks a workflow's `knownBad` entries, each of which says in which versions a task is known to fail, and how. An entry that can never
-/// match is an error, since nobody would notice it otherwise.
+/// Checks a workflow's `knownBad` entries, each of which says in which versions a task is known to fail, and how. An
+/// entry that can never match is an error, since nobody would notice it otherwise.
 pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut Findings<'_>) {
     let all_tasks: Vec<&Task> = tasks.iter().flat_map(Task::with_group_tasks).collect();
 
@@ -16,20 +16,15 @@ pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut
         check_versions(entry, &path, findings);
 
         let fails_path = path.key("fails");
-        if let Some(task) = find_task(
-            &entry.fails.step,
-            &all_tasks,
-            &fails_path.key("step"),
-            findings,
-        ) {
+        let step_path = fails_path.key("step");
+        if let Some(task) = find_task(&entry.fails.step, &all_tasks, &step_path, findings) {
             check_task_can_fail(entry, task, &fails_path, findings);
             check_expectations_exist(&entry.fails.also, task, &fails_path.key("also"), findings);
         }
     }
 }
 
-/// Checks the versions of a `knownBad` entry. They are maps from a minor version to a constraint, which some release of that minor
-/// version must be able to meet.
+/// Checks that a `knownBad` entry names versions of kubeadm or etcd, and that each constraint on them can be met.
 fn check_versions(entry: &KnownBad, path: &KeyPath, findings: &mut Findings<'_>) {
     if entry.kubeadm.is_empty() && entry.etcd.is_empty() {
         findings.report_with_help(
@@ -38,19 +33,29 @@ fn check_versions(entry: &KnownBad, path: &KeyPath, findings: &mut Findings<'_>)
             "add `kubeadm: {\"1.34\": \">=1.34.4\"}`, or the same with `etcd`",
         );
     }
+    for (minor, constraint) in &entry.kubeadm {
+        check_constraint(minor, constraint, &path.key("kubeadm"), findings);
+    }
+    for (minor, constraint) in &entry.etcd {
+        check_constraint(minor, constraint, &path.key("etcd"), findings);
+    }
+}
 
-    for (key, constraints) in [("kubeadm", &entry.kubeadm), ("etcd", &entry.etcd)] {
-        for (minor, constraint) in constraints {
-            let Some(can_match) = constraint.matches_any_patch_of(minor) else {
-                let message = format!("{minor:?} is not a minor version: write it as in \"1.34\"");
-                findings.report(&path.key(key), message);
-                continue;
-            };
-            if !can_match {
-                let message = format!("{constraint} excludes every patch version of {minor}");
-                findings.report(&path.key(key), message);
-            }
-        }
+/// Checks that some release of a `minor` version, such as `1.34`, meets a `constraint`, such as `>=1.34.4`.
+fn check_constraint(
+    minor: &str,
+    constraint: &VersionConstraint,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) {
+    let Some(can_match) = constraint.matches_any_patch_of(minor) else {
+        let message = format!("{minor:?} is not a minor version: write it as in \"1.34\"");
+        findings.report(path, message);
+        return;
+    };
+    if !can_match {
+        let message = format!("{constraint} excludes every patch version of {minor}");
+        findings.report(path, message);
     }
 }
 
@@ -74,8 +79,8 @@ fn find_task<'a>(
     None
 }
 
-/// Checks that the task that a `knownBad` entry names can fail as the entry says. Its failure must count, and it must join nodes if the
-/// entry expects a residue, which is what a failed join leaves in etcd's member list.
+/// Checks that the task that a `knownBad` entry names can fail as the entry says. Its failure must count, and it must
+/// join nodes if the entry expects a residue, which is what a failed join leaves in etcd's member list.
 fn check_task_can_fail(
     entry: &KnownBad,
     task: &Task,
@@ -108,7 +113,7 @@ fn check_task_can_fail(
     }
 }
 
-/// Reports each of `keys`, the expectations that a `knownBad` entry lets fail too (`also`), that the task does not have.
+/// Reports each of `keys` that is not an expectation of the task. The keys are the `also` of a `knownBad` entry.
 fn check_expectations_exist(
     keys: &[String],
     task: &Task,

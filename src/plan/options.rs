@@ -42,15 +42,19 @@ pub struct ClusterFlags {
 impl ClusterFlags {
     /// Describes each flag that was given in a few words for reports, as in `config kubeadm.yaml` or `ipFamily ipv6`.
     pub(crate) fn describe(&self) -> Vec<String> {
-        let file_name = self.config.as_ref().and_then(|file| file.path.file_name());
-        let changes = [
-            file_name.map(|name| format!("config {}", name.display())),
-            self.endpoint
-                .map(|endpoint| format!("endpoint {}", name_of(&endpoint))),
-            self.ip_family
-                .map(|family| format!("ipFamily {}", name_of(&family))),
-        ];
-        changes.into_iter().flatten().collect()
+        let mut changes = Vec::new();
+        if let Some(file) = &self.config
+            && let Some(name) = file.path.file_name()
+        {
+            changes.push(format!("config {}", name.display()));
+        }
+        if let Some(endpoint) = &self.endpoint {
+            changes.push(format!("endpoint {}", name_of(endpoint)));
+        }
+        if let Some(family) = &self.ip_family {
+            changes.push(format!("ipFamily {}", name_of(family)));
+        }
+        changes
     }
 }
 

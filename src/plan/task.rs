@@ -86,14 +86,36 @@ impl Task {
 
     /// Whether this task, or a task in its group, injects a fault that needs the nodes to have disks of their own.
     pub(super) fn needs_disks(&self) -> bool {
-        self.with_group_tasks().any(|task| {
-            matches!(&task.step, Step::Fault(fault) if fault.needs_disks())
-                || task.faults.iter().any(Fault::needs_disks)
-        })
+        self.with_group_tasks()
+            .flat_map(Self::injected_faults)
+            .any(Fault::needs_disks)
     }
 
-    /// Whether the task expects that this many nodes fail to join, so that its failed step is no error. `failed_joins` is `None` if the step
-    /// has failed in another way, which is never expected.
+    /// Returns the fault of a step `fault`, and those under `faults`.
+    fn injected_faults(&self) -> impl Iterator<Item = &Fault> {
+        let fault_of_step = match &self.step {
+            Step::Fault(fault) => Some(fault.as_ref()),
+            _ => None,
+        };
+        fault_of_step.into_iter().chain(&self.faults)
+    }
+
+    /// Whether this task, or a task in its group, can add nodes to the cluster.
+    pub(super) fn can_add_nodes(&self) -> bool {
+        self.with_group_tasks()
+            .any(|task| matches!(task.step, Step::Scale(_) | Step::Replace(_)))
+    }
+
+    /// Whether the run can go on although this task has failed, or was skipped by its condition `when`.
+    pub(super) fn may_fail_or_be_skipped(&self) -> bool {
+        self.ignore_error
+            || !self.faults.is_empty()
+            || self.when.is_some()
+            || self.expects_failed_joins()
+    }
+
+    /// Whether the task expects that this many nodes fail to join, so that its failed step is no error. `failed_joins`
+    /// is `None` if the step has failed in another way, which is never expected.
     pub(crate) fn allows_failed_joins(&self, failed_joins: Option<usize>) -> bool {
         match (failed_joins, &self.expect.joins) {
             (Some(count), Some(expected_joins)) => expected_joins.allows_failed_joins(count),
@@ -103,7 +125,7 @@ impl Task {
 
     /// Whether the task's expectations allow a join to fail: they name the nodes that must fail, or let joinder
     /// predict the results (`oracle`).
-    pub(super) fn expects_failed_joins(&self) -> bool {
+    fn expects_failed_joins(&self) -> bool {
         matches!(self.expect.joins, Some(Joins::Failing(_) | Joins::Oracle))
     }
 
@@ -213,8 +235,9 @@ macro_rules! steps {
                 }
             }
 
-            /// Classifies the step for the checks of the task's expectations, some of which only make sense after certain steps. Steps
-            /// that these checks treat alike have the same kind. A task with nothing but expectations has no step, so its kind is `None`.
+            /// Classifies the step for the checks of the task's expectations, some of which only make sense after
+            /// certain steps. Steps that these checks treat alike have the same kind. A task with nothing but
+            /// expectations has no step, so its kind is `None`.
             pub(crate) fn kind(&self) -> StepKind<'_> {
                 match self {
                     Self::Join(join) => StepKind::Join(join),
@@ -244,7 +267,8 @@ macro_rules! steps {
                 }
             }
 
-            /// The images that it needs in addition to those of the cluster's nodes. The tasks of a group have their own needs.
+            /// The images that it needs in addition to those of the cluster's nodes. The tasks of a group have their
+            /// own needs.
             pub fn image_needs(&self, topology: &Topology) -> Vec<ImageNeed<'_>> {
                 match self {
                     $(Self::$step(step) => step.image_needs(topology),)*
@@ -277,7 +301,8 @@ macro_rules! steps {
                 }
             }
 
-            /// Runs the step while other tasks may run. Groups, faults and expectations are carried out by the runner, so nothing happens for them.
+            /// Runs the step while other tasks may run. Groups, faults and expectations are carried out by the runner,
+            /// so nothing happens for them.
             pub(crate) async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<(), StepError> {
                 match self {
                     $(Self::$step(step) => step.run(context, task).await,)*
@@ -285,7 +310,8 @@ macro_rules! steps {
                 }
             }
 
-            /// Runs the step while no other task runs, so that it may change the context. Groups, faults and expectations are left to the runner.
+            /// Runs the step while no other task runs, so that it may change the context. Groups, faults and
+            /// expectations are left to the runner.
             pub(crate) async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<(), StepError> {
                 match self {
                     $(Self::$step(step) => step.run_alone(context, task).await,)*

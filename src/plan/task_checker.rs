@@ -4,7 +4,7 @@ use super::suggest::suggest_name;
 use super::{Step, Task};
 use crate::cluster::Topology;
 use crate::expect::{CheckContext, Joins};
-use crate::fault::{Fault, FaultChecker};
+use crate::fault::{Fault, FaultChecker, StepActivity};
 use crate::step::PlannedCluster;
 use crate::workflow::{ClusterSpec, DurationSpec, Findings, KeyPath, Load};
 
@@ -60,11 +60,13 @@ impl TaskChecker<'_> {
 
         for (position, task) in group.group_tasks().iter().enumerate() {
             let path = list_path.index(position);
-            if !check_allowed_in_group(task, group, &path, findings) {
+            if !can_run_in_group(&task.step) {
+                report_step_in_group(&task.step, &path, findings);
                 continue;
             }
+            check_keys_in_group(task, group, &path, findings);
 
-            // a task cannot rely on a backup that another task of the same group makes, only the tasks after the group can
+            // Only the tasks after the group can rely on a backup that a task of the group makes.
             self.cluster.has_backup = had_backup;
             self.check_task(task, &path, findings);
             has_backup_afterwards |= self.cluster.has_backup;
@@ -85,7 +87,8 @@ impl TaskChecker<'_> {
         }
     }
 
-    /// Checks a task's step against the cluster that the earlier tasks will have left, and applies the step to that planned cluster.
+    /// Checks a task's step against the cluster that the earlier tasks will have left, and applies the step to that
+    /// planned cluster.
     fn check_step(&mut self, task: &Task, step_path: &KeyPath, findings: &mut Findings<'_>) {
         let step = &task.step;
         let can_run =
@@ -98,21 +101,17 @@ impl TaskChecker<'_> {
         let joined_before = self.cluster.joined.clone();
         step.check(step_path, &mut self.cluster, findings);
 
-        // The run may go on although this task has failed or was skipped by its condition `when`. Later tasks then cannot count on the
-        // nodes that it joins, so those are taken out again.
-        let may_fail_or_be_skipped = task.ignore_error
-            || !task.faults.is_empty()
-            || task.when.is_some()
-            || task.expects_failed_joins();
-        if may_fail_or_be_skipped {
+        // Later tasks cannot count on the nodes that such a task joins.
+        if task.may_fail_or_be_skipped() {
             self.cluster
                 .joined
                 .retain(|node| joined_before.contains(node));
         }
     }
 
-    /// Updates the list of faults that are in effect after this step. A step `fault` injects one that lasts until a step `heal` names it, or
-    /// until the cluster is deleted. Two such faults at the same time must not have the same id.
+    /// Updates the list of faults that are in effect after this step. A step `fault` injects one that lasts until a
+    /// step `heal` names it, or until the cluster is deleted. Two such faults at the same time must not have the same
+    /// id.
     fn track_unhealed_faults(
         &mut self,
         step: &Step,
@@ -138,7 +137,8 @@ impl TaskChecker<'_> {
         self.unhealed_faults.iter().position(|fault| fault.id == id)
     }
 
-    /// Applies a step `heal`: removes the fault with this id from those that are in effect. Reports an unknown id, with advice.
+    /// Applies a step `heal`: removes the fault with this id from those that are in effect. Reports an unknown id, with
+    /// advice.
     fn heal_fault(&mut self, id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
         if let Some(index) = self.index_of_unhealed_fault(id) {
             self.unhealed_faults.remove(index);
@@ -158,8 +158,8 @@ impl TaskChecker<'_> {
         findings.report_with_help(path, format!("there is no fault {id:?} to end"), help);
     }
 
-    /// Checks the faults of a task: the one that its step `fault` injects until it is healed, and those under `faults`, which only last
-    /// while the step runs.
+    /// Checks the faults of a task: the one that its step `fault` injects until it is healed, and those under `faults`,
+    /// which only last while the step runs.
     fn check_faults(&self, task: &Task, task_path: &KeyPath, findings: &mut Findings<'_>) {
         let step_key = task.step.key();
         let checker = FaultChecker {
@@ -171,13 +171,7 @@ impl TaskChecker<'_> {
             checker.check_fault_task(fault, &task_path.key(step_key), findings);
         }
 
-        // A fault can be triggered by something that happens in the step, such as a phase of kubeadm. `None`: the step allows no faults.
-        let mut possible_triggers = task.step.fault_points(&self.cluster.topology);
-        if let Some(activity) = &mut possible_triggers
-            && task.watch_calls
-        {
-            activity.allow_any_etcd_call();
-        }
+        let possible_triggers = self.possible_triggers(task);
         checker.check_faults_of_step(
             &task.faults,
             step_key,
@@ -187,8 +181,18 @@ impl TaskChecker<'_> {
         );
     }
 
-    /// Checks what a task expects after its step, and that the task has a step or an expectation at all. The step must already have been
-    /// applied to the planned cluster.
+    /// Returns what happens during the task that can trigger a fault, such as the phases of kubeadm. Returns `None` if
+    /// its step allows no faults.
+    fn possible_triggers(&self, task: &Task) -> Option<StepActivity> {
+        let mut activity = task.step.fault_points(&self.cluster.topology)?;
+        if task.watch_calls {
+            activity.allow_any_etcd_call();
+        }
+        Some(activity)
+    }
+
+    /// Checks what a task expects after its step, and that the task has a step or an expectation at all. The step must
+    /// already have been applied to the planned cluster.
     fn check_expectations(&self, task: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
         if task.expect.is_empty() {
             if task.step == Step::Expect {
@@ -224,27 +228,21 @@ impl TaskChecker<'_> {
     }
 }
 
-/// Reports what a task may not have because it is in a `group`, whose tasks run at the same time. Returns false if its step cannot
-/// run there at all.
-fn check_allowed_in_group(
-    task: &Task,
-    group: &Task,
-    path: &KeyPath,
-    findings: &mut Findings<'_>,
-) -> bool {
-    if task.step.changes_nodes()
-        || matches!(task.step, Step::Group(_) | Step::Fault(_) | Step::Heal(_))
-    {
-        let key = task.step.key();
-        findings.report_with_help(
-            &path.key(key),
-            format!("`{key}` cannot run in a group, next to other tasks"),
-            "make it a task of its own before or after the group",
-        );
-        return false;
-    }
+fn can_run_in_group(step: &Step) -> bool {
+    !step.changes_nodes() && !matches!(step, Step::Group(_) | Step::Fault(_) | Step::Heal(_))
+}
 
-    // `force` lets a task run even after an earlier one has failed. That is decided for the group as a whole.
+fn report_step_in_group(step: &Step, task_path: &KeyPath, findings: &mut Findings<'_>) {
+    let key = step.key();
+    findings.report_with_help(
+        &task_path.key(key),
+        format!("`{key}` cannot run in a group, next to other tasks"),
+        "make it a task of its own before or after the group",
+    );
+}
+
+/// Reports the keys that a task may not have because it is in `group`.
+fn check_keys_in_group(task: &Task, group: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
     if task.force {
         findings.report(
             &path.key("force"),
@@ -252,8 +250,7 @@ fn check_allowed_in_group(
         );
     }
 
-    // The expectation `joins: oracle` requires the joins to end as joinder predicts from the state of etcd before them. A fault in any
-    // task of the group would change that state.
+    // `joins: oracle` predicts the joins from the state of etcd before them. Any fault in the group would change it.
     let group_has_faults = group
         .with_group_tasks()
         .any(|group_task| !group_task.faults.is_empty());
@@ -263,5 +260,4 @@ fn check_allowed_in_group(
             "the oracle cannot predict a join while faults of the group disturb it",
         );
     }
-    true
 }

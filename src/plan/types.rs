@@ -12,7 +12,7 @@ use crate::invariant::{CaseSetup, Invariants};
 use crate::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use crate::kubeadm::version_rules::VersionError;
 use crate::step::Order;
-use crate::workflow::{ClusterSpec, Load, Selector, SelectorTerm, Timeouts};
+use crate::workflow::{ClusterSpec, DurationSpec, Load, Selector, SelectorTerm, Timeouts};
 
 /// The language of a workflow; it also decides by which rules the workflow runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -101,10 +101,11 @@ impl Plan {
             .any(|task| matches!(task.step, Step::Create(_) | Step::Init(_) | Step::Capi(_)))
     }
 
-    /// The settings of this case that decide which invariants apply to it, and with which limits. Invariants are the rules that are
-    /// checked throughout a run.
+    /// The settings of this case that decide which invariants apply to it, and with which limits. Invariants are the
+    /// rules that are checked throughout a run.
     pub fn case_setup(&self) -> CaseSetup {
-        // These are the workflow's patches of kubeadm's configuration. Planning has already refused those that cannot be read.
+        // These are the workflow's patches of kubeadm's configuration. Planning has already refused those that cannot
+        // be read.
         let patches =
             KubeadmOverrides::from_documents(self.cluster.kubeadm.as_deref()).unwrap_or_default();
         let learner_gate = patches.cluster_setting("/featureGates/EtcdLearnerMode");
@@ -119,21 +120,14 @@ impl Plan {
         }
     }
 
-    /// Returns the names of the nodes whose join some task expects to fail. If a task lets joinder predict the
-    /// results (`oracle`), any join may fail, so all nodes are returned.
+    /// Returns the names of the nodes whose join some task expects to fail.
     fn nodes_expected_to_fail(&self) -> BTreeSet<String> {
-        let mut terms = Vec::new();
-        for task in self.all_tasks() {
-            match &task.expect.joins {
-                Some(Joins::Failing(failures)) => {
-                    terms.extend(failures.iter().map(|(node, _)| node.clone()));
-                }
-                Some(Joins::Oracle) => terms.push(SelectorTerm::All),
-                Some(Joins::Ok) | None => {}
-            }
-        }
-
+        let terms = self
+            .all_tasks()
+            .flat_map(nodes_that_may_fail_to_join)
+            .collect();
         let selected = self.topology.select(&Selector(terms)).nodes;
+
         let nodes = self.topology.nodes.iter();
         nodes
             .filter(|node| selected.contains(&node.numbered()))
@@ -149,8 +143,8 @@ impl Plan {
         })
     }
 
-    /// Checks that kubeadm of this version of Kubernetes can do what the plan asks for: take its configuration and timeouts, start this
-    /// version of etcd, and join in stages, which means running the phases of a join as separate commands.
+    /// Checks that kubeadm of this version of Kubernetes can do what the plan asks for: take its configuration and
+    /// timeouts, start this version of etcd, and run the phases of a join as separate commands.
     ///
     /// # Errors
     /// What it cannot do, and what to change.
@@ -171,17 +165,13 @@ impl Plan {
             rules.check_can_start_etcd(etcd)?;
         }
 
-        // A task that is skipped with these versions needs no support.
-        let staged_task = self
-            .all_tasks()
-            .find(|task| joins_in_stages(&task.step) && runs_with_versions(task, kubernetes, etcd));
-        if let Some(task) = staged_task {
-            rules
-                .check_can_join_in_stages()
-                .map_err(|cause| UnsupportedPlan::StagedJoin {
-                    task_name: task.name.clone(),
-                    cause,
-                })?;
+        for task in self.all_tasks() {
+            let needs_stages =
+                joins_in_stages(&task.step) && runs_with_versions(task, kubernetes, etcd);
+            if needs_stages && let Err(cause) = rules.check_can_join_in_stages() {
+                let task_name = task.name.clone();
+                return Err(UnsupportedPlan::StagedJoin { task_name, cause });
+            }
         }
         Ok(())
     }
@@ -191,7 +181,8 @@ impl Plan {
         self.tasks.iter().flat_map(Task::with_group_tasks)
     }
 
-    /// All tasks as the first event of the case lists them: in one flat list, with the tasks of a group after the group.
+    /// All tasks as the first event of the case lists them: in one flat list, with the tasks of a group after the
+    /// group.
     pub fn outline(&self) -> Vec<TaskPlan> {
         let mut outline = Vec::new();
         for task in &self.tasks {
@@ -203,27 +194,39 @@ impl Plan {
         outline
     }
 
-    /// Summarizes a task for events and reports. If the task is part of a group, `group_index` is the index of that group.
+    /// Summarizes a task for events and reports. If the task is part of a group, `group_index` is the index of that
+    /// group.
     fn outline_task(&self, task: &Task, group_index: Option<usize>) -> TaskPlan {
-        let step_description = match (&task.step, &self.language) {
-            // Version 1 is the workflow language of kinder. As in kinder's logs, the command is shown in full and not abbreviated.
-            (Step::Cmd(cmd), Language::V1 { .. }) => {
-                let mut argv = cmd.args.clone();
-                argv.insert(0, cmd.program.clone());
-                argv.join(" ")
-            }
-            (step, _) => step.describe(),
-        };
-
+        let DurationSpec(timeout) = task.timeout;
         TaskPlan {
             index: task.index,
             group: group_index,
             name: task.name.clone(),
-            summary: step_description,
+            summary: self.describe_step(&task.step),
             description: task.description.clone(),
-            timeout: task.timeout.0,
+            timeout,
             force: task.force,
         }
+    }
+
+    fn describe_step(&self, step: &Step) -> String {
+        // For kinder's workflows, the command is shown in full, as in kinder's own logs.
+        let is_kinder_workflow = matches!(self.language, Language::V1 { .. });
+        if is_kinder_workflow && let Step::Cmd(cmd) = step {
+            let mut words = vec![cmd.program.clone()];
+            words.extend_from_slice(&cmd.args);
+            return words.join(" ");
+        }
+        step.describe()
+    }
+}
+
+fn nodes_that_may_fail_to_join(task: &Task) -> Vec<SelectorTerm> {
+    match &task.expect.joins {
+        Some(Joins::Failing(failures)) => failures.iter().map(|(node, _)| node.clone()).collect(),
+        // joinder predicts the results during the run, so any join may fail.
+        Some(Joins::Oracle) => vec![SelectorTerm::All],
+        Some(Joins::Ok) | None => Vec::new(),
     }
 }
 
