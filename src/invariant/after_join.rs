@@ -112,22 +112,25 @@ impl<Check> Default for AfterJoin<Check> {
     }
 }
 
+/// The event that reports the inspection of a joined node.
+#[derive(Clone, Copy)]
+struct InspectionEvent<'a> {
+    node: &'a str,
+    began: Stamp,
+    seq: u64,
+}
+
 impl<Check> AfterJoin<Check> {
-    /// Handles a check of a joined node that has neither passed nor found a flaw. The reason is
-    /// remembered for the final result.
-    ///
-    /// A node that did not answer is a violation, unless the workflow had just disturbed the
-    /// cluster or the machine was busy. `inspection_seq` is the number of the event that shows the
-    /// inspection.
+    /// Remembers, for the final result, why the check of a joined node has neither passed nor found a flaw.
+    /// Returns a violation if the node did not answer and nothing explains that.
     fn handle_no_verdict(
         &mut self,
         no_verdict: NoVerdict,
-        node: &str,
-        inspection_began: Stamp,
-        inspection_seq: u64,
+        inspection: InspectionEvent<'_>,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        let was_disturbed = was_recently_interrupted(state, inspection_began);
+        let node = inspection.node;
+        let was_disturbed = was_recently_interrupted(state, inspection.began);
 
         match no_verdict {
             NoVerdict::NotApplicable(reason) => {
@@ -141,19 +144,30 @@ impl<Check> AfterJoin<Check> {
             NoVerdict::NotCollected(reason) => {
                 self.inconclusive_reason = Some(format!("{node}: {reason}"));
             }
-            NoVerdict::NoAnswer(flaws) => {
-                let inspection_time = TimeRange::new(inspection_began, state.now);
-                let Some(busy_machine) = state.measurements.detect_busy_machine(inspection_time)
-                else {
-                    return Err(violation_for_flaws(node, &flaws, inspection_seq));
-                };
-                self.inconclusive_reason = Some(format!(
-                    "{node}: {}; but {}",
-                    list_flaws(&flaws),
-                    busy_machine.description
-                ));
-            }
+            NoVerdict::NoAnswer(flaws) => self.handle_no_answer(&flaws, inspection, state)?,
         }
+        Ok(())
+    }
+
+    /// Reports a node that did not answer as a violation. If the machine was busy during the inspection, the
+    /// invariant becomes inconclusive instead.
+    fn handle_no_answer(
+        &mut self,
+        flaws: &[String],
+        inspection: InspectionEvent<'_>,
+        state: &ClusterState,
+    ) -> Result<(), Violation> {
+        let node = inspection.node;
+        let inspection_time = TimeRange::new(inspection.began, state.now);
+        let Some(busy_machine) = state.measurements.detect_busy_machine(inspection_time) else {
+            return Err(violation_for_flaws(node, flaws, inspection.seq));
+        };
+
+        self.inconclusive_reason = Some(format!(
+            "{node}: {}; but {}",
+            list_flaws(flaws),
+            busy_machine.description
+        ));
         Ok(())
     }
 }
@@ -193,7 +207,12 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
             }
             Ok(flaws) => Err(violation_for_flaws(node, &flaws, record.seq)),
             Err(no_verdict) => {
-                self.handle_no_verdict(no_verdict, node, *began, record.seq, context.state)
+                let event = InspectionEvent {
+                    node,
+                    began: *began,
+                    seq: record.seq,
+                };
+                self.handle_no_verdict(no_verdict, event, context.state)
             }
         }
     }
@@ -230,9 +249,10 @@ fn violation_for_flaws(node: &str, flaws: &[String], seq: u64) -> Violation {
 
 /// Joins the first few flaws into one text, and says how many more there are.
 fn list_flaws(flaws: &[String]) -> String {
-    let (listed, omitted) = flaws.split_at(flaws.len().min(MAX_FLAWS));
-    match omitted.len() {
-        0 => listed.join("; "),
-        count => format!("{}; and {count} more", listed.join("; ")),
+    if flaws.len() <= MAX_FLAWS {
+        return flaws.join("; ");
     }
+
+    let (listed, omitted) = flaws.split_at(MAX_FLAWS);
+    format!("{}; and {} more", listed.join("; "), omitted.len())
 }

@@ -50,12 +50,13 @@ impl InvariantChecker {
                 setup: &self.setup,
                 excuses_expected_failures: !self.expected_violations.contains(invariant),
             };
-            let result = rule.check_event(record, &context);
-            let still_holds = result.is_ok();
-            if let Err(violation) = result {
-                violated.push(InvariantVerdict::from_violation(*invariant, violation));
+            match rule.check_event(record, &context) {
+                Ok(()) => true,
+                Err(violation) => {
+                    violated.push(InvariantVerdict::from_violation(*invariant, violation));
+                    false
+                }
             }
-            still_holds
         });
 
         apply_expected_violations(&mut violated, &self.expected_violations);
@@ -87,10 +88,11 @@ impl InvariantChecker {
 /// invariant that held or was not applicable fails. An inconclusive verdict stays inconclusive, because missing
 /// evidence proves neither.
 fn apply_expected_violations(verdicts: &mut [InvariantVerdict], expected: &[Invariant]) {
-    for verdict in verdicts
-        .iter_mut()
-        .filter(|verdict| expected.contains(&verdict.invariant))
-    {
+    for verdict in verdicts {
+        if !expected.contains(&verdict.invariant) {
+            continue;
+        }
+
         let judgement = &mut verdict.judgement;
         judgement.expected = format!("a violation of: {}", judgement.expected);
         judgement.verdict = match judgement.verdict {
@@ -114,23 +116,26 @@ fn require_all_samples(result: RuleResult, context: &RuleContext) -> RuleResult 
     result
 }
 
+/// Cuts a long list of events down to `MAX_EVIDENCE`, keeping the first events and the last one.
+fn shorten_evidence(mut evidence: Vec<u64>) -> Vec<u64> {
+    if evidence.len() > MAX_EVIDENCE {
+        let last_event = evidence.pop();
+        evidence.truncate(MAX_EVIDENCE - 1);
+        evidence.extend(last_event);
+    }
+    evidence
+}
+
 impl InvariantVerdict {
     /// Builds a verdict that is about no particular node. `actual` says what was observed, and
     /// `evidence` has the numbers of the events that show it.
-    fn new(invariant: Invariant, verdict: Verdict, actual: String, mut evidence: Vec<u64>) -> Self {
-        // Of a long list, keep the first events and the last one.
-        if evidence.len() > MAX_EVIDENCE {
-            let kept_at_start = MAX_EVIDENCE - 1;
-            let last_index = evidence.len() - 1;
-            evidence.drain(kept_at_start..last_index);
-        }
-
+    fn new(invariant: Invariant, verdict: Verdict, actual: String, evidence: Vec<u64>) -> Self {
         let judgement = Judgement {
             name: invariant.check_id(),
             verdict,
             expected: invariant.info().requirement.into(),
             actual,
-            evidence,
+            evidence: shorten_evidence(evidence),
         };
         Self {
             invariant,
@@ -142,15 +147,13 @@ impl InvariantVerdict {
     /// The verdict that the invariant has failed, with the text, the events and the node of the
     /// violation.
     fn from_violation(invariant: Invariant, violation: Violation) -> Self {
-        Self {
-            node: violation.node,
-            ..Self::new(
-                invariant,
-                Verdict::Fail,
-                violation.actual,
-                violation.evidence,
-            )
-        }
+        let Violation {
+            actual,
+            evidence,
+            node,
+        } = violation;
+        let verdict = Self::new(invariant, Verdict::Fail, actual, evidence);
+        Self { node, ..verdict }
     }
 
     /// Converts the result that an invariant has at the end of a case into its verdict.

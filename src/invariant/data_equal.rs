@@ -115,13 +115,12 @@ impl Rule for DataEqual {
 }
 
 impl DataEqual {
-    /// Compares one voter's hash of its data with those that the other voters have reported for the
-    /// same revision in this round, and remembers it. In a round, each voter is asked once.
+    /// Compares one voter's hash of its data with the hashes that the other voters have just reported for the same
+    /// revision, and remembers it. The voters are asked in rounds, and only hashes of one round are compared.
     fn compare_hash(&mut self, version: DataVersion, report: HashReport) -> Result<(), Violation> {
         let mut reports_of_round = self.reports.remove(&version).unwrap_or_default();
 
-        // Without writes the revision stays the same. A node's second report then begins a new
-        // round.
+        // A round asks each voter once, so a second report of the same node belongs to the next round.
         let begins_new_round = reports_of_round
             .iter()
             .any(|other| other.node == report.node);
@@ -175,7 +174,8 @@ impl DataEqual {
 /// and the node's join has not failed.
 fn is_expected_to_answer(node: &str, context: &RuleContext) -> bool {
     let state = context.state;
-    state.is_undisturbed_for(state.extend_for_slow_machine(SETTLE_TIME)) && !state.join_failed(node)
+    let settle_time = state.extend_for_slow_machine(SETTLE_TIME);
+    state.is_undisturbed_for(settle_time) && !state.join_failed(node)
 }
 
 /// The violation that two voters have reported different hashes of their data for the second time

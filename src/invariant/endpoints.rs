@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Event, EventRecord, KubeadmCall, parse_address};
+use crate::event::{Event, EventRecord, KubeadmCall, Member, parse_address};
 use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
@@ -42,6 +42,16 @@ struct SuspectCall {
     seq: u64,
 }
 
+impl SuspectCall {
+    fn to_violation(&self) -> Violation {
+        let actual = format!(
+            "kubeadm of {} sent {} to {}, which is not a started voter",
+            self.node, self.call.method, self.call.endpoint
+        );
+        Violation::new(actual, [self.seq]).on_node(&self.node)
+    }
+}
+
 /// When the members at each address were started voters.
 #[derive(Default)]
 struct VoterHistory {
@@ -52,9 +62,8 @@ struct VoterHistory {
 impl Rule for Endpoints {
     /// Checks that kubeadm only sends its etcd calls to voters that have started.
     ///
-    /// The member list is sampled and may lag behind. So a call to any other endpoint is only a
-    /// suspect at first, and is checked again with each new sample. `tolerance` is how long the
-    /// samples may lag.
+    /// The sampled member list may lag behind by up to `TOLERANCE`. So a call to an endpoint that is not known as
+    /// a voter is only a suspect at first, and is checked again with each new sample.
     fn check_event(
         &mut self,
         record: &EventRecord,
@@ -78,7 +87,8 @@ impl Rule for Endpoints {
             }
             Event::EtcdSampled { .. } => {
                 self.voters.update(context.state);
-                self.recheck_suspect_calls(context.state.now, tolerance)
+                self.forget_calls_to_voters(tolerance);
+                self.fail_on_overdue_suspect(context.state.now, tolerance)
             }
             _ => Ok(()),
         }
@@ -129,25 +139,24 @@ impl Endpoints {
     /// may be sent to any member, and no call is suspect before the first voter is known.
     fn is_suspect(&self, call: &KubeadmCall, tolerance: Duration) -> bool {
         let are_voters_known = !self.voters.voter_since.is_empty();
-        call.method != METHOD_ALLOWED_ON_LEARNERS
-            && are_voters_known
-            && !self.voters.went_to_voter(call, tolerance)
+        if call.method == METHOD_ALLOWED_ON_LEARNERS || !are_voters_known {
+            return false;
+        }
+        !self.voters.includes_endpoint_of(call, tolerance)
     }
 
-    /// Forgets the suspect calls whose endpoints have turned out to be voters. A remaining one is a
-    /// violation if it ended more than `tolerance` ago, because the samples would have shown the
-    /// voter by now.
-    fn recheck_suspect_calls(&mut self, now: Stamp, tolerance: Duration) -> Result<(), Violation> {
+    /// Drops the suspect calls whose endpoints have turned out to be voters.
+    fn forget_calls_to_voters(&mut self, tolerance: Duration) {
         self.suspect_calls
-            .retain(|suspect| !self.voters.went_to_voter(&suspect.call, tolerance));
+            .retain(|suspect| !self.voters.includes_endpoint_of(&suspect.call, tolerance));
+    }
 
-        for SuspectCall { node, call, seq } in &self.suspect_calls {
-            if now.since(call.ended) > tolerance {
-                let actual = format!(
-                    "kubeadm of {node} sent {} to {}, which is not a started voter",
-                    call.method, call.endpoint
-                );
-                return Err(Violation::new(actual, [*seq]).on_node(node));
+    /// Returns a violation if a call is still suspect more than `tolerance` after its end. If its endpoint were a
+    /// voter, the samples would have shown that by now.
+    fn fail_on_overdue_suspect(&self, now: Stamp, tolerance: Duration) -> Result<(), Violation> {
+        for suspect in &self.suspect_calls {
+            if now.since(suspect.call.ended) > tolerance {
+                return Err(suspect.to_violation());
             }
         }
         Ok(())
@@ -161,13 +170,7 @@ impl VoterHistory {
         let Some(list) = state.last_changed_member_list() else {
             return;
         };
-        let voter_addresses: Vec<IpAddr> = list
-            .value
-            .iter()
-            .filter(|member| !member.is_learner && member.has_started())
-            .flat_map(|member| &member.peer_urls)
-            .filter_map(|url| parse_address(url))
-            .collect();
+        let voter_addresses = addresses_of_started_voters(&list.value);
 
         for address in &voter_addresses {
             self.voter_since.entry(*address).or_insert(list.since);
@@ -176,30 +179,40 @@ impl VoterHistory {
         let former_voters = self
             .voter_since
             .extract_if(.., |address, _| !voter_addresses.contains(address));
-        for (address, _) in former_voters {
+        for (address, _since) in former_voters {
             self.former_voter_until.insert(address, state.now);
         }
     }
 
-    /// Whether the endpoint of a call was a started voter at the time of the call. It also counts
-    /// if it became one at most `tolerance` after the call, or ceased to be one at most `tolerance`
-    /// before it.
-    fn went_to_voter(&self, call: &KubeadmCall, tolerance: Duration) -> bool {
+    /// Whether the endpoint of a call was a started voter at the time of the call, give or take `tolerance`.
+    fn includes_endpoint_of(&self, call: &KubeadmCall, tolerance: Duration) -> bool {
         let Some(address) = parse_address(&call.endpoint) else {
             return false;
         };
 
-        // `a.since(b)` is zero if `a` is the earlier time.
-        let became_voter_in_time = self
-            .voter_since
-            .get(&address)
-            .is_some_and(|became_voter| became_voter.since(call.ended) <= tolerance);
-        let was_voter_recently = self
-            .former_voter_until
-            .get(&address)
-            .is_some_and(|left_list| call.began.since(*left_list) <= tolerance);
-        became_voter_in_time || was_voter_recently
+        if let Some(became_voter) = self.voter_since.get(&address) {
+            let call_was_early_by = became_voter.since(call.ended);
+            if call_was_early_by <= tolerance {
+                return true;
+            }
+        }
+        if let Some(left_list) = self.former_voter_until.get(&address) {
+            let call_was_late_by = call.began.since(*left_list);
+            if call_was_late_by <= tolerance {
+                return true;
+            }
+        }
+        false
     }
+}
+
+fn addresses_of_started_voters(members: &[Member]) -> Vec<IpAddr> {
+    members
+        .iter()
+        .filter(|member| !member.is_learner && member.has_started())
+        .flat_map(|member| &member.peer_urls)
+        .filter_map(|url| parse_address(url))
+        .collect()
 }
 
 #[cfg(test)]

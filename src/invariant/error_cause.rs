@@ -46,14 +46,11 @@ impl Rule for ErrorCause {
             return Ok(());
         }
 
-        let reason = kubeadm::strip_phase(error.as_deref().unwrap_or_default().trim());
-        let last_run = context
-            .state
-            .nodes
-            .get(node)
-            .and_then(|node| node.kubeadm_runs.last());
-        let is_join = last_run.is_some_and(|run| run.command == "join");
-        if !(is_join && context.has_failed_as_expected(node))
+        let message = error.as_deref().unwrap_or_default().trim();
+        let reason = kubeadm::strip_phase(message);
+        let is_expected_failure =
+            was_last_command_join(node, context.state) && context.has_failed_as_expected(node);
+        if !is_expected_failure
             && let Some(statement) = describe_misleading_reason(reason, node, context.state)
         {
             let actual =
@@ -94,6 +91,15 @@ fn describe_misleading_reason(reason: &str, node: &str, state: &ClusterState) ->
         return Some("that its member is not in sync with leader, which never started".to_owned());
     }
     None
+}
+
+fn was_last_command_join(node: &str, state: &ClusterState) -> bool {
+    let Some(node) = state.nodes.get(node) else {
+        return false;
+    };
+    node.kubeadm_runs
+        .last()
+        .is_some_and(|run| run.command == "join")
 }
 
 /// Whether the latest member list has a member of this node that has never started.

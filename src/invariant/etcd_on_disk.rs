@@ -33,35 +33,27 @@ impl JoinCheck for DataOnDisk {
 
         let mut flaws = Vec::new();
         for file in join.inspection.etcd_storage.as_ref()? {
-            if let Some(place) = describe_unsafe_place(file, join)? {
-                flaws.push(format!("etcd keeps {} {place}", file.path));
-            }
+            let unsafe_place = match &file.node_path {
+                // A file only has a path on the node if it is in a volume that the container mounts.
+                None => "inside its container".to_owned(),
+                Some(path) if is_removed_with_pod(path) => {
+                    format!("in {path}, which is removed with its pod")
+                }
+                Some(path) if is_in_memory(file) && !is_configured_for_memory(join)? => {
+                    format!("in {path}, which is in memory")
+                }
+                Some(_) => continue,
+            };
+            flaws.push(format!("etcd keeps {} {unsafe_place}", file.path));
         }
         Ok(flaws)
     }
 }
 
-/// Describes where a data file of etcd is, if it would be lost there with its container or in a
-/// reboot. Returns `Ok(None)` if the place is safe, and an error if that cannot be decided.
-fn describe_unsafe_place(
-    file: &StoredFile,
-    join: &InspectedJoin<'_>,
-) -> Result<Option<String>, NoVerdict> {
-    // The file only has a path on the node if it is in a volume that the container mounts.
-    let Some(path) = &file.node_path else {
-        return Ok(Some("inside its container".to_owned()));
-    };
-
-    let is_removed_with_pod = REMOVED_WITH_POD
+fn is_removed_with_pod(path: &str) -> bool {
+    REMOVED_WITH_POD
         .iter()
-        .any(|folder| path.starts_with(folder));
-    if is_removed_with_pod {
-        return Ok(Some(format!("in {path}, which is removed with its pod")));
-    }
-    if is_in_memory(file) && !is_configured_for_memory(join)? {
-        return Ok(Some(format!("in {path}, which is in memory")));
-    }
-    Ok(None)
+        .any(|folder| path.starts_with(folder))
 }
 
 fn is_in_memory(file: &StoredFile) -> bool {

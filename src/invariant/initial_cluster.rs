@@ -59,35 +59,14 @@ struct Manifest {
 }
 
 impl Rule for InitialCluster {
-    /// Collects the etcd manifests that joins write, the member lists, and the nodes that have
-    /// joined. Then compares the `--initial-cluster` of each waiting manifest with the member list,
-    /// as soon as a list contains the manifest's member.
+    /// Compares the `--initial-cluster` of each etcd manifest that a join writes with the member list, as soon as
+    /// a list contains the manifest's member.
     fn check_event(
         &mut self,
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
-        match &record.event {
-            Event::Noticed {
-                node,
-                notice: Notice::InitialCluster { entries, name },
-                ..
-            } if context.is_joining(node) => {
-                self.nodes_with_manifest.insert(node.clone());
-                self.pending_manifests.push(Manifest {
-                    node: node.clone(),
-                    member_name: name.as_ref().unwrap_or(node).clone(),
-                    entries: entries.clone(),
-                    seq: record.seq,
-                });
-            }
-            Event::EtcdSampled { sample, .. } => {
-                if let Some(members) = &sample.members {
-                    self.record_first_lists(members, record.seq);
-                }
-            }
-            _ => {}
-        }
+        self.record_manifest_or_list(record, context);
         if let Some(node) = context.control_plane_joined_by(&record.event) {
             self.joined_nodes.insert(node.to_owned());
         }
@@ -131,8 +110,34 @@ impl Rule for InitialCluster {
 }
 
 impl InitialCluster {
+    /// Remembers the etcd manifest of a joining node, or the member list, if this event shows one.
+    fn record_manifest_or_list(&mut self, record: &EventRecord, context: &RuleContext) {
+        match &record.event {
+            Event::Noticed {
+                node,
+                notice: Notice::InitialCluster { entries, name },
+                ..
+            } if context.is_joining(node) => {
+                self.nodes_with_manifest.insert(node.clone());
+                self.pending_manifests.push(Manifest {
+                    node: node.clone(),
+                    member_name: name.as_ref().unwrap_or(node).clone(),
+                    entries: entries.clone(),
+                    seq: record.seq,
+                });
+            }
+            Event::EtcdSampled { sample, .. } => {
+                if let Some(members) = &sample.members {
+                    self.record_first_lists(members, record.seq);
+                    self.forget_oldest_lists();
+                }
+            }
+            _ => {}
+        }
+    }
+
     /// Remembers this member list for each member that appears in it for the first time. `seq` is
-    /// the number of the event that shows the list. Beyond a limit, the oldest lists are forgotten.
+    /// the number of the event that shows the list.
     fn record_first_lists(&mut self, members: &[Member], seq: u64) {
         let new_ids: Vec<MemberId> = members
             .iter()
@@ -147,7 +152,9 @@ impl InitialCluster {
             };
             self.first_lists.insert(*id, first_list);
         }
+    }
 
+    fn forget_oldest_lists(&mut self) {
         while self.first_lists.len() > MAX_FIRST_LISTS
             && let Some(id) = self.oldest_member()
         {
@@ -160,9 +167,8 @@ impl InitialCluster {
         oldest.map(|(id, _)| *id)
     }
 
-    /// Checks the `--initial-cluster` in a joining node's etcd manifest. It must match the first
-    /// member list that contained the node's member. If no list contains that member yet, puts the
-    /// manifest back among the pending ones.
+    /// Checks the `--initial-cluster` in a joining node's etcd manifest against the first member list that contained
+    /// the node's member. If no list contains that member yet, the manifest stays pending.
     fn check_or_postpone(
         &mut self,
         manifest: Manifest,
@@ -174,23 +180,16 @@ impl InitialCluster {
         };
         let evidence = [manifest.seq, lists.first.seq];
 
-        let Some(flaw) = manifest.find_flaw(&lists.first.members, lists.node_address) else {
-            self.correct_nodes.push(manifest.node, evidence);
-            return Ok(());
-        };
-
-        // If a join is repeated, kubeadm finds its member already there and uses the current list.
-        let matches_current_list = manifest
-            .find_flaw(lists.current, lists.node_address)
-            .is_none();
-        if matches_current_list {
-            self.correct_nodes.push(manifest.node, evidence);
-        } else if lists.first.has_several_new_members {
+        match lists.find_flaw_in(&manifest) {
+            None => self.correct_nodes.push(manifest.node, evidence),
             // The list that kubeadm saw may have existed only between two samples.
-            self.ambiguous_node = Some(manifest.node);
-        } else {
-            let actual = format!("etcd.yaml of {}: {flaw}", manifest.node);
-            return Err(Violation::new(actual, evidence));
+            Some(_) if lists.first.has_several_new_members => {
+                self.ambiguous_node = Some(manifest.node);
+            }
+            Some(flaw) => {
+                let actual = format!("etcd.yaml of {}: {flaw}", manifest.node);
+                return Err(Violation::new(actual, evidence));
+            }
         }
         Ok(())
     }
@@ -217,11 +216,24 @@ impl InitialCluster {
     }
 }
 
+impl ListsWithNode<'_> {
+    /// Describes how a manifest contradicts the first member list. Returns `None` if it fits the first or the
+    /// current list: a repeated `kubeadm join` finds its member already there, and writes the current list.
+    fn find_flaw_in(&self, manifest: &Manifest) -> Option<String> {
+        let fits_current_list = manifest
+            .find_flaw(self.current, self.node_address)
+            .is_none();
+        if fits_current_list {
+            return None;
+        }
+        manifest.find_flaw(&self.first.members, self.node_address)
+    }
+}
+
 impl Manifest {
-    /// Describes the first thing that is wrong with this manifest's `--initial-cluster`; `None` if
-    /// it is correct. Its entries must have distinct names, the entry at the node's own `address`
-    /// must have the manifest's `--name`, and the URLs must be exactly the peer URLs of `members`.
-    fn find_flaw(&self, members: &[Member], address: IpAddr) -> Option<String> {
+    /// Describes the first thing that is wrong with this manifest's `--initial-cluster`, such as
+    /// `cp-1=https://10.0.0.1:2380,cp-2=https://10.0.0.2:2380`. Returns `None` if it is correct.
+    fn find_flaw(&self, members: &[Member], own_address: IpAddr) -> Option<String> {
         let flag_value = self.entries.join(",");
         let peers: Vec<Peer<'_>> = self
             .entries
@@ -229,27 +241,20 @@ impl Manifest {
             .map(|entry| Peer::parse(entry))
             .collect();
 
-        let names: BTreeSet<&str> = peers.iter().map(|peer| peer.name).collect();
-        if names.contains("") || names.len() != peers.len() {
+        if !have_distinct_names(&peers) {
             return Some(format!(
                 "the entries of {flag_value} do not all have different names"
             ));
         }
 
-        if peers
+        let is_own_entry_misnamed = peers
             .iter()
-            .any(|peer| peer.is_at(address) && peer.name != self.member_name)
-        {
+            .any(|peer| peer.is_at(own_address) && peer.name != self.member_name);
+        if is_own_entry_misnamed {
             return Some(format!("its own entry in {flag_value} has a wrong name"));
         }
 
-        let urls: BTreeSet<&str> = peers.iter().map(|peer| peer.url).collect();
-        let listed_urls: BTreeSet<&str> = members
-            .iter()
-            .flat_map(|member| &member.peer_urls)
-            .map(String::as_str)
-            .collect();
-        if urls != listed_urls {
+        if !have_same_urls(&peers, members) {
             return Some(format!(
                 "it contains {flag_value}, but the member list when it was added was {}",
                 describe_member_list(members)
@@ -266,6 +271,7 @@ struct Peer<'a> {
 }
 
 impl<'a> Peer<'a> {
+    /// Parses `cp-1=https://10.0.0.1:2380`. An entry without `=` gets an empty name.
     fn parse(entry: &'a str) -> Self {
         let (name, url) = entry.split_once('=').unwrap_or(("", entry));
         Self { name, url }
@@ -274,6 +280,22 @@ impl<'a> Peer<'a> {
     fn is_at(&self, address: IpAddr) -> bool {
         parse_address(self.url) == Some(address)
     }
+}
+
+/// Whether each peer has a name, and no two have the same one.
+fn have_distinct_names(peers: &[Peer<'_>]) -> bool {
+    let names: BTreeSet<&str> = peers.iter().map(|peer| peer.name).collect();
+    !names.contains("") && names.len() == peers.len()
+}
+
+fn have_same_urls(peers: &[Peer<'_>], members: &[Member]) -> bool {
+    let peer_urls: BTreeSet<&str> = peers.iter().map(|peer| peer.url).collect();
+    let member_urls: BTreeSet<&str> = members
+        .iter()
+        .flat_map(|member| &member.peer_urls)
+        .map(String::as_str)
+        .collect();
+    peer_urls == member_urls
 }
 
 #[cfg(test)]

@@ -151,47 +151,46 @@ impl ReportedJoin {
     /// voter, both in the member list and in its own status. The samples have a limited time to
     /// show that.
     fn check_success(&self, state: &ClusterState) -> SampleVerdict {
-        let node = &self.node;
-        let voter_status = fresh_voter_status(state, node);
-        let list_entry = find_started_member(state, node);
-
-        if let Some(status) = voter_status
-            && let Some(entry) = list_entry
-            && !entry.member.is_learner
-            && entry.member.id == status.value.id
-        {
-            return SampleVerdict::Confirmed(Confirmation {
-                description: format!("{node} joined, and is a voter that serves"),
-                evidence: vec![self.end_seq, entry.list_seq, status.seq],
-            });
+        if let Some(confirmation) = self.confirm_working_voter(state) {
+            return SampleVerdict::Confirmed(confirmation);
         }
 
         // A node to which joinder has lost its connection gives no samples, which proves nothing.
-        let is_connection_lost = state.lost_reason(node).is_some();
+        let is_connection_lost = state.lost_reason(&self.node).is_some();
         let timeout = state.extend_for_slow_machine(CONFIRMATION_TIMEOUT);
-        if is_connection_lost || state.now.since(self.ended) < timeout {
-            return SampleVerdict::NeedsLaterSamples;
+        let has_time_left = state.now.since(self.ended) < timeout;
+        if is_connection_lost || has_time_left {
+            SampleVerdict::NeedsLaterSamples
+        } else {
+            SampleVerdict::Contradicted(self.violation_for_false_success(state))
+        }
+    }
+
+    /// Returns a confirmation if the node's member is a voter both in its own status and in the member list.
+    fn confirm_working_voter(&self, state: &ClusterState) -> Option<Confirmation> {
+        let node = &self.node;
+        let status = fresh_voter_status(state, node)?;
+        let listed = find_started_member(state, node)?;
+        if listed.member.is_learner || listed.member.id != status.value.id {
+            return None;
         }
 
-        let answers_as_voter = voter_status.is_some();
-        let violation = self.violation_for_false_success(list_entry, answers_as_voter, state);
-        SampleVerdict::Contradicted(violation)
+        Some(Confirmation {
+            description: format!("{node} joined, and is a voter that serves"),
+            evidence: vec![self.end_seq, listed.list_seq, status.seq],
+        })
     }
 
     /// Builds the violation for a join that kubeadm has reported as successful, but that has given
-    /// no working voter. `listed` is the node's started member in the member list, if there is one.
-    fn violation_for_false_success(
-        &self,
-        listed: Option<ListedMember<'_>>,
-        answers_as_voter: bool,
-        state: &ClusterState,
-    ) -> Violation {
+    /// no working voter.
+    fn violation_for_false_success(&self, state: &ClusterState) -> Violation {
+        let listed = find_started_member(state, &self.node);
         let in_list = match listed {
             None => "no list contains a started member of that node",
             Some(listed) if listed.member.is_learner => "the list has it as a learner",
             Some(_) => "the list has it as a voter",
         };
-        let in_status = if answers_as_voter {
+        let in_status = if fresh_voter_status(state, &self.node).is_some() {
             "its member answers as a voter"
         } else {
             "its member does not answer as a voter"
@@ -245,24 +244,22 @@ impl ReportedJoin {
         state: &ClusterState,
     ) -> SampleVerdict {
         let node = &self.node;
-        let address = state.nodes.get(node).and_then(|node| node.address);
-        let member = list.value.iter().find(|member| {
-            member.name == *node || address.is_some_and(|address| member.has_address(address))
-        });
         let evidence = vec![self.end_seq, list.seq];
+        let member = find_member_by_name_or_address(&list.value, node, state);
+
+        if member.is_some_and(is_unstarted_voter) {
+            let actual = format!(
+                "the join of {node} failed and left a voter without a name: \
+                 it counts for the quorum, but is not running"
+            );
+            return SampleVerdict::Contradicted(Violation::new(actual, evidence).on_node(node));
+        }
 
         let left_behind = match member {
             None => "no member",
-            Some(member) if member.is_learner && member.has_started() => "a learner with a name",
-            Some(member) if member.is_learner => "a learner without a name",
-            Some(member) if member.has_started() => "a voter",
-            Some(_) => {
-                let actual = format!(
-                    "the join of {node} failed and left a voter without a name: \
-                     it counts for the quorum, but is not running"
-                );
-                return SampleVerdict::Contradicted(Violation::new(actual, evidence).on_node(node));
-            }
+            Some(member) if !member.is_learner => "a voter",
+            Some(learner) if learner.has_started() => "a learner with a name",
+            Some(_) => "a learner without a name",
         };
         SampleVerdict::Confirmed(Confirmation {
             description: format!("{node} failed to join, and left {left_behind}"),
@@ -283,17 +280,21 @@ impl ReportedJoin {
         }
 
         // A failed join usually ends the case, and so the sampling, before the next list arrives.
-        if self.outcome == JoinOutcome::Failed
-            && let Some(sampling_ended) = time_of_last_sample(state)
-            && sampling_ended.since(self.ended)
-                < state.extend_for_slow_machine(CONFIRMATION_TIMEOUT)
-        {
+        if self.outcome == JoinOutcome::Failed && self.did_sampling_end_soon_after(state) {
             return RuleResult::NotApplicable(format!(
                 "the case ended right after the join of {node} had failed"
             ));
         }
 
         RuleResult::Inconclusive(reason)
+    }
+
+    /// Whether the last sample of etcd was taken less than `CONFIRMATION_TIMEOUT` after the end of this join.
+    fn did_sampling_end_soon_after(&self, state: &ClusterState) -> bool {
+        let Some(last_sample) = time_of_last_sample(state) else {
+            return false;
+        };
+        last_sample.since(self.ended) < state.extend_for_slow_machine(CONFIRMATION_TIMEOUT)
     }
 }
 
@@ -338,6 +339,22 @@ fn find_started_member<'a>(state: &'a ClusterState, node: &str) -> Option<Listed
         member,
         list_seq: list.seq,
     })
+}
+
+fn find_member_by_name_or_address<'a>(
+    members: &'a [Member],
+    node: &str,
+    state: &ClusterState,
+) -> Option<&'a Member> {
+    let address = state.nodes.get(node).and_then(|node| node.address);
+    members.iter().find(|member| {
+        let has_node_address = address.is_some_and(|address| member.has_address(address));
+        member.name == node || has_node_address
+    })
+}
+
+fn is_unstarted_voter(member: &Member) -> bool {
+    !member.is_learner && !member.has_started()
 }
 
 /// If this event is the end of a failed `kubeadm join` on a control plane with stacked etcd,

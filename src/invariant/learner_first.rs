@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Event, EventRecord, MemberId, MemberMilestone};
+use crate::state::{ClusterState, MemberHistory};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a member that `kubeadm join` adds is a learner before it votes",
@@ -94,16 +95,12 @@ impl LearnerFirst {
         }
 
         // A member is `Announced` if it first appears as a learner, and `Founded` if as a voter.
-        let has_started = member.observation_of(MemberMilestone::Started).is_some();
+        let has_started = member.has_reached(MemberMilestone::Started);
         let listing = match milestone {
             MemberMilestone::Announced => FirstListing::Learner { seq },
             MemberMilestone::Founded if has_started => FirstListing::StartedVoter,
             MemberMilestone::Founded => {
-                // The best evidence is the sample from which the milestone was derived.
-                let list_seq = match member.observation_of(MemberMilestone::Founded) {
-                    Some(first_sample) => first_sample.seq,
-                    None => seq,
-                };
+                let list_seq = first_listing_as_voter(member).unwrap_or(seq);
                 let actual = format!("member {id} of {node} is a voter before it has started");
                 return Err(Violation::new(actual, [list_seq]).on_node(node));
             }
@@ -119,20 +116,25 @@ impl LearnerFirst {
     fn conclude_join(&mut self, node: &str, context: &RuleContext) {
         match self.added_members.remove(node) {
             Some(FirstListing::Learner { seq }) => self.correct_nodes.push(node.to_owned(), [seq]),
-            Some(FirstListing::StartedVoter) => self.unobserved_node = Some(node.to_owned()),
-            None => {
-                // No member appeared during this join. That is as expected if the node has one from
-                // an earlier join, or from the workflow itself.
-                let has_older_member = context
-                    .state
-                    .milestones_on_node(node)
-                    .is_some_and(|milestones| !milestones.contains_key(&MemberMilestone::Removed));
-                if !has_older_member {
-                    self.unobserved_node = Some(node.to_owned());
-                }
-            }
+            // The join had no member to add: the node has one from an earlier join, or from the workflow itself.
+            None if has_member(node, context.state) => {}
+            Some(FirstListing::StartedVoter) | None => self.unobserved_node = Some(node.to_owned()),
         }
     }
+}
+
+/// Returns the number of the event whose member list first had this member, if it was a voter there.
+fn first_listing_as_voter(member: &MemberHistory) -> Option<u64> {
+    let first_sample = member.observation_of(MemberMilestone::Founded)?;
+    Some(first_sample.seq)
+}
+
+/// Whether an etcd member was seen on this node, and has not been removed.
+fn has_member(node: &str, state: &ClusterState) -> bool {
+    let Some(milestones) = state.milestones_on_node(node) else {
+        return false;
+    };
+    !milestones.contains_key(&MemberMilestone::Removed)
 }
 
 #[cfg(test)]

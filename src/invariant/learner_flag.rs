@@ -32,9 +32,21 @@ pub(super) struct LearnerFlag {
     last_agreement_seq: u64,
 }
 
+#[derive(Clone, Copy)]
 struct Disagreement {
     since: Stamp,
+    /// The time from `since` to the latest sample.
+    lasted: Duration,
     sample_count: u32,
+}
+
+impl Disagreement {
+    /// Whether several samples have shown this disagreement, for longer than a new voter needs to apply its
+    /// promotion. A fault can delay the promotion, so no disagreement is too long shortly after a fault.
+    fn is_too_long(self, state: &ClusterState) -> bool {
+        let tolerance = state.extend_for_slow_machine(TOLERANCE);
+        self.lasted >= tolerance && self.sample_count > 1 && state.is_undisturbed_for(tolerance)
+    }
 }
 
 /// Whether a member is a learner, according to itself and to the latest list.
@@ -83,28 +95,11 @@ impl Rule for LearnerFlag {
             return Ok(());
         }
 
-        let new_disagreement = Disagreement {
-            since: sample.observed_at,
-            sample_count: 0,
-        };
-        let disagreement = self
-            .disagreements
-            .entry(node.clone())
-            .or_insert(new_disagreement);
-        disagreement.sample_count += 1;
-        let lasted = sample.observed_at.since(disagreement.since);
-        self.longest_disagreement = self.longest_disagreement.max(lasted);
-
-        // A new voter answers as a learner until it has applied its promotion, which takes longer
-        // after a fault.
-        let tolerance = context.state.extend_for_slow_machine(TOLERANCE);
-        if lasted >= tolerance
-            && disagreement.sample_count > 1
-            && context.state.is_undisturbed_for(tolerance)
-        {
+        let disagreement = self.record_disagreement(node, sample.observed_at);
+        if disagreement.is_too_long(context.state) {
             let actual = format!(
                 "for {} {node} reports that it is {}, but the list says {}",
-                human_duration(lasted),
+                human_duration(disagreement.lasted),
                 describe_role(flags.in_status),
                 describe_role(flags.in_list)
             );
@@ -124,6 +119,26 @@ impl Rule for LearnerFlag {
         let agreements = format!("agreed {} times", self.agreement_count);
         let actual = mention_disagreement(agreements, self.longest_disagreement);
         RuleResult::held(actual, [self.last_agreement_seq])
+    }
+}
+
+impl LearnerFlag {
+    /// Records one more sample in which the node's member disagrees with the member list, and returns the
+    /// disagreement so far.
+    fn record_disagreement(&mut self, node: &str, sampled_at: Stamp) -> Disagreement {
+        let disagreement = self
+            .disagreements
+            .entry(node.to_owned())
+            .or_insert(Disagreement {
+                since: sampled_at,
+                lasted: Duration::ZERO,
+                sample_count: 0,
+            });
+        disagreement.sample_count += 1;
+        disagreement.lasted = sampled_at.since(disagreement.since);
+
+        self.longest_disagreement = self.longest_disagreement.max(disagreement.lasted);
+        *disagreement
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::member_answers::describe_member_list;
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
-use crate::event::{Event, EventRecord, MemberId, MemberMilestone};
+use crate::event::{Event, EventRecord, Member, MemberId, MemberMilestone};
 use crate::sys::clock::{Stamp, human_duration};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
@@ -34,32 +34,23 @@ impl Rule for LearnerLimit {
     ) -> Result<(), Violation> {
         match &record.event {
             Event::MemberMilestone {
+                milestone: MemberMilestone::Announced,
+                id,
+                observed_at,
+                ..
+            } => {
+                self.learner_since.insert(*id, *observed_at);
+            }
+            Event::MemberMilestone {
+                milestone: MemberMilestone::Promoted | MemberMilestone::Removed,
                 id,
                 name,
-                milestone,
                 observed_at,
-            } => match milestone {
-                MemberMilestone::Announced => {
-                    self.learner_since.insert(*id, *observed_at);
-                }
-                MemberMilestone::Promoted | MemberMilestone::Removed => {
-                    self.record_time_as_learner(*id, name, *observed_at, record.seq);
-                }
-                _ => {}
-            },
+            } => self.record_time_as_learner(*id, name, *observed_at, record.seq),
             Event::EtcdSampled { node, sample } => {
-                let Some(members) = &sample.members else {
-                    return Ok(());
-                };
-                self.has_list = true;
-
-                let learners = members.iter().filter(|member| member.is_learner).count();
-                if learners > context.setup.max_learners {
-                    let actual = format!(
-                        "{learners} learners in the list of {node}: {}",
-                        describe_member_list(members)
-                    );
-                    return Err(Violation::new(actual, [record.seq]));
+                if let Some(members) = &sample.members {
+                    self.has_list = true;
+                    check_learner_count(node, members, record.seq, context)?;
                 }
             }
             _ => {}
@@ -96,6 +87,25 @@ impl LearnerLimit {
         };
         self.former_learners.push(description, [seq]);
     }
+}
+
+/// Returns a violation if the member list that a node has reported in event `seq` has more learners than etcd allows.
+fn check_learner_count(
+    node: &str,
+    members: &[Member],
+    seq: u64,
+    context: &RuleContext,
+) -> Result<(), Violation> {
+    let learners = members.iter().filter(|member| member.is_learner).count();
+    if learners <= context.setup.max_learners {
+        return Ok(());
+    }
+
+    let actual = format!(
+        "{learners} learners in the list of {node}: {}",
+        describe_member_list(members)
+    );
+    Err(Violation::new(actual, [seq]))
 }
 
 #[cfg(test)]

@@ -34,12 +34,38 @@ enum JoinStage {
     /// It has added its member.
     MemberAdded,
     /// It has gone on to a phase that comes after the promotion of its learner.
-    PastPromotion {
-        /// The number of the event that shows that.
-        kubeadm_event: u64,
-        /// Since when the learner has been ready for its promotion; `None` while it is not.
-        in_sync_since: Option<Stamp>,
-    },
+    PastPromotion(WaitingLearner),
+}
+
+/// A learner whose kubeadm has gone on without promoting it.
+struct WaitingLearner {
+    /// The number of the event that shows that kubeadm has gone on.
+    kubeadm_event: u64,
+    /// Since when the learner has been ready for its promotion; `None` while it is not.
+    in_sync_since: Option<Stamp>,
+}
+
+impl WaitingLearner {
+    /// Returns a violation if this node's learner has been in sync with the leader for `TOLERANCE` without a break.
+    fn check_time_in_sync(&mut self, node: &str, state: &ClusterState) -> Result<(), Violation> {
+        let Some(learner_event) = find_sample_of_promotable_learner(node, state) else {
+            self.in_sync_since = None;
+            return Ok(());
+        };
+
+        let in_sync_since = *self.in_sync_since.get_or_insert(state.now);
+        let in_sync_for = state.now.since(in_sync_since);
+        if in_sync_for < state.extend_for_slow_machine(TOLERANCE) {
+            return Ok(());
+        }
+
+        let actual = format!(
+            "kubeadm on {node} has gone on, \
+             but its member has been a learner that is in sync for {}",
+            human_duration(in_sync_for)
+        );
+        Err(Violation::new(actual, [self.kubeadm_event, learner_event]).on_node(node))
+    }
 }
 
 impl Rule for LearnerPromoted {
@@ -84,7 +110,7 @@ impl Rule for LearnerPromoted {
 
 impl LearnerPromoted {
     /// Updates how far a node's `kubeadm join` is, if this line of its output shows that. `seq` is
-    /// the number of the line's event. A span is a named part of the time of a join.
+    /// the number of the line's event.
     fn track_kubeadm_output(&mut self, node: &str, line: &str, seq: u64) {
         let Some(span) = kubeadm::span_begun_by(line) else {
             return;
@@ -108,11 +134,14 @@ impl LearnerPromoted {
     /// the event with the number `kubeadm_event` shows. Does nothing unless kubeadm has added a
     /// learner that is not promoted yet.
     fn mark_as_past_promotion(&mut self, node: &str, kubeadm_event: u64) {
-        if let Some(stage @ JoinStage::MemberAdded) = self.unpromoted_joins.get_mut(node) {
-            *stage = JoinStage::PastPromotion {
+        let Some(stage) = self.unpromoted_joins.get_mut(node) else {
+            return;
+        };
+        if matches!(stage, JoinStage::MemberAdded) {
+            *stage = JoinStage::PastPromotion(WaitingLearner {
                 kubeadm_event,
                 in_sync_since: None,
-            };
+            });
         }
     }
 
@@ -126,17 +155,15 @@ impl LearnerPromoted {
         seq: u64,
         context: &RuleContext,
     ) {
-        let Some(node) = context
-            .state
-            .members
-            .get(&id)
-            .and_then(|member| member.node.as_ref())
-        else {
+        let Some(member) = context.state.members.get(&id) else {
+            return;
+        };
+        let Some(node) = &member.node else {
             return;
         };
 
         match milestone {
-            // kubeadm's output normally shows this first, but a new version may word it differently.
+            // The join is normally tracked already, unless a new version of kubeadm words its output differently.
             MemberMilestone::Announced if context.is_joining(node) => {
                 self.unpromoted_joins
                     .entry(node.clone())
@@ -157,32 +184,9 @@ impl LearnerPromoted {
     /// its learner, although the learner has been in sync with the leader for longer than the
     /// tolerance.
     fn check_waiting_learners(&mut self, state: &ClusterState) -> Result<(), Violation> {
-        let tolerance = state.extend_for_slow_machine(TOLERANCE);
-
         for (node, stage) in &mut self.unpromoted_joins {
-            let JoinStage::PastPromotion {
-                kubeadm_event,
-                in_sync_since,
-            } = stage
-            else {
-                continue;
-            };
-            let Some(learner_event) = find_sample_of_promotable_learner(node, state) else {
-                // The learner is not in sync, so the time starts again when it is.
-                *in_sync_since = None;
-                continue;
-            };
-
-            let first_seen_in_sync = *in_sync_since.get_or_insert(state.now);
-            let in_sync_for = state.now.since(first_seen_in_sync);
-            if in_sync_for >= tolerance {
-                let actual = format!(
-                    "kubeadm on {node} has gone on, \
-                     but its member has been a learner that is in sync for {}",
-                    human_duration(in_sync_for)
-                );
-                let evidence = [*kubeadm_event, learner_event];
-                return Err(Violation::new(actual, evidence).on_node(node));
+            if let JoinStage::PastPromotion(learner) = stage {
+                learner.check_time_in_sync(node, state)?;
             }
         }
         Ok(())

@@ -111,17 +111,14 @@ impl MemberListsAgree {
             return Ok(());
         }
 
-        // Only the time counts in which both lists were observed.
-        let both_since = first.list.since.max(second.list.since);
-        let both_until = first.list.last_reported.min(second.list.last_reported);
-        let lasted = both_until.since(both_since);
+        let lasted = time_both_were_reported(first.list, second.list);
         self.longest_disagreement = self.longest_disagreement.max(lasted);
 
-        let is_confirmed = first.list.sample_count > 1 && second.list.sample_count > 1;
-        if lasted >= state.extend_for_slow_machine(TOLERANCE)
-            && is_confirmed
-            && state.is_undisturbed_for(state.extend_for_slow_machine(SETTLE_TIME))
-        {
+        let is_too_long = lasted >= state.extend_for_slow_machine(TOLERANCE);
+        let is_in_several_samples = first.list.sample_count > 1 && second.list.sample_count > 1;
+        let is_etcd_undisturbed =
+            state.is_undisturbed_for(state.extend_for_slow_machine(SETTLE_TIME));
+        if is_too_long && is_in_several_samples && is_etcd_undisturbed {
             let actual = format!(
                 "for {}, the list of {} was {}, and that of {} was {}",
                 human_duration(lasted),
@@ -146,6 +143,16 @@ fn answering_voters(state: &ClusterState) -> Vec<Voter<'_>> {
             list: report.list,
         })
         .collect()
+}
+
+/// Returns for how long two voters reported these lists at the same time.
+fn time_both_were_reported(
+    first: &StableValue<Vec<Member>>,
+    second: &StableValue<Vec<Member>>,
+) -> Duration {
+    let start = first.since.max(second.since);
+    let end = first.last_reported.min(second.last_reported);
+    end.since(start)
 }
 
 /// Whether each of the two is a voter in the other's member list. Only then must their lists agree:

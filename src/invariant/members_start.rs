@@ -50,22 +50,22 @@ impl StartAttempt {
     /// the `kubeadm join` on the member's node. Without Kubernetes, the workflow launches the etcd
     /// process itself, and the attempt ends with that launch.
     fn of_member(member: &Member, state: &ClusterState) -> Self {
-        let named_node = state
-            .node_of(member)
-            .and_then(|name| state.nodes.get_key_value(name));
-        let Some((name, node)) = named_node else {
+        let Some(name) = state.node_of(member) else {
+            return Self::on_unknown_node(member, state);
+        };
+        let Some(node) = state.nodes.get(name) else {
             return Self::on_unknown_node(member, state);
         };
 
         if state.has_kubeadm {
             Self {
-                location: name.clone(),
+                location: name.to_owned(),
                 is_in_progress: node.is_joining,
                 ended: node.last_join_ended,
             }
         } else {
             Self {
-                location: name.clone(),
+                location: name.to_owned(),
                 is_in_progress: node.etcd_started.is_none(),
                 ended: node.etcd_started,
             }
@@ -104,17 +104,9 @@ impl Rule for MembersStart {
         self.max_members = self.max_members.max(list.value.len());
         self.last_list_seq = Some(list.seq);
 
-        let still_nameless: Vec<&Member> = list
-            .value
-            .iter()
-            .filter(|member| !member.has_started() && !is_left_by_expected_failure(member, context))
-            .collect();
-
-        // Forget the members that have started or were removed.
-        self.nameless_members
-            .retain(|id, _| still_nameless.iter().any(|member| member.id == *id));
-
-        for member in still_nameless {
+        let nameless = members_that_must_start(&list.value, context);
+        self.forget_members_except(&nameless);
+        for member in nameless {
             self.check_nameless_member(member, sample.observed_at, record.seq, context.state)?;
         }
         Ok(())
@@ -134,8 +126,10 @@ impl Rule for MembersStart {
             ));
         }
 
-        let last_list = context.state.last_changed_member_list();
-        if last_list.is_some_and(|list| !list.value.iter().all(Member::has_started)) {
+        // `nameless_members` leaves out the members of joins that were expected to fail.
+        if let Some(list) = context.state.last_changed_member_list()
+            && list.value.iter().any(|member| !member.has_started())
+        {
             return RuleResult::NotApplicable(
                 "a join that was expected to fail has left a member without a name".into(),
             );
@@ -146,15 +140,27 @@ impl Rule for MembersStart {
     }
 }
 
+/// Returns the members that have not started yet, apart from those whose join was expected to fail and has failed.
+fn members_that_must_start<'a>(members: &'a [Member], context: &RuleContext) -> Vec<&'a Member> {
+    members
+        .iter()
+        .filter(|member| !member.has_started() && !is_left_by_expected_failure(member, context))
+        .collect()
+}
+
 fn is_left_by_expected_failure(member: &Member, context: &RuleContext) -> bool {
     let node = context.state.node_of(member);
     node.is_some_and(|node| context.has_failed_as_expected(node))
 }
 
 impl MembersStart {
-    /// Returns a violation if a member that has not started, and so has no name, has had enough
-    /// time for that. The time counts from the end of its join or from its first appearance in the
-    /// list, whichever is later. `seq` is the number of the current sample's event.
+    fn forget_members_except(&mut self, still_nameless: &[&Member]) {
+        self.nameless_members
+            .retain(|id, _| still_nameless.iter().any(|member| member.id == *id));
+    }
+
+    /// Returns a violation if a member has still not started after `START_TIMEOUT`. The time counts from the end of
+    /// its join or from its first appearance in the list, whichever is later. `seq` is the current sample's event.
     fn check_nameless_member(
         &mut self,
         member: &Member,
@@ -167,13 +173,16 @@ impl MembersStart {
             .entry(member.id)
             .or_insert(FirstListed { time: now, seq });
         let attempt = StartAttempt::of_member(member, state);
+        if attempt.is_in_progress {
+            return Ok(());
+        }
 
         let waiting_since = match attempt.ended {
             Some(ended) => ended.max(first_listed.time),
             None => first_listed.time,
         };
         let waited = now.since(waiting_since);
-        if attempt.is_in_progress || waited < state.extend_for_slow_machine(START_TIMEOUT) {
+        if waited < state.extend_for_slow_machine(START_TIMEOUT) {
             return Ok(());
         }
 

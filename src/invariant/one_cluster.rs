@@ -91,11 +91,10 @@ fn find_other_node_in<'a>(
     state: &'a ClusterState,
 ) -> Option<&'a str> {
     for (name, node) in &state.nodes {
-        let is_in_cluster = node
-            .status
-            .as_ref()
-            .is_some_and(|status| status.value.cluster_id == Some(cluster));
-        if is_in_cluster && name != except {
+        if name != except
+            && let Some(status) = &node.status
+            && status.value.cluster_id == Some(cluster)
+        {
             return Some(name);
         }
     }

@@ -108,9 +108,8 @@ fn has_stable_status(node: &str, state: &ClusterState) -> bool {
     let Some(status) = state.nodes.get(node).and_then(|node| node.status.as_ref()) else {
         return false;
     };
-    status.sample_count >= 2
-        && status.last_reported.since(status.since)
-            >= state.extend_for_slow_machine(MIN_REPORT_TIME)
+    let reported_for = status.last_reported.since(status.since);
+    status.sample_count >= 2 && reported_for >= state.extend_for_slow_machine(MIN_REPORT_TIME)
 }
 
 /// Returns the result of the invariant "one leader per term" if no term was reported for long

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::NotCollected;
+use crate::event::inspection::ProbeResults;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "the other control planes reach a joined one at the URLs that it advertises",
@@ -20,43 +21,67 @@ pub(super) type Reachable = AfterJoin<AdvertisedUrls>;
 pub(super) struct AdvertisedUrls;
 
 impl JoinCheck for AdvertisedUrls {
-    /// Evaluates the connections that the other control planes (the neighbours) have tried to the
-    /// URLs that the joined node advertises. A URL that leads to another node is a flaw. If the
-    /// only problem is that some URLs got no answer, that is returned as `NoAnswer`, because a
-    /// fault or a busy machine may explain it. There is also no verdict if the URLs could not be
-    /// read, or a neighbour could not be asked.
+    /// Evaluates the connections that the other control planes have tried to the URLs that the joined node
+    /// advertises. A URL that leads to another node is a flaw. A URL that got no answer is only `NoAnswer`, because
+    /// a fault or a busy machine may explain it.
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
-        let probes = join.probes()?;
-        let advertised_urls = probes.advertised.as_ref()?;
-        if advertised_urls.is_empty() || probes.neighbours.is_empty() {
-            let reason = "there was no URL to try, or no other working control plane";
-            return Err(NotCollected::from_error(reason).into());
-        }
+        let attempts = connection_attempts(join.probes()?)?;
 
         let mut flaws = Vec::new();
         let mut unanswered = Vec::new();
-        for (neighbour, report) in &probes.neighbours {
-            let connections_by_url = &report.as_ref()?.reached;
-            for (url, connection) in connections_by_url {
-                match connection {
-                    Ok(address) => {
-                        if let Some(node) = find_wrong_node(*address, neighbour, join) {
-                            flaws.push(format!("its URL {url} leads to {node}"));
-                        }
+        for ConnectionAttempt {
+            caller,
+            url,
+            reached,
+        } in attempts
+        {
+            match reached {
+                Ok(address) => {
+                    if let Some(node) = find_wrong_node(*address, caller, join) {
+                        flaws.push(format!("its URL {url} leads to {node}"));
                     }
-                    Err(error) => {
-                        unanswered.push(format!("{neighbour} cannot reach it at {url}: {error}"));
-                    }
+                }
+                Err(error) => {
+                    unanswered.push(format!("{caller} cannot reach it at {url}: {error}"));
                 }
             }
         }
 
         if flaws.is_empty() && !unanswered.is_empty() {
-            Err(NoVerdict::NoAnswer(unanswered))
-        } else {
-            Ok(flaws)
+            return Err(NoVerdict::NoAnswer(unanswered));
+        }
+        Ok(flaws)
+    }
+}
+
+/// Another control plane's attempt to connect to a URL that the joined node advertises.
+struct ConnectionAttempt<'a> {
+    caller: &'a str,
+    url: &'a str,
+    /// The address at which a server answered.
+    reached: &'a Result<IpAddr, NotCollected>,
+}
+
+/// Lists the attempts of all other control planes. Fails if there was nothing to try, if the URLs could not be
+/// read, or if a control plane could not be asked.
+fn connection_attempts(probes: &ProbeResults) -> Result<Vec<ConnectionAttempt<'_>>, NoVerdict> {
+    let advertised_urls = probes.advertised.as_ref()?;
+    if advertised_urls.is_empty() || probes.neighbours.is_empty() {
+        let reason = "there was no URL to try, or no other working control plane";
+        return Err(NotCollected::from_error(reason).into());
+    }
+
+    let mut attempts = Vec::new();
+    for (caller, report) in &probes.neighbours {
+        for (url, reached) in &report.as_ref()?.reached {
+            attempts.push(ConnectionAttempt {
+                caller,
+                url,
+                reached,
+            });
         }
     }
+    Ok(attempts)
 }
 
 /// Returns the control plane that `caller` really reaches at `address`, if that is not the joined

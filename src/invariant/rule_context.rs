@@ -53,16 +53,17 @@ pub(super) struct RuleContext<'a> {
 impl RuleContext<'_> {
     /// Whether the last join of this node has failed, and the workflow expects that of the node.
     pub(super) fn has_failed_as_expected(&self, node: &str) -> bool {
-        let Some(node_state) = self.state.nodes.get(node) else {
+        let is_expected_to_fail =
+            self.excuses_expected_failures && self.setup.nodes_expected_to_fail.contains(node);
+        is_expected_to_fail && self.has_last_join_failed(node)
+    }
+
+    fn has_last_join_failed(&self, node: &str) -> bool {
+        let Some(node) = self.state.nodes.get(node) else {
             return false;
         };
-        let last_join = node_state
-            .kubeadm_runs
-            .iter()
-            .rfind(|run| run.command == "join");
-        self.excuses_expected_failures
-            && self.setup.nodes_expected_to_fail.contains(node)
-            && last_join.is_some_and(|run| run.failure().is_some())
+        let last_join = node.kubeadm_runs.iter().rfind(|run| run.command == "join");
+        last_join.is_some_and(|run| run.failure().is_some())
     }
 
     /// Returns the result of an invariant that has got nothing to judge from etcd. That is

@@ -42,20 +42,7 @@ impl JoinCheck for Certificates {
             if SHARED_KEYS.contains(&path) {
                 continue;
             }
-            // A file may hold a chain, which begins with the node's own certificate.
-            let on_first = nodes.first.certificates(path).first();
-            let on_joined = nodes.joined.certificates(path).first();
-            let (Some(on_first), Some(on_joined)) = (on_first, on_joined) else {
-                continue;
-            };
-
-            let mut differences = compare_certificates(on_first, on_joined, join)?;
-            differences.extend(compare_alt_names(path, on_first, on_joined, nodes)?);
-            if mismatches_its_key(path, on_joined, nodes.joined) {
-                differences.push("does not belong to its key".to_owned());
-            }
-
-            for difference in differences {
+            for difference in compare_certificate_files(path, join, nodes)? {
                 flaws.push(format!("{} {difference}", short_path(path)));
             }
         }
@@ -90,6 +77,29 @@ fn find_foreign_keys(
         }
     }
     Ok(flaws)
+}
+
+/// Describes how the certificate at `path` on the joined control plane differs from the one on the first. Returns
+/// nothing if the file holds no certificate on one of the nodes.
+fn compare_certificate_files(
+    path: &str,
+    join: &InspectedJoin<'_>,
+    nodes: ControlPlanePair<'_>,
+) -> Result<Vec<String>, NoVerdict> {
+    // A file may hold a chain, which begins with the node's own certificate.
+    let Some(on_first) = nodes.first.certificates(path).first() else {
+        return Ok(Vec::new());
+    };
+    let Some(on_joined) = nodes.joined.certificates(path).first() else {
+        return Ok(Vec::new());
+    };
+
+    let mut differences = compare_certificates(on_first, on_joined, join)?;
+    differences.extend(compare_alt_names(path, on_first, on_joined, nodes)?);
+    if mismatches_its_key(path, on_joined, nodes.joined) {
+        differences.push("does not belong to its key".to_owned());
+    }
+    Ok(differences)
 }
 
 /// Whether a control plane other than the joined one now has exactly these public keys in its file
@@ -127,7 +137,8 @@ pub(super) fn compare_certificates(
     let nodes = join.pair_with_first_control_plane()?;
     let mut flaws = compare_subjects(first, joined, nodes);
 
-    if !(joined.not_before..=joined.not_after).contains(&join.inspected_at.wall) {
+    let validity = joined.not_before..=joined.not_after;
+    if !validity.contains(&join.inspected_at.wall) {
         flaws.push(format!(
             "is only valid from {} to {}",
             joined.not_before, joined.not_after
@@ -161,9 +172,7 @@ pub(super) fn compare_certificates(
     }
 
     if !nodes.has_version_skew() {
-        for difference in describe_set_difference(&joined.usages, &first.usages) {
-            flaws.push(format!("{difference} among its usages"));
-        }
+        flaws.extend(compare_sets("usages", &joined.usages, &first.usages));
     }
     Ok(flaws)
 }
@@ -191,16 +200,29 @@ pub(super) fn compare_subjects(
 
     // Newer versions of kubeadm put fewer groups into their certificates.
     if !nodes.has_version_skew() {
-        for difference in describe_set_difference(&joined.organizations, &first.organizations) {
-            flaws.push(format!("{difference} among its groups"));
-        }
+        flaws.extend(compare_sets(
+            "groups",
+            &joined.organizations,
+            &first.organizations,
+        ));
     }
     flaws
 }
 
-/// Describes how the subject alternative names of a joined node's certificate differ from the
-/// expected ones. Expected are those of the first control plane, with the joined node's own name
-/// and address. Nothing is compared if the cluster's `networking` has changed.
+/// Describes how one of a certificate's sets differs from the expected one: `lacks localhost among its names`.
+fn compare_sets(
+    set_name: &str,
+    joined: &BTreeSet<String>,
+    expected: &BTreeSet<String>,
+) -> Vec<String> {
+    describe_set_difference(joined, expected)
+        .into_iter()
+        .map(|difference| format!("{difference} among its {set_name}"))
+        .collect()
+}
+
+/// Describes how the subject alternative names of a joined node's certificate differ from the expected ones.
+/// Nothing is compared if the cluster's `networking` has changed, because kubeadm derives some names from it.
 fn compare_alt_names(
     path: &str,
     first: &Certificate,
@@ -211,37 +233,41 @@ fn compare_alt_names(
         return Ok(Vec::new());
     }
 
+    let expected = expected_alt_names(path, first, joined, nodes)?;
+    Ok(compare_sets("names", &joined.alt_names, &expected))
+}
+
+/// Returns the subject alternative names that the joined node's certificate at `path` should have: those of the
+/// first control plane, with the joined node's own name and address, and the configured ones.
+fn expected_alt_names(
+    path: &str,
+    first: &Certificate,
+    joined: &Certificate,
+    nodes: ControlPlanePair<'_>,
+) -> Result<BTreeSet<String>, NoVerdict> {
     let mut expected: BTreeSet<String> = first
         .alt_names
         .iter()
         .map(|name| nodes.with_joined_identity(name))
         .collect();
 
-    // The `ClusterConfiguration` lists additional names, and may have changed since `init`.
     let configured_at_init = configured_names(path, nodes.first.kubeadm_inputs.cluster.as_ref()?);
     let configured_at_join = configured_names(path, nodes.joined.kubeadm_inputs.cluster.as_ref()?);
 
-    // A name that is no longer configured is optional.
+    // A name that was removed from the configuration after `init` may be missing.
     for removed_name in configured_at_init.difference(&configured_at_join) {
         if !joined.alt_names.contains(removed_name) {
             expected.remove(removed_name);
         }
     }
 
-    // A configured name is required, unless kubeadm leaves it out as invalid.
+    // kubeadm skips invalid names, so a configured name is only required if one of the certificates has it.
     for name in configured_at_join {
-        let is_accepted_by_kubeadm =
-            first.alt_names.contains(&name) || joined.alt_names.contains(&name);
-        if is_accepted_by_kubeadm {
+        if first.alt_names.contains(&name) || joined.alt_names.contains(&name) {
             expected.insert(name);
         }
     }
-
-    let differences = describe_set_difference(&joined.alt_names, &expected);
-    Ok(differences
-        .into_iter()
-        .map(|difference| format!("{difference} among its names"))
-        .collect())
+    Ok(expected)
 }
 
 /// Returns the subject alternative names, in lower case, that the `ClusterConfiguration` in
@@ -269,14 +295,17 @@ fn lowercase_items(list: &Value) -> BTreeSet<String> {
         .collect()
 }
 
-/// Returns an endpoint without its port, which is optional, and without the brackets of an IPv6 address.
+/// Returns the host of an endpoint, whose port is optional: `lb` for `lb:6443`, and `::1` for `[::1]:6443`.
 fn host_of(endpoint: &str) -> &str {
     let without_brackets = endpoint.trim_matches(['[', ']']);
     if without_brackets.parse::<Ipv6Addr>().is_ok() {
         return without_brackets;
     }
 
-    let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host);
+    let host = match endpoint.rsplit_once(':') {
+        Some((host, _port)) => host,
+        None => endpoint,
+    };
     host.trim_matches(['[', ']'])
 }
 
@@ -284,11 +313,14 @@ fn host_of(endpoint: &str) -> &str {
 /// node's CAs has.
 fn find_issuer(certificate: &Certificate, node: &Inspection) -> Option<&'static str> {
     let issuer = certificate.issuer_key_id.as_ref()?;
-    SHARED_KEYS.into_iter().find(|path| {
-        node.certificates(path)
-            .iter()
-            .any(|ca| ca.key_id.as_ref() == Some(issuer))
-    })
+    for path in SHARED_KEYS {
+        for ca in node.certificates(path) {
+            if ca.key_id.as_ref() == Some(issuer) {
+                return Some(path);
+            }
+        }
+    }
+    None
 }
 
 /// Whether the `.key` file next to the certificate at `path` holds a private key that does not
@@ -297,13 +329,12 @@ fn mismatches_its_key(path: &str, certificate: &Certificate, node: &Inspection) 
     let Some(stem) = path.strip_suffix(".crt") else {
         return false;
     };
+    let Some(key_file) = node.files.get(&format!("{stem}.key")) else {
+        return false;
+    };
 
-    match node
-        .files
-        .get(&format!("{stem}.key"))
-        .map(|file| &file.content)
-    {
-        Some(FileContent::PrivateKey(Some(public_key))) => *public_key != certificate.public_key,
+    match &key_file.content {
+        FileContent::PrivateKey(Some(public_key)) => *public_key != certificate.public_key,
         _ => false,
     }
 }
@@ -313,9 +344,11 @@ fn mismatches_its_key(path: &str, certificate: &Certificate, node: &Inspection) 
 fn describe_lifetime(lifetime: Duration) -> String {
     const SECONDS_PER_DAY: u64 = 24 * 3600;
 
-    match (lifetime + LIFETIME_TOLERANCE).as_secs() / SECONDS_PER_DAY {
-        0 | 1 => human_duration(lifetime),
-        days => format!("{days} days"),
+    let days = (lifetime + LIFETIME_TOLERANCE).as_secs() / SECONDS_PER_DAY;
+    if days >= 2 {
+        format!("{days} days")
+    } else {
+        human_duration(lifetime)
     }
 }
 

@@ -32,19 +32,10 @@ impl JoinCheck for Kubeconfigs {
 
         let mut flaws = Vec::new();
         for path in nodes.files_written_on_both() {
-            let first = find_kubeconfig(nodes.first, path);
-            let joined = find_kubeconfig(nodes.joined, path);
-            let (Some(first), Some(joined)) = (first, joined) else {
+            let Some(kubeconfigs) = KubeconfigPair::find(path, nodes) else {
                 continue;
             };
-
-            let mut differences = compare_settings(first, joined, nodes);
-            if let Some(difference) = compare_servers(path, first, joined, nodes)? {
-                differences.push(difference);
-            }
-            differences.extend(compare_users(path, first, joined, join)?);
-
-            for difference in differences {
+            for difference in kubeconfigs.describe_differences(join)? {
                 flaws.push(format!("{} {difference}", short_path(path)));
             }
         }
@@ -59,101 +50,115 @@ fn find_kubeconfig<'a>(node: &'a Inspection, path: &str) -> Option<&'a Kubeconfi
     }
 }
 
-/// Describes the settings that only one of two kubeconfigs has, apart from server and user, and
-/// reports if the joined node's kubeconfig does not trust the cluster's CA.
-fn compare_settings(
-    first: &Kubeconfig,
-    joined: &Kubeconfig,
-    nodes: ControlPlanePair<'_>,
-) -> Vec<String> {
-    let mut flaws = describe_set_difference(&joined.other_settings, &first.other_settings);
-
-    let cluster_cas = nodes.joined.certificates(CLUSTER_CA);
-    if !cluster_cas
-        .iter()
-        .any(|ca| joined.authorities.contains(&ca.public_key))
-    {
-        flaws.push("does not trust the cluster's CA".into());
-    }
-    flaws
+/// The kubeconfigs that the first and the joined control plane have at the same path.
+struct KubeconfigPair<'a> {
+    path: &'a str,
+    first: &'a Kubeconfig,
+    joined: &'a Kubeconfig,
+    nodes: ControlPlanePair<'a>,
 }
 
-/// Checks the server in one kubeconfig of the joined control plane against the same file on the
-/// first. Returns a description if the server is wrong, and `Ok(None)` if it is acceptable.
-///
-/// `admin.conf` must keep the cluster's endpoint. In the other files, the joined node's address
-/// must replace the first node's.
-fn compare_servers(
-    path: &str,
-    first: &Kubeconfig,
-    joined: &Kubeconfig,
-    nodes: ControlPlanePair<'_>,
-) -> Result<Option<String>, NoVerdict> {
-    let expected = if path == ADMIN_CONF {
-        first.server.clone()
-    } else {
-        nodes.with_joined_addresses(&first.server)
-    };
-    if joined.server == expected || is_other_server_allowed(path, first, joined, nodes)? {
-        return Ok(None);
+impl<'a> KubeconfigPair<'a> {
+    fn find(path: &'a str, nodes: ControlPlanePair<'a>) -> Option<Self> {
+        Some(Self {
+            path,
+            first: find_kubeconfig(nodes.first, path)?,
+            joined: find_kubeconfig(nodes.joined, path)?,
+            nodes,
+        })
     }
 
-    Ok(Some(format!(
-        "leads to {}, not to {expected}",
-        joined.server
-    )))
-}
+    /// Describes what is wrong with the joined node's kubeconfig: its settings, its CA, its server and its user.
+    fn describe_differences(&self, join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        let mut differences =
+            describe_set_difference(&self.joined.other_settings, &self.first.other_settings);
 
-/// Whether there is a good reason why the kubeconfig at `path` on the joined control plane names
-/// another server than the one on the first control plane suggests.
-fn is_other_server_allowed(
-    path: &str,
-    first: &Kubeconfig,
-    joined: &Kubeconfig,
-    nodes: ControlPlanePair<'_>,
-) -> Result<bool, NoVerdict> {
-    // Versions of kubeadm differ in which server they give to the components.
-    if path != ADMIN_CONF && nodes.has_version_skew() {
-        return Ok(true);
+        if !self.joined_trusts_cluster_ca() {
+            differences.push("does not trust the cluster's CA".into());
+        }
+
+        let server = &self.joined.server;
+        let expected = self.expected_server();
+        if *server != expected && !self.is_other_server_allowed()? {
+            differences.push(format!("leads to {server}, not to {expected}"));
+        }
+
+        differences.extend(self.compare_users(join)?);
+        Ok(differences)
     }
 
-    // The other reasons only concern files that name the cluster's endpoint, as `admin.conf` does.
-    let cluster_endpoint = match find_kubeconfig(nodes.first, ADMIN_CONF) {
-        Some(admin) if admin.server == first.server => &admin.server,
-        _ => return Ok(false),
-    };
-
-    // In some versions, `init` leaves the kubelet with the cluster's endpoint, and `join` gives the kubelet the local
-    // API server. The scheduler's kubeconfig shows the URL of that server, including the port.
-    let scheduler = find_kubeconfig(nodes.joined, SCHEDULER_CONF);
-    let is_local_server = parse_address(&joined.server) == Some(nodes.joined.address)
-        && scheduler.is_some_and(|scheduler| scheduler.server == joined.server);
-    if path == KUBELET_CONF && (joined.server == *cluster_endpoint || is_local_server) {
-        return Ok(true);
+    fn joined_trusts_cluster_ca(&self) -> bool {
+        let cluster_cas = self.nodes.joined.certificates(CLUSTER_CA);
+        cluster_cas
+            .iter()
+            .any(|ca| self.joined.authorities.contains(&ca.public_key))
     }
 
-    let has_endpoint_changed = nodes.has_cluster_setting_changed("controlPlaneEndpoint")?;
-    Ok(has_endpoint_changed)
-}
+    /// Returns the server that the joined node's kubeconfig should name. `admin.conf` keeps the cluster's endpoint.
+    /// In the other files, the joined node's address replaces the first node's.
+    fn expected_server(&self) -> String {
+        if self.path == ADMIN_CONF {
+            self.first.server.clone()
+        } else {
+            self.nodes.with_joined_addresses(&self.first.server)
+        }
+    }
 
-/// Describes how the client certificate in a kubeconfig of the joined control plane differs from
-/// the one in the same file on the first. Returns nothing if the first has no client certificate.
-fn compare_users(
-    path: &str,
-    first: &Kubeconfig,
-    joined: &Kubeconfig,
-    join: &InspectedJoin<'_>,
-) -> Result<Vec<String>, NoVerdict> {
-    match (&first.client, &joined.client) {
-        (None, _) => Ok(Vec::new()),
-        (Some(_), None) => Ok(vec!["has no client certificate".into()]),
-        // The first kubelet has its certificate from kubeadm, and later kubelets have theirs from the
-        // controller manager. So only the subjects must be alike.
-        (Some(first), Some(joined)) if path == KUBELET_CONF => Ok(compare_subjects(
-            first,
-            joined,
-            join.pair_with_first_control_plane()?,
-        )),
-        (Some(first), Some(joined)) => compare_certificates(first, joined, join),
+    /// Whether the joined node's kubeconfig has a good reason to name another server than the expected one.
+    fn is_other_server_allowed(&self) -> Result<bool, NoVerdict> {
+        // Versions of kubeadm differ in which server they give to the components.
+        if self.path != ADMIN_CONF && self.nodes.has_version_skew() {
+            return Ok(true);
+        }
+        if !self.first_names_cluster_endpoint() {
+            return Ok(false);
+        }
+
+        // Depending on its version, `kubeadm join` gives the kubelet the cluster's endpoint or the local API server.
+        let joined_names_cluster_endpoint = self.joined.server == self.first.server;
+        if self.path == KUBELET_CONF
+            && (joined_names_cluster_endpoint || self.joined_names_local_server())
+        {
+            return Ok(true);
+        }
+
+        let has_endpoint_changed = self
+            .nodes
+            .has_cluster_setting_changed("controlPlaneEndpoint")?;
+        Ok(has_endpoint_changed)
+    }
+
+    /// Whether the first node's kubeconfig names the cluster's endpoint, which is the server in its `admin.conf`.
+    fn first_names_cluster_endpoint(&self) -> bool {
+        let admin = find_kubeconfig(self.nodes.first, ADMIN_CONF);
+        admin.is_some_and(|admin| admin.server == self.first.server)
+    }
+
+    /// Whether the joined node's kubeconfig names that node's own API server. The scheduler's kubeconfig shows the
+    /// whole URL of that server, including the port.
+    fn joined_names_local_server(&self) -> bool {
+        let Some(scheduler) = find_kubeconfig(self.nodes.joined, SCHEDULER_CONF) else {
+            return false;
+        };
+        let server = &self.joined.server;
+        parse_address(server) == Some(self.nodes.joined.address) && *server == scheduler.server
+    }
+
+    /// Describes how the client certificate in the joined node's kubeconfig differs from the first node's.
+    fn compare_users(&self, join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
+        let Some(first) = &self.first.client else {
+            return Ok(Vec::new());
+        };
+        let Some(joined) = &self.joined.client else {
+            return Ok(vec!["has no client certificate".into()]);
+        };
+
+        if self.path == KUBELET_CONF {
+            // kubeadm signs the first kubelet's certificate, and the controller manager signs the later ones.
+            // So only the subjects must be alike.
+            Ok(compare_subjects(first, joined, self.nodes))
+        } else {
+            compare_certificates(first, joined, join)
+        }
     }
 }

@@ -77,12 +77,7 @@ fn allowed_flag_differences(nodes: ControlPlanePair<'_>) -> AllowedDifferences {
     let first_args = &nodes.first.kubeadm_inputs.node.kubelet_args;
     let joined_args = &nodes.joined.kubeadm_inputs.node.kubelet_args;
     for name in first_args.keys().chain(joined_args.keys()) {
-        // Two values count as the same if they only differ in each node's own address.
-        let is_configured_alike = match (first_args.get(name), joined_args.get(name)) {
-            (Some(first), Some(joined)) => nodes.with_joined_addresses(first) == *joined,
-            _ => false,
-        };
-        if !is_configured_alike {
+        if !is_flag_configured_alike(name, nodes) {
             ignored_fields.push(flag_path(name));
         }
     }
@@ -91,6 +86,17 @@ fn allowed_flag_differences(nodes: ControlPlanePair<'_>) -> AllowedDifferences {
         ignored_fields,
         ..AllowedDifferences::default()
     }
+}
+
+/// Whether the `kubeletExtraArgs` of both nodes have this flag, with the same value apart from each node's address.
+fn is_flag_configured_alike(name: &str, nodes: ControlPlanePair<'_>) -> bool {
+    let Some(on_first) = nodes.first.kubeadm_inputs.node.kubelet_args.get(name) else {
+        return false;
+    };
+    let Some(on_joined) = nodes.joined.kubeadm_inputs.node.kubelet_args.get(name) else {
+        return false;
+    };
+    nodes.with_joined_addresses(on_first) == *on_joined
 }
 
 fn flag_path(name: &str) -> FieldPath {

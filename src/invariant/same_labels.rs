@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::comparison::{ControlPlanePair, describe_set_difference};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
-use crate::event::inspection::NodeObject;
+use crate::event::inspection::{NodeObject, NodeSettings};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control plane has the same labels and taints as the first one",
@@ -38,13 +38,12 @@ impl JoinCheck for LabelsAndTaints {
         let nodes = join.pair_with_first_control_plane()?;
         let first = nodes.first.node_object.as_ref()?;
         let joined = nodes.joined.node_object.as_ref()?;
-        let should_be_marked = !nodes.skipped_phases().any(marks_control_plane);
 
         let mut flaws = Vec::new();
-        for difference in compare_labels(first, joined, nodes, should_be_marked) {
+        for difference in compare_labels(first, joined, nodes) {
             flaws.push(format!("its Node {difference} among its labels"));
         }
-        if should_be_marked {
+        if !skips_mark_control_plane(nodes) {
             for difference in compare_taints(joined, nodes) {
                 flaws.push(format!("its Node {difference} among its taints"));
             }
@@ -59,45 +58,52 @@ fn marks_control_plane(phase: &str) -> bool {
     phase.ends_with("mark-control-plane") || phase == "control-plane-join"
 }
 
-/// Describes how the labels of the joined node differ from those of the first control plane. The
-/// host name and the labels from the kubelet's `--node-labels` are not compared. `should_be_marked`
-/// says whether kubeadm's phase `mark-control-plane` ran on both nodes; if not, its labels are not
-/// compared either.
+fn skips_mark_control_plane(nodes: ControlPlanePair<'_>) -> bool {
+    nodes.skipped_phases().any(marks_control_plane)
+}
+
+/// Describes how the labels of the joined node differ from those of the first control plane.
 fn compare_labels(
     first: &NodeObject,
     joined: &NodeObject,
     nodes: ControlPlanePair<'_>,
-    should_be_marked: bool,
 ) -> Vec<String> {
-    // Labels that only the joined node has are from other programs, unless they are roles.
-    let roles = joined
-        .labels
-        .keys()
-        .filter(|key| key.starts_with("node-role.kubernetes.io/"));
-    let mut compared_keys: BTreeSet<&str> = first
-        .labels
-        .keys()
-        .chain(roles)
-        .map(String::as_str)
-        .collect();
+    let keys = comparable_label_keys(first, joined, nodes);
+    let actual = labels_with_keys(joined, &keys);
 
-    compared_keys.remove(HOST_NAME_LABEL);
-    for key in configured_label_keys(nodes) {
-        compared_keys.remove(key);
-    }
-    if !should_be_marked {
-        compared_keys.retain(|key| !MARKING_LABELS.contains(key));
-    }
-
-    let mut expected = labels_with_keys(first, &compared_keys);
-    // The role label is required even if the first control plane lacks it too.
-    if should_be_marked {
+    let mut expected = labels_with_keys(first, &keys);
+    if !skips_mark_control_plane(nodes) {
+        // The role label is required even if the first control plane lacks it too.
         expected.insert(CONTROL_PLANE_LABEL.to_owned());
     }
-    describe_set_difference(&labels_with_keys(joined, &compared_keys), &expected)
+    describe_set_difference(&actual, &expected)
 }
 
-/// The keys in the `--node-labels` of either node's kubelet.
+/// Returns the keys of the labels that must be the same on both nodes.
+fn comparable_label_keys<'a>(
+    first: &'a NodeObject,
+    joined: &'a NodeObject,
+    nodes: ControlPlanePair<'_>,
+) -> BTreeSet<&'a str> {
+    let mut keys: BTreeSet<&str> = first.labels.keys().map(String::as_str).collect();
+    // Labels that only the joined node has are from other programs, unless they are roles.
+    for key in joined.labels.keys() {
+        if key.starts_with("node-role.kubernetes.io/") {
+            keys.insert(key);
+        }
+    }
+
+    keys.remove(HOST_NAME_LABEL);
+    for key in configured_label_keys(nodes) {
+        keys.remove(key);
+    }
+    if skips_mark_control_plane(nodes) {
+        keys.retain(|key| !MARKING_LABELS.contains(key));
+    }
+    keys
+}
+
+/// Returns the keys in the `--node-labels` of either node's kubelet: `zone` and `rack` for `zone=a,rack=7`.
 fn configured_label_keys(nodes: ControlPlanePair<'_>) -> impl Iterator<Item = &str> {
     [nodes.first, nodes.joined]
         .into_iter()
@@ -134,13 +140,9 @@ fn compare_taints(joined: &NodeObject, nodes: ControlPlanePair<'_>) -> Vec<Strin
     };
 
     // The kubelet's taints are allowed, but not required.
-    if let Some(taints) = settings.kubelet_args.get("register-with-taints") {
-        for flag_value in taints.split(',') {
-            // The flag's `key=:effect` is `key:effect` in the Node object.
-            let taint = flag_value.replace("=:", ":");
-            if joined.taints.contains(&taint) {
-                expected.insert(taint);
-            }
+    for taint in taints_of_kubelet(settings) {
+        if joined.taints.contains(&taint) {
+            expected.insert(taint);
         }
     }
 
@@ -148,6 +150,18 @@ fn compare_taints(joined: &NodeObject, nodes: ControlPlanePair<'_>) -> Vec<Strin
         &without_condition_taints(&joined.taints),
         &without_condition_taints(&expected),
     )
+}
+
+/// Returns the taints in the kubelet's `--register-with-taints` as the Node object has them: the flag's
+/// `key=:effect` becomes `key:effect`.
+fn taints_of_kubelet(settings: &NodeSettings) -> Vec<String> {
+    let Some(taints) = settings.kubelet_args.get("register-with-taints") else {
+        return Vec::new();
+    };
+    taints
+        .split(',')
+        .map(|taint| taint.replace("=:", ":"))
+        .collect()
 }
 
 fn without_condition_taints(taints: &BTreeSet<String>) -> BTreeSet<String> {

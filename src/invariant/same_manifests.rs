@@ -164,18 +164,15 @@ impl StaticPod {
     }
 
     /// Returns the fields of this pod's manifest that kubeadm writes for one item of `extraArgs`,
-    /// `extraEnvs` or `extraVolumes`. `setting_path` begins with that list and the item's name.
-    /// Returns `None` for any other setting.
+    /// `extraEnvs` or `extraVolumes`: the flag `--v` for the setting `extraArgs.v.value`. Returns `None` for any
+    /// other setting.
     fn fields_for_extra_setting(&self, setting_path: &[&str]) -> Option<Vec<FieldPath>> {
-        let list = *setting_path.first()?;
-        let item_name = *setting_path.get(1)?;
-
-        match list {
-            "extraArgs" => Some(vec![self.flag(item_name)]),
-            "extraEnvs" => Some(vec![self.container_field("env").join(item_name)]),
-            "extraVolumes" => {
-                let volume = FieldPath::from_segments(&["spec", "volumes", item_name]);
-                let mount = self.container_field("volumeMounts").join(item_name);
+        match setting_path {
+            ["extraArgs", name, ..] => Some(vec![self.flag(name)]),
+            ["extraEnvs", name, ..] => Some(vec![self.container_field("env").join(name)]),
+            ["extraVolumes", name, ..] => {
+                let volume = FieldPath::from_segments(&["spec", "volumes", name]);
+                let mount = self.container_field("volumeMounts").join(name);
                 Some(vec![volume, mount])
             }
             _ => None,
@@ -185,10 +182,10 @@ impl StaticPod {
     /// Returns the fields of this pod's manifest that the `ClusterConfiguration` in `cluster` sets
     /// alike on all nodes: the environment, and the flags from `extraArgs`.
     fn configured_fields(&self, cluster: &Value) -> Vec<FieldPath> {
-        let config_section = self
-            .config_section
-            .iter()
-            .fold(cluster, |value, key| &value[key]);
+        let mut config_section = cluster;
+        for key in self.config_section {
+            config_section = &config_section[key];
+        }
 
         let mut fields = vec![self.container_field("env")];
         for name in argument_names(&config_section["extraArgs"]) {

@@ -76,15 +76,7 @@ impl Rule for StableLeader {
             return context.result_if_etcd_gave_no_evidence("no voter named a leader");
         };
 
-        let recent_without_cause = self
-            .recent_changes
-            .iter()
-            .filter(|change| !change.has_cause(context.state));
-        let without_cause: Vec<&LeaderChange> = self
-            .unexplained_changes
-            .iter()
-            .chain(recent_without_cause)
-            .collect();
+        let without_cause = self.changes_without_cause(context.state);
         if without_cause.len() > context.state.join_count {
             return RuleResult::Violated(Violation::new(
                 describe_changes(without_cause),
@@ -117,6 +109,15 @@ impl StableLeader {
                 self.unexplained_changes.push(change);
             }
         }
+    }
+
+    /// Returns all changes of leader, old and recent, for which no cause has been observed so far.
+    fn changes_without_cause(&self, state: &ClusterState) -> Vec<&LeaderChange> {
+        let recent = self
+            .recent_changes
+            .iter()
+            .filter(|change| !change.has_cause(state));
+        self.unexplained_changes.iter().chain(recent).collect()
     }
 
     /// If the sampled voter names a leader in a higher Raft term than any before, remembers that
@@ -181,9 +182,10 @@ impl LeaderChange {
     /// Whether something that can cost a leader its quorum, such as a fault or a voter that never started, was observed
     /// shortly before this change of leader or at any time since.
     fn has_cause(&self, state: &ClusterState) -> bool {
-        state.last_risk_to_quorum().is_some_and(|disturbed| {
-            self.time.since(disturbed) <= state.extend_for_slow_machine(CAUSE_MARGIN_BEFORE)
-        })
+        let Some(last_risk) = state.last_risk_to_quorum() else {
+            return false;
+        };
+        self.time.since(last_risk) <= state.extend_for_slow_machine(CAUSE_MARGIN_BEFORE)
     }
 }
 

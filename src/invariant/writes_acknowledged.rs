@@ -109,22 +109,15 @@ impl WritesAcknowledged {
         }
     }
 
-    /// Handles a finished write of a test client, whose event has the number `seq`. Returns a
-    /// violation if, up to its end, etcd had acknowledged no write for too long. If this write was
-    /// acknowledged, it ends that gap.
+    /// Returns a violation if, when this write of a test client finished, etcd had acknowledged no write for too
+    /// long. `seq` is the number of the write's event.
     fn check_write(
         &mut self,
         write: &ClientCall,
         seq: u64,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        // Several writes can be in flight, and their results can arrive out of order.
-        let first_attempt = match self.first_attempt {
-            Some(earlier_attempt) => earlier_attempt.min(write.began),
-            None => write.began,
-        };
-        self.first_attempt = Some(first_attempt);
-
+        let first_attempt = self.record_attempt(write.began);
         let gap = TimeRange::new(self.start_of_gap(first_attempt, state), write.ended);
         let evidence = match self.last_acknowledgement {
             Some(last) => vec![last.seq, seq],
@@ -145,14 +138,26 @@ impl WritesAcknowledged {
         }
 
         if write.outcome == CallOutcome::Ok {
-            self.acknowledged_count += 1;
-            self.last_acknowledgement = Some(Acknowledgement {
-                time: write.ended,
-                seq,
-            });
-            self.first_attempt = None;
+            self.record_acknowledgement(write.ended, seq);
         }
         Ok(())
+    }
+
+    /// Records when a write was sent, and returns the earliest such time since the last acknowledgement. Several
+    /// writes can be in flight, and their results can arrive out of order.
+    fn record_attempt(&mut self, sent: Stamp) -> Stamp {
+        let first_attempt = match self.first_attempt {
+            Some(other_attempt) => other_attempt.min(sent),
+            None => sent,
+        };
+        self.first_attempt = Some(first_attempt);
+        first_attempt
+    }
+
+    fn record_acknowledgement(&mut self, time: Stamp, seq: u64) {
+        self.acknowledged_count += 1;
+        self.last_acknowledgement = Some(Acknowledgement { time, seq });
+        self.first_attempt = None;
     }
 
     /// Returns the time from which etcd is to blame for acknowledging no write. `first_attempt` is
@@ -179,14 +184,21 @@ impl WritesAcknowledged {
     /// second voter was promoted during the gap or shortly before it, because from then on every
     /// write needs both members.
     fn allowed_duration_of(&self, gap: TimeRange, state: &ClusterState) -> Duration {
-        if let Some(promoted) = self.second_voter_promoted
-            && promoted <= gap.end
-            && gap.start.since(promoted) <= state.extend_for_slow_machine(SETTLE_TIME)
-        {
-            state.extend_for_slow_machine(MAX_GAP_AT_SECOND_VOTER)
+        let limit = if self.is_near_promotion_of_second_voter(gap, state) {
+            MAX_GAP_AT_SECOND_VOTER
         } else {
-            state.extend_for_slow_machine(MAX_GAP)
-        }
+            MAX_GAP
+        };
+        state.extend_for_slow_machine(limit)
+    }
+
+    /// Whether the second voter was promoted during the gap, or at most `SETTLE_TIME` before it.
+    fn is_near_promotion_of_second_voter(&self, gap: TimeRange, state: &ClusterState) -> bool {
+        let Some(promoted) = self.second_voter_promoted else {
+            return false;
+        };
+        let time_until_gap = gap.start.since(promoted);
+        promoted <= gap.end && time_until_gap <= state.extend_for_slow_machine(SETTLE_TIME)
     }
 }
 

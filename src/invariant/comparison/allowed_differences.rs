@@ -45,8 +45,8 @@ impl AllowedDifferences {
         self.defaults_may_differ = true;
     }
 
-    /// Allows the differences that one node's kubeadm patches cause in the document at `path`. The
-    /// file names of the patches for that document begin with `target`.
+    /// Allows the differences that the kubeadm patches of `node` cause in the document at `path`. The file names
+    /// of the patches for that document begin with `target`, as `etcd+merge.yaml` begins with `etcd`.
     fn add_patches_of(
         &mut self,
         node: &Inspection,
@@ -65,8 +65,7 @@ impl AllowedDifferences {
 
             let fields = patched_fields(patch, document);
             if other_node.kubeadm_inputs.patches.contains(patch) {
-                // Both nodes have this patch, so its fields may be equal even if they contain the
-                // address of one node.
+                // Both nodes have this patch, so its fields may keep the first node's address.
                 self.cluster_wide_fields.extend(fields);
             } else {
                 // Only one node has this patch, so its fields are not compared.
@@ -83,13 +82,12 @@ impl AllowedDifferences {
         path: &str,
         nodes: ControlPlanePair<'_>,
     ) -> Vec<String> {
-        let (Some(first_document), Some(joined_document)) =
-            (nodes.first.document(path), nodes.joined.document(path))
-        else {
+        let Some(first_fields) = nodes.first.document(path).map(flatten) else {
             return Vec::new();
         };
-        let first_fields = flatten(first_document);
-        let joined_fields = flatten(joined_document);
+        let Some(joined_fields) = nodes.joined.document(path).map(flatten) else {
+            return Vec::new();
+        };
         let only_on_joined = joined_fields
             .keys()
             .filter(|field| !first_fields.contains_key(field));
@@ -99,7 +97,7 @@ impl AllowedDifferences {
             let first_value = first_fields.get(field).map(String::as_str);
             let joined_value = joined_fields.get(field).map(String::as_str);
 
-            if !self.allows(field, first_value, joined_value, nodes) {
+            if !self.allows_field(field, first_value, joined_value, nodes) {
                 let subject = format!("{field} in {}", short_path(path));
                 differences.push(describe_difference(subject, joined_value, first_value));
             }
@@ -109,7 +107,7 @@ impl AllowedDifferences {
 
     /// Whether a field may have these values on the first and on the joined control plane. A value
     /// is `None` if the field is not set on that node.
-    fn allows(
+    fn allows_field(
         &self,
         field: &FieldPath,
         first_value: Option<&str>,
@@ -126,15 +124,27 @@ impl AllowedDifferences {
         }
 
         match (first_value, joined_value) {
-            (Some(first), Some(joined)) => {
-                !self.is_comparable(field)
-                    || joined == expected_on_joined_node(field, first, nodes)
-                    || self.contains_changed_setting(first)
-                    || self.contains_changed_setting(joined)
-            }
+            (Some(first), Some(joined)) => self.allows_values(field, first, joined, nodes),
             // Only one node has the field, as can happen with two versions of kubeadm.
             _ => self.defaults_may_differ,
         }
+    }
+
+    /// Whether a field that both control planes have may be `first` on the first one and `joined` on the other.
+    fn allows_values(
+        &self,
+        field: &FieldPath,
+        first: &str,
+        joined: &str,
+        nodes: ControlPlanePair<'_>,
+    ) -> bool {
+        if !self.is_comparable(field) {
+            return true;
+        }
+        if self.contains_changed_setting(first) || self.contains_changed_setting(joined) {
+            return true;
+        }
+        joined == expected_on_joined_node(field, first, nodes)
     }
 
     /// Whether the values that two nodes have in this field can be compared. If their defaults may

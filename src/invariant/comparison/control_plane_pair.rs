@@ -90,19 +90,34 @@ impl<'a> ControlPlanePair<'a> {
     /// The advertised address, the actual address and the CRI socket are tried in this order, and
     /// only the first of them that occurs in the text is replaced.
     pub(in crate::invariant) fn with_joined_addresses(self, text: &str) -> String {
-        let first_addresses = addresses_of(self.first);
-        let joined_addresses = addresses_of(self.joined);
-
-        for (first_address, joined_address) in first_addresses.iter().zip(&joined_addresses) {
-            let (Some(first_address), Some(joined_address)) = (first_address, joined_address)
-            else {
-                continue;
-            };
-            if let Some(replaced) = replace_address(text, first_address, joined_address) {
+        for AddressPair { first, joined } in self.address_pairs() {
+            if let Some(replaced) = replace_address(text, &first, &joined) {
                 return replaced;
             }
         }
         text.to_owned()
+    }
+
+    /// Returns the advertised addresses, the actual addresses and the CRI sockets of the two nodes, in this order.
+    /// A setting that either node lacks is left out.
+    fn address_pairs(self) -> Vec<AddressPair> {
+        let first = &self.first.kubeadm_inputs.node;
+        let joined = &self.joined.kubeadm_inputs.node;
+
+        let advertised = AddressPair::if_both_set(
+            first.advertise_address.as_deref(),
+            joined.advertise_address.as_deref(),
+        );
+        let actual = AddressPair {
+            first: self.first.address.to_string(),
+            joined: self.joined.address.to_string(),
+        };
+        let cri_sockets =
+            AddressPair::if_both_set(first.cri_socket.as_deref(), joined.cri_socket.as_deref());
+        [advertised, Some(actual), cri_sockets]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// Turns a text from the first control plane into the text that the joined one should have. The
@@ -123,14 +138,19 @@ fn was_written_by_kubeadm(node: &Inspection, path: &str) -> bool {
     node.files.get(path).is_some_and(|file| file.is_new)
 }
 
-/// The address that a node advertises, its actual one, and the socket of its container runtime.
-fn addresses_of(node: &Inspection) -> [Option<String>; 3] {
-    let settings = &node.kubeadm_inputs.node;
-    [
-        settings.advertise_address.clone(),
-        Some(node.address.to_string()),
-        settings.cri_socket.clone(),
-    ]
+/// An address of the first control plane, and the corresponding one of the joined control plane.
+struct AddressPair {
+    first: String,
+    joined: String,
+}
+
+impl AddressPair {
+    fn if_both_set(first: Option<&str>, joined: Option<&str>) -> Option<Self> {
+        Some(Self {
+            first: first?.to_owned(),
+            joined: joined?.to_owned(),
+        })
+    }
 }
 
 /// Returns the settings that differ between two versions of a configuration, each with its old and
@@ -149,25 +169,32 @@ fn changed_settings(before: &Value, after: &Value) -> Vec<ChangedSetting> {
     settings
 }
 
-/// Replaces each occurrence of the address `from` with `to`. An occurrence next to a digit does not
-/// count, because 10.0.0.1 is not a part of 10.0.0.11. Returns `None` if there is nothing to
-/// replace.
+/// Replaces each occurrence of the address `from` with `to`. Returns `None` if there is nothing to replace.
 fn replace_address(text: &str, from: &str, to: &str) -> Option<String> {
-    let ranges: Vec<Range<usize>> = text
-        .match_indices(from)
-        .map(|(start, _)| start..start + from.len())
-        .filter(|range| !touches_digit(text, range))
-        .collect();
-    if from.is_empty() || ranges.is_empty() {
+    let occurrences = find_address(text, from);
+    if occurrences.is_empty() {
         return None;
     }
 
     let mut replaced = text.to_owned();
     // Going backwards keeps the remaining ranges valid.
-    for range in ranges.into_iter().rev() {
+    for range in occurrences.into_iter().rev() {
         replaced.replace_range(range, to);
     }
     Some(replaced)
+}
+
+/// Returns where an address occurs in the text. An occurrence next to a digit does not count, because 10.0.0.1 is
+/// not a part of 10.0.0.11.
+fn find_address(text: &str, address: &str) -> Vec<Range<usize>> {
+    if address.is_empty() {
+        return Vec::new();
+    }
+
+    text.match_indices(address)
+        .map(|(start, _)| start..start + address.len())
+        .filter(|range| !touches_digit(text, range))
+        .collect()
 }
 
 /// Whether there is a digit directly before or after this range of the text.

@@ -119,18 +119,26 @@ fn add_value(fields: &mut Fields, path: &FieldPath, value: &Value) {
 /// item is stored under its index.
 fn add_list_item(fields: &mut Fields, list_path: &FieldPath, index: usize, item: &Value) {
     if list_path.is_list_of_flags()
-        && let Some((flag, value)) = item.as_str().and_then(split_flag)
+        && let Some(word) = item.as_str()
+        && let Some((flag, value)) = split_flag(word)
     {
         add_text(fields, list_path.join(flag), value);
-    } else if let (Some(name), Some(map)) = (item["name"].as_str(), item.as_object()) {
-        let item_path = list_path.join(name);
-        for (key, value) in map {
-            if key != "name" {
-                add_value(fields, &item_path.join(key), value);
-            }
-        }
+    } else if let Some(name) = item["name"].as_str() {
+        add_fields_except_name(fields, &list_path.join(name), item);
     } else {
         add_value(fields, &list_path.join(&index.to_string()), item);
+    }
+}
+
+/// Adds the fields of a named list item to the flat map `fields`. The name is left out, since `item_path` ends with it.
+fn add_fields_except_name(fields: &mut Fields, item_path: &FieldPath, item: &Value) {
+    let Some(map) = item.as_object() else {
+        return;
+    };
+    for (key, value) in map {
+        if key != "name" {
+            add_value(fields, &item_path.join(key), value);
+        }
     }
 }
 

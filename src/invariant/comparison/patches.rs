@@ -1,6 +1,6 @@
 //! Which fields of a document one of kubeadm's patches asks to change.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::fields::{FieldPath, split_flag};
 use crate::event::inspection::{Patch, PatchKind};
@@ -28,62 +28,79 @@ fn fields_of_json_patch(operations: &Value, patched_document: &Value) -> Vec<Fie
 
     let mut fields = Vec::new();
     for operation in operations {
-        let verb = &operation["op"];
-        if verb == "test" {
-            continue;
-        }
-        let added_value = if verb == "add" {
-            operation.get("value")
-        } else {
-            None
-        };
-
-        if let Some(target) = operation["path"].as_str() {
-            fields.push(resolve_pointer(target, added_value, patched_document));
-        }
-        // A move also changes the field that it takes the value from.
-        if verb == "move"
-            && let Some(source) = operation["from"].as_str()
-        {
-            fields.push(resolve_pointer(source, added_value, patched_document));
+        let added_value = value_added_by(operation);
+        for pointer in pointers_changed_by(operation) {
+            fields.push(resolve_pointer(pointer, added_value, patched_document));
         }
     }
     fields
 }
 
-/// Returns the fields that a merge patch or a strategic merge patch may change. The function
-/// descends into the patch: `patch` is the part of it that applies to the field at `path`.
-fn fields_of_merge_patch(path: &FieldPath, patch: &Value, kind: PatchKind) -> Vec<FieldPath> {
-    // A strategic patch merges some lists item by item, such as `containers`.
-    let is_list_merged_by_name = kind == PatchKind::Strategic
-        && path
-            .last_segment()
-            .is_some_and(|list| MERGED_BY_NAME.contains(&list));
+/// Returns the JSON pointers of the places that one operation of a JSON patch changes: `/a` for
+/// `{"op": "remove", "path": "/a"}`.
+fn pointers_changed_by(operation: &Value) -> Vec<&str> {
+    let target = operation["path"].as_str();
+    let source = operation["from"].as_str();
 
-    let mut fields = Vec::new();
-    match patch {
-        // A map is merged key by key, unless one of these directives affects all of it.
-        Value::Object(map) if !map.contains_key("$patch") && !map.contains_key("$retainKeys") => {
-            for (key, value) in map {
-                // The directive `$deleteFromPrimitiveList/command` changes `command`.
-                let field = key.strip_prefix("$deleteFromPrimitiveList/").unwrap_or(key);
-                fields.extend(fields_of_merge_patch(&path.join(field), value, kind));
-            }
-        }
-        Value::Array(items) if is_list_merged_by_name => {
-            for item in items {
-                match item["name"].as_str() {
-                    Some(name) => {
-                        fields.extend(fields_of_merge_patch(&path.join(name), item, kind));
-                    }
-                    None => fields.push(path.clone()),
-                }
-            }
-        }
-        // Anything else replaces the whole field.
-        _ => fields.push(path.clone()),
+    match operation["op"].as_str() {
+        Some("test") => Vec::new(),
+        Some("move") => target.into_iter().chain(source).collect(),
+        _ => target.into_iter().collect(),
     }
-    fields
+}
+
+fn value_added_by(operation: &Value) -> Option<&Value> {
+    if operation["op"] == "add" {
+        operation.get("value")
+    } else {
+        None
+    }
+}
+
+/// Returns the fields that a merge patch or a strategic merge patch may change: `spec.priority` for
+/// `{"spec": {"priority": 1}}`. `patch` is the part of the whole patch that applies to the field at `path`.
+fn fields_of_merge_patch(path: &FieldPath, patch: &Value, kind: PatchKind) -> Vec<FieldPath> {
+    match patch {
+        Value::Object(map) if is_merged_by_key(map) => map
+            .iter()
+            .flat_map(|(key, value)| {
+                fields_of_merge_patch(&path.join(field_changed_by(key)), value, kind)
+            })
+            .collect(),
+        Value::Array(items) if is_merged_by_name(path, kind) => items
+            .iter()
+            .flat_map(|item| fields_of_merged_item(path, item, kind))
+            .collect(),
+        // Anything else replaces the whole field.
+        _ => vec![path.clone()],
+    }
+}
+
+/// Returns the fields that one item of a patch may change in a list that is merged by name, such as `containers`.
+/// An item without a name may change the whole list.
+fn fields_of_merged_item(list_path: &FieldPath, item: &Value, kind: PatchKind) -> Vec<FieldPath> {
+    match item["name"].as_str() {
+        Some(name) => fields_of_merge_patch(&list_path.join(name), item, kind),
+        None => vec![list_path.clone()],
+    }
+}
+
+/// Whether a map of a patch is merged key by key. The directives `$patch` and `$retainKeys` affect the whole map.
+fn is_merged_by_key(map: &Map<String, Value>) -> bool {
+    !map.contains_key("$patch") && !map.contains_key("$retainKeys")
+}
+
+fn is_merged_by_name(list_path: &FieldPath, kind: PatchKind) -> bool {
+    let Some(list_name) = list_path.last_segment() else {
+        return false;
+    };
+    kind == PatchKind::Strategic && MERGED_BY_NAME.contains(&list_name)
+}
+
+/// Returns the field that a key of a patch changes. Both `command` and the directive
+/// `$deleteFromPrimitiveList/command` change `command`.
+fn field_changed_by(key: &str) -> &str {
+    key.strip_prefix("$deleteFromPrimitiveList/").unwrap_or(key)
 }
 
 /// Converts the JSON pointer of a patch operation to a field path, which has the names of list
@@ -102,27 +119,21 @@ fn resolve_pointer(
     let mut path = FieldPath::root();
     let mut value_at_path = patched_document;
     for (depth, segment) in segments.iter().enumerate() {
-        if let Value::Array(items) = value_at_path {
-            let is_target_of_operation = depth + 1 == segments.len();
-            let item = if is_target_of_operation {
-                added_value
-            } else {
-                item_at(items, segment)
-            };
+        let is_last_segment = depth + 1 == segments.len();
+        let child = match value_at_path {
+            Value::Array(_) if is_last_segment => added_value.and_then(NamedValue::from_list_item),
+            Value::Array(items) => item_at(items, segment).and_then(NamedValue::from_list_item),
+            map => Some(NamedValue {
+                name: segment,
+                value: &map[segment],
+            }),
+        };
+        let Some(child) = child else {
+            break;
+        };
 
-            if let Some(item) = item
-                && let Some(name) = item_name(item)
-            {
-                path = path.join(name);
-                value_at_path = item;
-            } else {
-                // The item's name is unknown, so the path ends at its list.
-                break;
-            }
-        } else {
-            path = path.join(segment);
-            value_at_path = &value_at_path[segment];
-        }
+        path = path.join(child.name);
+        value_at_path = child.value;
     }
     path
 }
@@ -141,12 +152,20 @@ fn item_at<'a>(items: &'a [Value], index: &str) -> Option<&'a Value> {
     items.get(index.parse::<usize>().ok()?)
 }
 
-/// Returns what identifies an item of a list: `--flag` for the word `--flag=value`, or the `name`
-/// of a map. `None` for any other item.
-fn item_name(item: &Value) -> Option<&str> {
-    match item {
-        Value::String(word) => split_flag(word).map(|(flag, _)| flag),
-        _ => item["name"].as_str(),
+/// A value in a map or a list, with the segment that stands for it in a [`FieldPath`].
+struct NamedValue<'a> {
+    name: &'a str,
+    value: &'a Value,
+}
+
+impl<'a> NamedValue<'a> {
+    /// Names the word `--flag=value` by its flag, and a map by its `name`. Returns `None` for any other item.
+    fn from_list_item(item: &'a Value) -> Option<Self> {
+        let name = match item {
+            Value::String(word) => split_flag(word).map(|(flag, _value)| flag)?,
+            _ => item["name"].as_str()?,
+        };
+        Some(Self { name, value: item })
     }
 }
 
