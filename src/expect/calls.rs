@@ -79,11 +79,8 @@ impl Expectation for CallCounts {
         let mut judgements = Vec::new();
         for expected in &self.0 {
             let name = CheckId::expectation_of(ExpectationKey::Calls, &expected.method);
-            judgements.push(
-                expected
-                    .conclude(context)
-                    .into_judgement(name, expected.describe()),
-            );
+            let conclusion = expected.conclude(context);
+            judgements.push(conclusion.into_judgement(name, expected.describe()));
         }
         judgements
     }
@@ -114,18 +111,24 @@ impl CallCount {
             );
         }
 
-        if server == Server::ApiServer {
-            if let Err(error) = self.method.parse::<CallSelector>() {
-                context.at_key("method").report_with_help(
-                    error.to_string(),
-                    "write it as in `get configmaps/kubeadm-config`",
-                );
-            }
-        } else if self.method.parse::<CallSelector>().is_err() {
-            context.at_key("method").report_with_help(
+        self.check_method(&mut context.at_key("method"));
+    }
+
+    /// Reports a `method` that is neither a method of etcd nor a valid request to the API server.
+    fn check_method(&self, context: &mut CheckContext<'_, '_>) {
+        let Err(error) = self.method.parse::<CallSelector>() else {
+            return;
+        };
+
+        match self.name().server() {
+            Server::ApiServer => context.report_with_help(
+                error.to_string(),
+                "write it as in `get configmaps/kubeadm-config`",
+            ),
+            Server::Etcd => context.report_with_help(
                 format!("{:?} is not a call to etcd", self.method),
                 "use a method such as MemberAdd, MemberList, MemberPromote, MemberRemove or Status",
-            );
+            ),
         }
     }
 
@@ -146,43 +149,38 @@ impl CallCount {
         }
     }
 
-    /// Counts kubeadm's calls during the task that have this method and the expected
-    /// answer, and compares their number with the bounds. A proxy records the
-    /// calls. The result is inconclusive if it has recorded no calls, or could not keep all of them.
+    /// Counts kubeadm's calls during the task that have this method and the expected answer, and compares their
+    /// number with the bounds. Inconclusive if no calls were recorded, or not all of them.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
         let name = self.name();
         let server = name.server();
-        let calls = calls_in_task(context, server);
+        let mut calls = calls_in_task(context, server);
         if calls.is_empty() {
             return Conclusion::inconclusive(format!(
                 "no calls from kubeadm to {server} were recorded"
             ));
         }
+        calls.retain(|recorded| name.selects(&recorded.call.name()));
 
-        let mut count_by_answer: BTreeMap<&str, usize> = BTreeMap::new();
-        let mut matching_events = Vec::new();
-        for RecordedCall { seq, call, .. } in calls {
-            if !name.selects(&call.name()) {
-                continue;
-            }
-            let answer = answer_of(call);
-            *count_by_answer.entry(answer).or_default() += 1;
-            if self.matches_answer(answer) {
-                matching_events.push(*seq);
-            }
-        }
-
+        let mut matching_events = self.events_with_expected_answer(&calls);
+        let count = matching_events.len();
         let conclusion = if were_calls_dropped(context) {
             Conclusion::inconclusive("there were too many calls to record")
         } else {
-            let matching_count = matching_events.len();
-            let answers = describe_answers(&count_by_answer);
-            let actual = format!("{matching_count}; {} {answers}", self.method);
-            Conclusion::pass_if(self.count.contains(matching_count), actual)
+            let actual = format!("{count}; {} {}", self.method, describe_answers(&calls));
+            Conclusion::pass_if(self.count.contains(count), actual)
         };
 
         matching_events.truncate(MAX_EVIDENCE);
         conclusion.with_evidence(matching_events)
+    }
+
+    fn events_with_expected_answer(&self, calls: &[&RecordedCall]) -> Vec<u64> {
+        calls
+            .iter()
+            .filter(|recorded| self.matches_answer(answer_of(&recorded.call)))
+            .map(|recorded| recorded.seq)
+            .collect()
     }
 
     /// Whether a call with this answer counts. The workflow can ask for `ok`, for a part of etcd's
@@ -220,10 +218,17 @@ fn answer_of(call: &KubeadmCall) -> &str {
     }
 }
 
-/// Describes how etcd has answered the calls of one method: `answered 2 with "ok", 1 with "…"`.
-fn describe_answers(count_by_answer: &BTreeMap<&str, usize>) -> String {
-    if count_by_answer.is_empty() {
+/// Describes how the server has answered the calls of one method: `answered 2 with "ok", 1 with "…"`.
+fn describe_answers(calls: &[&RecordedCall]) -> String {
+    if calls.is_empty() {
         return "never called".to_owned();
+    }
+
+    let mut count_by_answer: BTreeMap<&str, usize> = BTreeMap::new();
+    for recorded in calls {
+        *count_by_answer
+            .entry(answer_of(&recorded.call))
+            .or_default() += 1;
     }
 
     let counts: Vec<String> = count_by_answer

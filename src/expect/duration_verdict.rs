@@ -1,5 +1,7 @@
 //! Verdicts about times on a busy machine, which makes things slower, but never faster.
 
+use std::time::Duration;
+
 use crate::event::Verdict;
 use crate::state::{ClusterState, Noise};
 use crate::sys::time_range::DurationRange;
@@ -23,35 +25,46 @@ impl Machine {
     }
 }
 
-/// Compares a duration that is only known to lie within a range (`took`) with a workflow's bounds.
-/// The verdict is inconclusive unless the whole range is on one side of each bound.
-///
-/// A busy machine makes things slower, never faster. On one, a long duration therefore proves
-/// nothing: it neither fails an upper bound nor passes a lower one.
+/// Compares a duration that is only known to lie within a range (`took`) with a workflow's bounds, and returns the
+/// worse of the verdicts on the lower and the upper bound.
 pub(super) fn judge_duration(
     state: &ClusterState,
     bounds: &Bounds<DurationSpec>,
     took: DurationRange,
     machine: Machine,
 ) -> Verdict {
-    // A workflow can require an exact duration (`equals`), which is then both bounds.
-    let configured_min = bounds.equals.or(bounds.min);
-    let configured_max = bounds.equals.or(bounds.max);
+    // An exact duration (`equals`) is both the lower and the upper bound.
+    let lower_verdict = match bounds.equals.or(bounds.min) {
+        Some(DurationSpec(min)) => judge_at_least(min, took, machine),
+        None => Verdict::Pass,
+    };
+    let upper_verdict = match bounds.equals.or(bounds.max) {
+        Some(DurationSpec(max)) => judge_at_most(state.extend_for_slow_machine(max), took, machine),
+        None => Verdict::Pass,
+    };
+    lower_verdict.max(upper_verdict)
+}
 
-    let lower_bound = configured_min.map(|DurationSpec(min)| min);
-    // The upper bound is multiplied by `--patience`, the user's factor for a slow machine.
-    let upper_bound = configured_max.map(|DurationSpec(max)| state.extend_for_slow_machine(max));
-    let was_quiet = machine == Machine::Quiet;
+/// Judges that something took at least `min`. That cannot pass on a busy machine, which may have caused the delay.
+fn judge_at_least(min: Duration, took: DurationRange, machine: Machine) -> Verdict {
+    if took.max < min {
+        Verdict::Fail
+    } else if took.min >= min && machine == Machine::Quiet {
+        Verdict::Pass
+    } else {
+        Verdict::Inconclusive
+    }
+}
 
-    let is_too_short = lower_bound.is_some_and(|bound| took.max < bound);
-    let is_too_long = upper_bound.is_some_and(|bound| took.min > bound && was_quiet);
-    let certainly_fails = is_too_short || is_too_long;
-
-    let is_long_enough = lower_bound.is_none_or(|bound| took.min >= bound && was_quiet);
-    let is_short_enough = upper_bound.is_none_or(|bound| took.max <= bound);
-    let certainly_passes = is_long_enough && is_short_enough;
-
-    Verdict::from_certainty(certainly_fails, certainly_passes)
+/// Judges that something took at most `max`. That cannot fail on a busy machine, which may have caused the delay.
+fn judge_at_most(max: Duration, took: DurationRange, machine: Machine) -> Verdict {
+    if took.min > max && machine == Machine::Quiet {
+        Verdict::Fail
+    } else if took.max <= max {
+        Verdict::Pass
+    } else {
+        Verdict::Inconclusive
+    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use super::{GatherContext, JudgeContext};
 use crate::agent::{AgentError, Call, CallResult};
 use crate::cluster::node::Node;
 use crate::cluster::observe::LoadSettings;
-use crate::event::{Collected, Event, Evidence, FinalRead, NotCollected};
+use crate::event::{ClientCall, Collected, Event, Evidence, FinalRead, NotCollected};
 
 /// Enough to read everything that was written in an hour.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
@@ -24,32 +24,34 @@ enum ReadError {
     },
 }
 
-/// Reads back all keys that joinder's test clients have written, from the first etcd member that
-/// answers, and publishes the result as evidence. Does nothing if another expectation of the task
-/// has already done so.
-pub(super) async fn gather(context: &GatherContext<'_>) {
-    let is_already_read = context.read_current(|current| find_result(current).is_some());
-    if is_already_read {
+/// Reads back all keys that joinder's test clients have written, and publishes the result as evidence. The
+/// expectations of a task share one read, so a second call does nothing.
+pub(super) async fn read_back_test_keys(context: &GatherContext<'_>) {
+    if context.read_current(is_already_read) {
         return;
     }
 
     let result = context
         .query_any_member(async |node| read_test_keys(node, context).await)
         .await;
-
-    // Some test keys (`registers`) are overwritten again and again. Their reads are published like
-    // those of any test client, so that they are checked for stale values too.
     if let Ok(final_read) = &result {
-        for call in &final_read.registers {
-            context
-                .case
-                .events
-                .publish(Event::ClientCallFinished { call: call.clone() });
-        }
+        publish_as_client_calls(&final_read.registers, context);
     }
-    context.publish(Evidence::FinalRead {
-        read: result.map_err(NotCollected::from_error),
-    });
+
+    let read = result.map_err(NotCollected::from_error);
+    context.publish(Evidence::FinalRead { read });
+}
+
+fn is_already_read(context: &JudgeContext<'_>) -> bool {
+    find_result(context).is_some()
+}
+
+/// Publishes reads like the calls of any test client, so that `staleReads` checks them too.
+fn publish_as_client_calls(reads: &[ClientCall], context: &GatherContext<'_>) {
+    for call in reads {
+        let event = Event::ClientCallFinished { call: call.clone() };
+        context.case.events.publish(event);
+    }
 }
 
 /// Asks the agent in this node to read all keys of joinder's test clients from the node's etcd

@@ -134,26 +134,29 @@ impl<'a> GatherContext<'a> {
         sample: impl AsyncFnMut() -> T,
         is_done: impl Fn(&T) -> bool,
     ) -> T {
+        let options = self.wait_options(timeout);
+        let last_sample = sample_until(&options, sample, &is_done).await;
+
+        let is_run_stopping = self.stop.soft.is_cancelled();
+        if is_run_stopping && !is_done(&last_sample) {
+            self.was_interrupted.set(true);
+        }
+        self.last_wait_ended.set(Stamp::now());
+        last_sample
+    }
+
+    fn wait_options(&self, timeout: Duration) -> WaitOptions {
         // After a failed step, the cluster will not reach the expected state, so do not wait long.
         let limit = if self.step_failed {
             timeout.min(MAX_WAIT_AFTER_FAILED_STEP)
         } else {
             timeout
         };
-        let options = WaitOptions {
+        WaitOptions {
             limit,
             interval: SAMPLE_INTERVAL,
             stop: self.stop.soft.clone(),
-        };
-
-        let last_sample = sample_until(&options, sample, &is_done).await;
-
-        // The soft stop is the user's first Ctrl-C.
-        if self.stop.soft.is_cancelled() && !is_done(&last_sample) {
-            self.was_interrupted.set(true);
         }
-        self.last_wait_ended.set(Stamp::now());
-        last_sample
     }
 
     /// Calls `sample` repeatedly, like [`Self::sample_until`]. Returns the last sample, and how long
@@ -289,10 +292,11 @@ impl<'a> GatherContext<'a> {
         };
 
         let allow_empty = true;
-        for node in select_nodes(&cluster, nodes, allow_empty)
-            .await
-            .unwrap_or_default()
-        {
+        let Ok(selected) = select_nodes(&cluster, nodes, allow_empty).await else {
+            return lists;
+        };
+
+        for node in selected {
             let list = member_list(&node, ANSWER_TIMEOUT).await;
             lists.insert(node.name.clone(), list.map_err(NotCollected::from_error));
         }

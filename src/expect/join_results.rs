@@ -7,8 +7,9 @@ use thiserror::Error;
 
 use super::{Conclusion, JudgeContext};
 use crate::event::{Evidence, Member, NotCollected, SpanKind};
-use crate::state::{ClusterState, KubeadmRun, RecordedSpan};
+use crate::state::{ClusterState, KubeadmRun, NodeState, RecordedSpan};
 use crate::step::find_join_residue;
+use crate::sys::clock::Stamp;
 use crate::workflow::Residue;
 
 /// Why nothing can be said about a join.
@@ -35,9 +36,8 @@ pub(super) fn ended_joins<'a>(context: &JudgeContext<'a>) -> JoinsByNode<'a> {
     let mut joins = JoinsByNode::new();
     for (name, node) in &context.state.nodes {
         for run in &node.kubeadm_runs {
-            if run
-                .join_ended()
-                .is_some_and(|ended| context.window.contains(ended))
+            if let Some(ended) = run.join_ended()
+                && context.window.contains(ended)
             {
                 joins.entry(name).or_default().push(run);
             }
@@ -53,6 +53,10 @@ pub(super) fn end_event_numbers(joins: &JoinsByNode<'_>) -> Vec<u64> {
 
 pub(super) fn first_failed<'a>(runs: &[&'a KubeadmRun]) -> Option<&'a KubeadmRun> {
     runs.iter().copied().find(|run| !run.passed())
+}
+
+pub(super) fn is_control_plane(state: &ClusterState, node: &str) -> bool {
+    state.nodes.get(node).is_some_and(|node| node.has_member)
 }
 
 /// Whether neither the exit code nor an error was recorded, as when the node's agent was lost.
@@ -75,46 +79,56 @@ pub(super) struct SpanSum {
     pub(super) evidence: Vec<u64>,
 }
 
-/// Adds up the time that a node's join has spent in spans (timed sections) of one kind during the
-/// task.
-///
-/// Returns `None` while spans may still be missing. The span of the whole join is published last,
-/// so its presence shows that the others are complete.
+/// Adds up the time that a node's join has spent on one kind of part, such as `preflight`, during the task. Returns
+/// `None` while parts may still be missing.
 pub(super) fn sum_spans(context: &JudgeContext<'_>, node: &str, kind: SpanKind) -> Option<SpanSum> {
-    let spans = &context.state.nodes.get(node)?.spans;
+    let spans = spans_in_task(context, node);
+
+    // The span of the whole join is published after those of its parts.
+    let is_complete = spans
+        .iter()
+        .any(|recorded| recorded.span.kind == SpanKind::Join);
+    if !is_complete {
+        return None;
+    }
 
     let mut sum = SpanSum::default();
-    let mut is_complete = false;
     for RecordedSpan { span, seq } in spans {
-        if !context.window.contains(span.began) {
-            continue;
-        }
-        if span.kind == SpanKind::Join {
-            is_complete = true;
-        }
         if span.kind.counts_as(kind) {
             sum.took += span.duration;
             sum.evidence.push(*seq);
         }
     }
+    Some(sum)
+}
 
-    if is_complete { Some(sum) } else { None }
+fn spans_in_task<'a>(context: &JudgeContext<'a>, node: &str) -> Vec<&'a RecordedSpan> {
+    let Some(node) = context.state.nodes.get(node) else {
+        return Vec::new();
+    };
+    node.spans
+        .iter()
+        .filter(|recorded| context.window.contains(recorded.span.began))
+        .collect()
 }
 
 /// The nodes whose join has failed since the start of the task.
 pub(super) fn nodes_with_failed_join(context: &JudgeContext<'_>) -> Vec<String> {
-    let mut nodes = Vec::new();
+    let mut names = Vec::new();
     for (name, node) in &context.state.nodes {
-        let mut ends_of_failed_joins = node
-            .kubeadm_runs
-            .iter()
-            .filter(|run| !run.passed())
-            .filter_map(KubeadmRun::join_ended);
-        if ends_of_failed_joins.any(|ended| ended >= context.window.start) {
-            nodes.push(name.clone());
+        if has_failed_join_since(node, context.window.start) {
+            names.push(name.clone());
         }
     }
-    nodes
+    names
+}
+
+fn has_failed_join_since(node: &NodeState, since: Stamp) -> bool {
+    node.kubeadm_runs
+        .iter()
+        .filter(|run| !run.passed())
+        .filter_map(KubeadmRun::join_ended)
+        .any(|ended| ended >= since)
 }
 
 pub(super) fn has_failed_join(context: &JudgeContext<'_>) -> bool {

@@ -11,7 +11,7 @@ use serde::de::{self, Deserializer, MapAccess, Visitor};
 
 use super::join_results::{
     NO_JOIN_ENDED, Residues, end_event_numbers, ended_joins, first_failed, has_failed_join,
-    is_result_unrecorded, judge_residue, nodes_with_failed_join,
+    is_result_unrecorded, judge_residue,
 };
 use super::{
     CheckContext, Conclusion, Expectation, FailedPart, Failure, GatherContext, JudgeContext,
@@ -94,22 +94,22 @@ impl Joins {
     /// Returns the nodes whose joins have failed in the way that the workflow expects. Those
     /// failures do not count against the step.
     pub(super) fn nodes_failed_as_expected(&self, context: &JudgeContext<'_>) -> BTreeSet<String> {
-        // `joins: oracle` expects what joinder has predicted. If the prediction came true, all
-        // failures were expected.
-        if *self == Self::Oracle {
-            return match oracle::judge(context).verdict {
-                Verdict::Pass => nodes_with_failed_join(context).into_iter().collect(),
-                _ => BTreeSet::new(),
-            };
+        match self {
+            Self::Ok => BTreeSet::new(),
+            Self::Oracle => oracle::nodes_failed_as_predicted(context),
+            Self::Failing(_) => self.nodes_failed_with_listed_error(context),
         }
+    }
 
+    fn nodes_failed_with_listed_error(&self, context: &JudgeContext<'_>) -> BTreeSet<String> {
         let joins = ended_joins(context);
+
         let mut nodes = BTreeSet::new();
         for (node, expected) in self.expected_failures(context) {
-            let expected_error = Some(expected.fails.as_str());
-            if let Some(runs) = joins.get(node.as_str())
-                && judge_error(runs, expected_error).verdict == Verdict::Pass
-            {
+            let Some(runs) = joins.get(node.as_str()) else {
+                continue;
+            };
+            if judge_expected_error(runs, &expected.fails).verdict == Verdict::Pass {
                 nodes.insert(node);
             }
         }
@@ -158,8 +158,10 @@ impl Joins {
         }
 
         for (node, runs) in joins {
-            let expected = expected_failures.get(node).copied();
-            let conclusion = judge_node(node, &runs, expected, &residues);
+            let conclusion = match expected_failures.get(node) {
+                Some(expected) => judge_expected_failure(node, &runs, expected, &residues),
+                None => judge_expected_success(&runs).with_subject(node),
+            };
             nodes.push(NodeConclusion {
                 node: node.to_owned(),
                 conclusion,
@@ -190,50 +192,59 @@ impl Joins {
             .with_evidence(end_event_numbers(&ended_joins(context)))
             .into_judgement(ExpectationKey::Joins, self.describe())
     }
+
+    /// Queries and publishes etcd's member list, and returns the verdict that the joins get with it.
+    async fn judge_with_new_member_list(&self, context: &GatherContext<'_>) -> Verdict {
+        context.publish_members().await;
+        context.read_current(|current| self.judge_all_joins(current).verdict)
+    }
 }
 
-/// Judges one node's join commands (`runs`). Without an `expected` failure, they must have
-/// succeeded. Otherwise one must have failed with the expected error, and have left the expected
-/// member in etcd, if the workflow names one (`residue`).
-fn judge_node(
+/// Judges the join commands of a node that should have joined.
+fn judge_expected_success(runs: &[&KubeadmRun]) -> Conclusion {
+    let Some(failed_run) = first_failed(runs) else {
+        return Conclusion::pass("joined");
+    };
+
+    let error = failed_run.failure().unwrap_or_default();
+    if is_result_unrecorded(failed_run) {
+        Conclusion::inconclusive(error)
+    } else {
+        Conclusion::fail(error)
+    }
+}
+
+/// Judges the join commands of a node that should have failed: their error and, if the workflow names it, what they
+/// have left in etcd (the residue).
+fn judge_expected_failure(
     node: &str,
     runs: &[&KubeadmRun],
-    expected: Option<&ExpectedFailure>,
+    expected: &ExpectedFailure,
     residues: &Residues,
 ) -> Conclusion {
-    let expected_error = expected.map(|failure| failure.fails.as_str());
-    let error_conclusion = judge_error(runs, expected_error).with_subject(node);
+    let mut parts = vec![judge_expected_error(runs, &expected.fails).with_subject(node)];
 
-    let Some(expected_residue) = expected.and_then(|failure| failure.residue) else {
-        return error_conclusion;
-    };
-    let residue_conclusion = if first_failed(runs).is_some() {
-        judge_residue(residues, node, expected_residue)
-    } else {
-        Conclusion::fail("none, because it joined")
-    };
-
-    let both = vec![
-        error_conclusion,
-        residue_conclusion.with_subject(&format!("residue of {node}")),
-    ];
-    Conclusion::combine(both, "; ")
+    if let Some(expected_residue) = expected.residue {
+        let conclusion = match first_failed(runs) {
+            Some(_) => judge_residue(residues, node, expected_residue),
+            None => Conclusion::fail("none, because it joined"),
+        };
+        parts.push(conclusion.with_subject(&format!("residue of {node}")));
+    }
+    Conclusion::combine(parts, "; ")
 }
 
-/// Judges how one node's join commands (`runs`) have ended. With an `expected_error`, the first
-/// failed command's error must contain that text. Without one, none may have failed.
-fn judge_error(runs: &[&KubeadmRun], expected_error: Option<&str>) -> Conclusion {
+/// Passes if the first of a node's failed join commands has an error that contains `expected_text`.
+fn judge_expected_error(runs: &[&KubeadmRun], expected_text: &str) -> Conclusion {
     let Some(failed_run) = first_failed(runs) else {
-        return Conclusion::pass_if(expected_error.is_none(), "joined");
+        return Conclusion::fail("joined");
     };
 
     let error = failed_run.failure().unwrap_or_default();
     if is_result_unrecorded(failed_run) {
         return Conclusion::inconclusive(error);
     }
-
-    let is_expected = expected_error.is_some_and(|text| error.contains(text));
-    Conclusion::pass_if(is_expected, error)
+    Conclusion::pass_if(error.contains(expected_text), error)
 }
 
 /// Reports mistakes in the expected failures that a workflow lists under `joins`: each must name
@@ -251,12 +262,11 @@ fn check_failures(
 
     for (node_term, failure) in failures {
         let is_one_node = context.require_one_node(node_term);
-        if is_one_node
-            && matches!(
-                node_term,
-                SelectorTerm::First | SelectorTerm::ControlPlane(1)
-            )
-        {
+        let is_first_control_plane = matches!(
+            node_term,
+            SelectorTerm::First | SelectorTerm::ControlPlane(1)
+        );
+        if is_one_node && is_first_control_plane {
             context.report("the first control plane is created by `init` and does not join");
         }
         if failure.fails.is_empty() {
@@ -321,10 +331,7 @@ impl Expectation for Joins {
         context
             .sample_until(
                 SETTLE_TIMEOUT,
-                async || {
-                    context.publish_members().await;
-                    context.read_current(|current| self.judge_all_joins(current).verdict)
-                },
+                async || self.judge_with_new_member_list(context).await,
                 |verdict| *verdict == Verdict::Pass,
             )
             .await;

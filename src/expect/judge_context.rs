@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::cluster::Topology;
 use crate::event::{CheckId, Evidence, ExpectationKey};
-use crate::state::{ClusterState, Noise};
+use crate::state::{ClusterState, NodeState, Noise};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 use crate::workflow::{SelectorTerm, When};
@@ -78,11 +78,8 @@ impl<'a> JudgeContext<'a> {
         }
     }
 
-    /// Returns the context in which the expectation with this key is judged.
-    ///
-    /// Usually all expectations of a task cover the same time (`window`), and this changes nothing.
-    /// But a record from an older version of joinder can have an `Evidence::Window` that gives one
-    /// expectation its own end of that time, which then replaces the common one.
+    /// Returns the context in which the expectation with this key is judged. It only differs from `self` for the
+    /// record of an older joinder, which may give a single expectation its own end of `window`.
     pub(super) fn for_expectation(mut self, key: ExpectationKey) -> Self {
         let own_end = self.last_evidence(|evidence| match evidence {
             Evidence::Window {
@@ -100,17 +97,19 @@ impl<'a> JudgeContext<'a> {
 
     /// The nodes on which joinder has started kubeadm during the task.
     pub(super) fn kubeadm_nodes(&self) -> BTreeSet<String> {
-        let mut nodes = BTreeSet::new();
+        let mut names = BTreeSet::new();
         for (name, node) in &self.state.nodes {
-            if node
-                .kubeadm_runs
-                .iter()
-                .any(|run| self.window.contains(run.began))
-            {
-                nodes.insert(name.clone());
+            if self.has_started_kubeadm_on(node) {
+                names.insert(name.clone());
             }
         }
-        nodes
+        names
+    }
+
+    fn has_started_kubeadm_on(&self, node: &NodeState) -> bool {
+        node.kubeadm_runs
+            .iter()
+            .any(|run| self.window.contains(run.began))
     }
 
     /// Returns how the machine was busy during the task, such as a slow disk or missed samples,

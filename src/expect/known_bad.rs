@@ -114,6 +114,16 @@ impl BugMatch {
         if is_match { Self::Yes } else { Self::No }
     }
 
+    /// Returns the best of these matches, or `No` if the list is empty.
+    fn best_of(matches: impl Iterator<Item = Self>) -> Self {
+        matches.min().unwrap_or(Self::No)
+    }
+
+    /// Returns the worst of these matches, or `No` if the list is empty.
+    fn worst_of(matches: impl Iterator<Item = Self>) -> Self {
+        matches.max().unwrap_or(Self::No)
+    }
+
     /// Returns the verdict on a task whose failures match the known bugs this well.
     fn verdict(self) -> Verdict {
         match self {
@@ -125,55 +135,36 @@ impl BugMatch {
 }
 
 impl FailurePattern {
-    /// Whether this failure of a task is the known bug that the pattern describes. It must be in
-    /// the task that the pattern names, and have its error. If the pattern says what the failed join
-    /// leaves in etcd's member list (`residue`), that must match too. The answer is `Unknown` if the
-    /// member list could not be read.
+    /// Whether this failure of a task is the known bug that the pattern describes. The name of the task and the
+    /// error must match, and so must what the failed join has left in etcd (`residue`), if the pattern names that.
     fn match_failure(&self, failure: &Failure, task: &FailedTask<'_>) -> BugMatch {
         let expected_task_name = &self.step;
         if task.name != expected_task_name || !self.matches_error(failure, task) {
             return BugMatch::No;
         }
+        let Some(expected_residue) = self.residue else {
+            return BugMatch::Yes;
+        };
 
-        match (self.residue, &failure.node) {
-            (None, _) => BugMatch::Yes,
-            (Some(expected), Some(node)) => match_residue_of_node(task.residues, node, expected),
-            // The failure is not about one node, so all failed joins must have left the residue.
-            (Some(expected), None) => match_all_residues(task.residues, expected),
+        match &failure.node {
+            Some(node) => match_residue_of_node(task.residues, node, expected_residue),
+            None => match_all_residues(task.residues, expected_residue),
         }
     }
 
-    /// Whether the failure has the error that this pattern of a known bug describes.
-    ///
-    /// If the pattern has an `error`, the failure's text must contain it. Otherwise the pattern
-    /// stands for the obvious failure of the task: that of its step (the action, such as a join), or,
-    /// if the step has passed and the task has only one expectation, that of the expectation.
+    /// Whether the failure has the error that this pattern of a known bug describes. A pattern without an `error`
+    /// stands for the main failure of the task.
     fn matches_error(&self, failure: &Failure, task: &FailedTask<'_>) -> bool {
-        if let Some(error) = &self.error
-            && !error.trim().is_empty()
-        {
-            return failure.text.contains(error.as_str());
-        }
-
-        let step_has_passed = task
-            .failures
-            .iter()
-            .all(|failure| failure.part != FailedPart::Step);
-        match failure.part {
-            FailedPart::Step => true,
-            FailedPart::Expectation(_) => step_has_passed && task.expectation_count == 1,
-            FailedPart::Fault => false,
+        match self.error.as_deref() {
+            Some(error) if !error.trim().is_empty() => failure.text.contains(error),
+            _ => task.is_main_failure(failure),
         }
     }
 
-    /// Whether the task shows this known bug: the best match of any of its failures. `Yes` sorts
-    /// first.
+    /// Whether any failure of the task is this known bug.
     fn match_task(&self, task: &FailedTask<'_>) -> BugMatch {
-        let results = task
-            .failures
-            .iter()
-            .map(|failure| self.match_failure(failure, task));
-        results.min().unwrap_or(BugMatch::No)
+        let failures = task.failures.iter();
+        BugMatch::best_of(failures.map(|failure| self.match_failure(failure, task)))
     }
 
     /// Whether this known bug accounts for the failure: the failure is the bug itself, or it is a
@@ -229,12 +220,8 @@ fn match_all_residues(residues: &Residues, expected: Residue) -> BugMatch {
     if residues.values().any(Result::is_err) {
         return BugMatch::Unknown;
     }
-    BugMatch::from_bool(
-        residues
-            .values()
-            .flatten()
-            .all(|residue| *residue == expected),
-    )
+    let are_all_expected = residues.values().all(|residue| *residue == Ok(expected));
+    BugMatch::from_bool(are_all_expected)
 }
 
 impl KnownBad {
@@ -301,9 +288,7 @@ impl KnownBad {
 }
 
 impl Build {
-    /// Whether this build is one of the versions that have a known bug. `affected_versions` has one
-    /// constraint for each minor version, such as `1.34`. If it is empty, all builds have the bug.
-    /// The version of the user's own build says nothing, so the answer for it is `CustomBuild`.
+    /// Whether this build is one of the versions that have a known bug. If no versions are listed, all builds have it.
     fn is_affected_version(
         &self,
         affected_versions: &BTreeMap<String, VersionConstraint>,
@@ -314,19 +299,29 @@ impl Build {
 
         match self {
             Self::Custom => Affected::CustomBuild,
-            Self::Unknown => Affected::No,
-            Self::Release(version) => match affected_versions.get(&minor_version(version)) {
-                Some(constraint) if constraint.matches(version) => Affected::Yes,
-                _ => Affected::No,
-            },
+            Self::Release(version) if is_listed(version, affected_versions) => Affected::Yes,
+            Self::Release(_) | Self::Unknown => Affected::No,
         }
     }
+}
+
+/// Whether a version meets the constraint for its minor version, as `v1.34.5` does with `"1.34": ">=1.34.4"`.
+fn is_listed(version: &str, constraints: &BTreeMap<String, VersionConstraint>) -> bool {
+    let constraint = constraints.get(&minor_version(version));
+    constraint.is_some_and(|constraint| constraint.matches(version))
 }
 
 /// `1.34` for `v1.34.4`.
 fn minor_version(version: &str) -> String {
     let numbers: Vec<&str> = version.trim_start_matches('v').split('.').take(2).collect();
     numbers.join(".")
+}
+
+/// How far the known bugs of the running releases account for the failures of a task.
+struct BugCoverage<'a> {
+    task_verdict: Verdict,
+    /// The failures that certainly match no known bug.
+    unexcused: Vec<&'a Failure>,
 }
 
 impl FailedTask<'_> {
@@ -336,18 +331,13 @@ impl FailedTask<'_> {
     /// The task is a known failure only if each of its failures matches a bug that the running
     /// releases are known to have. Nothing is excused in the user's own build.
     pub(crate) fn explain(&self, entries: &[KnownBad], builds: &Builds) -> Explanation {
-        let bugs_of_releases: Vec<&KnownBad> = entries
-            .iter()
-            .filter(|entry| entry.affects(builds) == Affected::Yes)
-            .collect();
-        let task_verdict = self.verdict_given(&bugs_of_releases);
-        let unexcused = self.failures_unrelated_to(&bugs_of_releases);
+        let coverage = self.coverage_by_bugs_of_releases(entries, builds);
 
         let mut judgements = Vec::new();
         for entry in entries {
             let affected = entry.affects(builds);
             let conclusion = match affected {
-                Affected::Yes => self.judge_bug_of_release(entry, task_verdict, &unexcused),
+                Affected::Yes => self.judge_bug_of_release(entry, &coverage),
                 Affected::CustomBuild => self.judge_bug_in_custom_build(entry),
                 Affected::No => None,
             };
@@ -355,27 +345,50 @@ impl FailedTask<'_> {
                 judgements.push(entry.judgement(affected, conclusion));
             }
         }
-        if let Some(judgement) = self.judge_other_failures_of_custom_build(entries, builds) {
-            judgements.push(judgement);
-        }
+        judgements.extend(self.judge_other_failures_of_custom_build(entries, builds));
 
         Explanation {
-            verdict: task_verdict,
+            verdict: coverage.task_verdict,
             judgements,
         }
     }
 
-    /// Returns the verdict on this failed task, given that the running releases have these known
-    /// bugs. Each failure is compared with the bug that fits it best, and the failure that is
-    /// explained least well decides.
+    fn coverage_by_bugs_of_releases(
+        &self,
+        entries: &[KnownBad],
+        builds: &Builds,
+    ) -> BugCoverage<'_> {
+        let bugs: Vec<&KnownBad> = entries
+            .iter()
+            .filter(|entry| entry.affects(builds) == Affected::Yes)
+            .collect();
+        BugCoverage {
+            task_verdict: self.verdict_given(&bugs),
+            unexcused: self.failures_unrelated_to(&bugs),
+        }
+    }
+
+    /// Returns the verdict on this failed task, given that the running releases have these known bugs. The failure
+    /// that the bugs explain least well decides.
     fn verdict_given(&self, bugs: &[&KnownBad]) -> Verdict {
-        // Matches are ordered from `Yes` to `No`, so the greatest is the worst.
-        let worst_match = self
+        let matches = self
             .failures
             .iter()
-            .map(|failure| self.best_match(bugs, failure))
-            .max();
-        worst_match.unwrap_or(BugMatch::No).verdict()
+            .map(|failure| self.best_match(bugs, failure));
+        BugMatch::worst_of(matches).verdict()
+    }
+
+    /// Whether this is the failure of the task's step or, if the step has passed, of the task's only expectation.
+    fn is_main_failure(&self, failure: &Failure) -> bool {
+        let has_step_failed = self
+            .failures
+            .iter()
+            .any(|other| other.part == FailedPart::Step);
+        match failure.part {
+            FailedPart::Step => true,
+            FailedPart::Expectation(_) => !has_step_failed && self.expectation_count == 1,
+            FailedPart::Fault => false,
+        }
     }
 
     /// Returns the task's failures that certainly match no bug among these.
@@ -386,42 +399,38 @@ impl FailedTask<'_> {
             .collect()
     }
 
-    /// Whether any of these known bugs accounts for the failure: the best of their matches. `Yes`
-    /// sorts first.
+    /// Whether any of these known bugs accounts for the failure.
     fn best_match(&self, bugs: &[&KnownBad], failure: &Failure) -> BugMatch {
-        let results = bugs
+        let matches = bugs
             .iter()
             .map(|bug| bug.fails.match_bug_or_consequence(failure, self));
-        results.min().unwrap_or(BugMatch::No)
+        BugMatch::best_of(matches)
     }
 
-    /// Judges whether this failed task shows a bug (`entry`) that the running release is known to
-    /// have. Returns `None` if it does not, but other known bugs explain the task.
-    ///
-    /// `task_verdict` is the verdict on the task with all known bugs taken into account, and
-    /// `unexcused` has the failures that no known bug explains.
+    /// Judges whether this failed task shows a bug (`entry`) that the running release is known to have. Returns
+    /// `None` if the bug did not show, but other known bugs explain the task or may explain it.
     fn judge_bug_of_release(
         &self,
         entry: &KnownBad,
-        task_verdict: Verdict,
-        unexcused: &[&Failure],
+        coverage: &BugCoverage<'_>,
     ) -> Option<Conclusion> {
         let failures_text = self.describe_failures(entry);
 
-        match entry.fails.match_task(self) {
-            BugMatch::Yes if unexcused.is_empty() => Some(Conclusion::new(
-                Verdict::KnownFailure,
-                format!("this version has the bug: {failures_text}"),
-            )),
-            BugMatch::Yes => Some(Conclusion::fail(describe_unexcused(unexcused))),
-            BugMatch::Unknown => Some(Conclusion::inconclusive(failures_text)),
-            // The task has failed, but in another way than the bug predicts.
-            BugMatch::No if task_verdict == Verdict::Fail => {
-                let hint = self.hint_for_unspecific_entry(entry);
-                Some(Conclusion::fail(failures_text + hint))
+        let conclusion = match entry.fails.match_task(self) {
+            BugMatch::Yes if coverage.unexcused.is_empty() => {
+                let actual = format!("this version has the bug: {failures_text}");
+                Conclusion::new(Verdict::KnownFailure, actual)
             }
-            BugMatch::No => None,
-        }
+            BugMatch::Yes => Conclusion::fail(describe_unexcused(&coverage.unexcused)),
+            BugMatch::Unknown => Conclusion::inconclusive(failures_text),
+            // The task has failed, but in another way than the bug predicts.
+            BugMatch::No if coverage.task_verdict == Verdict::Fail => {
+                let hint = self.hint_for_unspecific_entry(entry);
+                Conclusion::fail(failures_text + hint)
+            }
+            BugMatch::No => return None,
+        };
+        Some(conclusion)
     }
 
     /// Returns a failure if this task shows that the user's own build of kubeadm or etcd has a known
@@ -449,12 +458,16 @@ impl FailedTask<'_> {
             .filter(|entry| entry.affects(builds) == Affected::CustomBuild)
             .filter(|entry| entry.fails.match_task(self) == BugMatch::Yes)
             .collect();
+        if shown_bugs.is_empty() {
+            return None;
+        }
+
         let unexplained: Vec<&Failure> = self
             .failures
             .iter()
             .filter(|failure| self.best_match(&shown_bugs, failure) != BugMatch::Yes)
             .collect();
-        if shown_bugs.is_empty() || unexplained.is_empty() {
+        if unexplained.is_empty() {
             return None;
         }
 

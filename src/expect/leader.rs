@@ -101,11 +101,8 @@ impl Leader {
             Verdict::Inconclusive
         };
 
-        let descriptions: Vec<String> = leaderships
-            .keys()
-            .map(|leadership| leadership.describe(context.state))
-            .collect();
-        let mut actual = format!("{changes}: {}", descriptions.join(", "));
+        let leaders = describe_leaderships(leaderships.keys(), context.state);
+        let mut actual = format!("{changes}: {leaders}");
         if !is_leader_known {
             actual.push_str("; currently no answering member knows a leader");
         }
@@ -117,25 +114,15 @@ impl Leader {
     /// expectation covers, with the number of an event that shows it.
     fn reported_leaderships(&self, context: &JudgeContext<'_>) -> BTreeMap<Leadership, u64> {
         let range = context.covered_range(self.over);
+        let mut reports = self.reports_of_voters(context);
+        reports.retain(|report| report.time <= range.end);
+
+        let during_range = reports.iter().filter(|report| report.time >= range.start);
+        // Only changes are recorded, so a voter's last report before the range is still valid at its start.
+        let valid_at_start = last_reports_before(&reports, range.start);
 
         let mut event_by_leadership = BTreeMap::new();
-        let mut last_earlier_report_by_voter = BTreeMap::new();
-        for report in self.reports_of_voters(context) {
-            if report.time > range.end {
-                continue;
-            }
-            if report.time >= range.start {
-                event_by_leadership
-                    .entry(report.leadership)
-                    .or_insert(report.event_number);
-            } else {
-                last_earlier_report_by_voter.insert(report.voter, report);
-            }
-        }
-
-        // Only changes are recorded, so a voter's last report before the range is still valid at
-        // its start.
-        for report in last_earlier_report_by_voter.into_values() {
+        for report in during_range.chain(valid_at_start) {
             event_by_leadership
                 .entry(report.leadership)
                 .or_insert(report.event_number);
@@ -156,19 +143,20 @@ impl Leader {
                 TimeScope::Step => step_start,
                 TimeScope::Run => report.time,
             };
-            if let Some(leader) = report.leader
-                && became_voter_by(context.state, report.reporter, must_be_voter_by)
-            {
-                reports.push(LeadershipReport {
-                    voter: report.reporter,
-                    time: report.time,
-                    leadership: Leadership {
-                        term: report.term,
-                        leader,
-                    },
-                    event_number: report.seq,
-                });
+            if !became_voter_by(context.state, report.reporter, must_be_voter_by) {
+                continue;
             }
+            let Some(leader) = report.leader else {
+                continue;
+            };
+
+            let term = report.term;
+            reports.push(LeadershipReport {
+                voter: report.reporter,
+                time: report.time,
+                leadership: Leadership { term, leader },
+                event_number: report.seq,
+            });
         }
         reports
     }
@@ -184,6 +172,17 @@ impl Leadership {
     }
 }
 
+/// Lists leaders with their terms: `cp-1 in term 2, cp-3 in term 3`.
+fn describe_leaderships<'a>(
+    leaderships: impl Iterator<Item = &'a Leadership>,
+    state: &ClusterState,
+) -> String {
+    let descriptions: Vec<String> = leaderships
+        .map(|leadership| leadership.describe(state))
+        .collect();
+    descriptions.join(", ")
+}
+
 /// Returns the start of the task's step, or the time at which the first voter was observed if that
 /// is later. Right after `init`, etcd's first sample may only come once the step has begun.
 fn observed_start_of_step(context: &JudgeContext<'_>) -> Stamp {
@@ -197,6 +196,17 @@ fn observed_start_of_step(context: &JudgeContext<'_>) -> Stamp {
         Some(time) => time.max(context.window.start),
         None => context.window.start,
     }
+}
+
+/// Returns each voter's last report from before this time.
+fn last_reports_before(reports: &[LeadershipReport], time: Stamp) -> Vec<&LeadershipReport> {
+    let mut last_by_voter = BTreeMap::new();
+    for report in reports {
+        if report.time < time {
+            last_by_voter.insert(report.voter, report);
+        }
+    }
+    last_by_voter.into_values().collect()
 }
 
 /// Whether the member was first observed as a voter at this time or earlier.

@@ -3,6 +3,7 @@
 //! with Lowe's improvement (Testing for linearizability, 2017): states that were already visited are skipped.
 
 use std::collections::HashSet;
+use std::ops::ControlFlow;
 
 use crate::event::CallKind;
 
@@ -63,25 +64,30 @@ pub(super) enum OrderSearch {
 
 /// Whether the calls to one key are linearizable in this particular order, which is given as
 /// indexes into `calls`. `initial` is what the key holds before them.
-///
-/// Two things must hold: each read returns the last written value, and the order respects real
-/// time, so a call that ended before another one began also comes before it.
 pub(super) fn is_valid_order(calls: &[Call], order: &[usize], initial: RegisterState) -> bool {
-    let mut state = initial;
-    let mut latest_start_so_far = 0;
+    let ordered_calls: Vec<Call> = order.iter().map(|&index| calls[index]).collect();
+    respects_real_time(&ordered_calls) && reads_return_last_write(&ordered_calls, initial)
+}
 
-    for &index in order {
-        let call = calls[index];
-        if call.ended.is_some_and(|ended| ended < latest_start_so_far) {
+/// Whether no call in this order had already ended when one of the calls before it began.
+fn respects_real_time(ordered_calls: &[Call]) -> bool {
+    let mut latest_start_so_far = 0;
+    for call in ordered_calls {
+        if call.latest_effect_time() < latest_start_so_far {
             return false;
         }
         latest_start_so_far = latest_start_so_far.max(call.began);
+    }
+    true
+}
 
-        let Some(next_state) = state.after(call) else {
-            // The call is a read of another value than the key holds.
-            return false;
-        };
-        state = next_state;
+fn reads_return_last_write(ordered_calls: &[Call], initial: RegisterState) -> bool {
+    let mut state = initial;
+    for &call in ordered_calls {
+        match state.after(call) {
+            Some(next_state) => state = next_state,
+            None => return false,
+        }
     }
     true
 }
@@ -133,61 +139,70 @@ struct BoundaryPositions {
     end: usize,
 }
 
+/// Returns, for each call, the positions that its start and its end get in a [`BoundaryList`] of these boundaries.
+fn positions_by_call(boundaries: &[Boundary], call_count: usize) -> Vec<BoundaryPositions> {
+    let mut positions = vec![BoundaryPositions::default(); call_count];
+    for (position, boundary) in (FIRST_BOUNDARY..).zip(boundaries) {
+        match boundary.kind {
+            BoundaryKind::Start => positions[boundary.call_index].start = position,
+            BoundaryKind::End => positions[boundary.call_index].end = position,
+        }
+    }
+    positions
+}
+
+/// The position of the empty head of a [`BoundaryList`].
+const HEAD: usize = 0;
+/// The position of the earliest boundary in a [`BoundaryList`].
+const FIRST_BOUNDARY: usize = 1;
+
+/// The positions of the two neighbours of an item in a [`BoundaryList`].
+#[derive(Clone, Copy)]
+struct Links {
+    previous: usize,
+    next: usize,
+}
+
 /// The boundaries of the calls that are not ordered yet, by time, as a doubly linked list.
 ///
 /// Position 0 is the head, positions 1 to `boundaries.len()` are the boundaries, and the one after them is the tail.
 struct BoundaryList {
     boundaries: Vec<Boundary>,
-    next: Vec<usize>,
-    previous: Vec<usize>,
+    /// By position.
+    links: Vec<Links>,
     positions_by_call: Vec<BoundaryPositions>,
 }
 
 impl BoundaryList {
-    /// Builds the list of the starts and ends of all calls, sorted by time.
-    ///
-    /// It is a doubly linked list whose links are positions: `next[p]` and `previous[p]` are the
-    /// neighbours of position `p`. Position 0 is an empty head, the boundaries follow from 1 on, and
-    /// an empty tail comes last. The head is its own predecessor, and the tail its own successor.
+    /// Builds the list of the starts and ends of all calls, sorted by time, between an empty head and an empty tail.
     fn new(calls: &[Call]) -> Self {
         let boundaries = sorted_boundaries(calls);
+        let tail = FIRST_BOUNDARY + boundaries.len();
 
-        let mut positions_by_call = vec![BoundaryPositions::default(); calls.len()];
-        for (index, boundary) in boundaries.iter().enumerate() {
-            let positions = &mut positions_by_call[boundary.call_index];
-            match boundary.kind {
-                BoundaryKind::Start => positions.start = index + 1,
-                BoundaryKind::End => positions.end = index + 1,
-            }
-        }
-
-        let tail = boundaries.len() + 1;
-        let mut next = Vec::new();
-        let mut previous = Vec::new();
-        for position in 0..=tail {
-            next.push(tail.min(position + 1));
-            previous.push(position.saturating_sub(1));
-        }
-
+        // The head is its own predecessor, and the tail its own successor.
+        let links = (HEAD..=tail).map(|position| Links {
+            previous: position.saturating_sub(1),
+            next: tail.min(position + 1),
+        });
         Self {
+            links: links.collect(),
+            positions_by_call: positions_by_call(&boundaries, calls.len()),
             boundaries,
-            next,
-            previous,
-            positions_by_call,
         }
     }
 
-    /// Returns the boundary at this position of the list; `None` at the tail. Positions count from 1.
+    /// Returns the boundary at this position of the list; `None` at the tail.
     fn get(&self, position: usize) -> Option<Boundary> {
-        self.boundaries.get(position - 1).copied()
+        self.boundaries.get(position - FIRST_BOUNDARY).copied()
     }
 
     fn first_position(&self) -> usize {
-        self.next[0]
+        self.links[HEAD].next
     }
 
     fn position_after_start_of(&self, call_index: usize) -> usize {
-        self.next[self.positions_by_call[call_index].start]
+        let start = self.positions_by_call[call_index].start;
+        self.links[start].next
     }
 
     /// Unlinks the start and the end of a call from the list. The two keep their own links, so that
@@ -195,10 +210,9 @@ impl BoundaryList {
     fn remove(&mut self, call_index: usize) {
         let BoundaryPositions { start, end } = self.positions_by_call[call_index];
         for position in [start, end] {
-            let previous = self.previous[position];
-            let next = self.next[position];
-            self.next[previous] = next;
-            self.previous[next] = previous;
+            let Links { previous, next } = self.links[position];
+            self.links[previous].next = next;
+            self.links[next].previous = previous;
         }
     }
 
@@ -207,10 +221,9 @@ impl BoundaryList {
     fn restore(&mut self, call_index: usize) {
         let BoundaryPositions { start, end } = self.positions_by_call[call_index];
         for position in [end, start] {
-            let previous = self.previous[position];
-            let next = self.next[position];
-            self.next[previous] = position;
-            self.previous[next] = position;
+            let Links { previous, next } = self.links[position];
+            self.links[previous].next = position;
+            self.links[next].previous = position;
         }
     }
 }
@@ -251,6 +264,10 @@ struct DeadEnd {
 struct Searcher<'a> {
     calls: &'a [Call],
     unplaced: BoundaryList,
+    /// How far the search has walked through `unplaced`.
+    position: usize,
+    /// If no order exists, the user is told the call at which the longest attempt has failed.
+    deepest_dead_end: DeadEnd,
     order: Vec<PlacedCall>,
     /// The calls in `order`.
     placed_calls: CallSet,
@@ -264,9 +281,12 @@ impl<'a> Searcher<'a> {
     /// Prepares the search for a linearizable order of these calls, with none of them placed yet.
     /// `initial` is what the key holds before them.
     fn new(calls: &'a [Call], initial: RegisterState) -> Self {
+        let unplaced = BoundaryList::new(calls);
         Self {
             calls,
-            unplaced: BoundaryList::new(calls),
+            position: unplaced.first_position(),
+            unplaced,
+            deepest_dead_end: DeadEnd::default(),
             order: Vec::new(),
             placed_calls: CallSet::with_capacity(calls.len()),
             state: initial,
@@ -274,68 +294,74 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    /// Searches for an order in which the calls to one key are linearizable, by backtracking.
-    ///
-    /// It walks by time through the starts and ends of the calls that are not placed in the order
-    /// yet. A call that has started is a candidate for the next place. Reaching the end of an
-    /// unplaced call is a dead end, because no call that starts later may come before it. Then the
-    /// last choice is undone, and the walk continues with the candidate after it.
+    /// Searches for an order in which the calls to one key are linearizable, for at most `MAX_SEARCH_STEPS`.
     fn run(mut self) -> OrderSearch {
-        // If no order exists, the user is told the call at which the longest attempt has failed.
-        let mut deepest_dead_end = DeadEnd::default();
-        let mut position = self.unplaced.first_position();
-
         for _ in 0..MAX_SEARCH_STEPS {
-            let Some(Boundary {
-                kind, call_index, ..
-            }) = self.unplaced.get(position)
-            else {
-                return OrderSearch::Found;
-            };
-
-            if kind == BoundaryKind::Start {
-                position = if self.try_place(call_index) {
-                    self.unplaced.first_position()
-                } else {
-                    self.unplaced.position_after_start_of(call_index)
-                };
-                if self.visited.len() > MAX_VISITED_STATES {
-                    return OrderSearch::TooLarge;
-                }
-                continue;
+            if let ControlFlow::Break(result) = self.step() {
+                return result;
             }
-
-            // Calls that never ended sort last and need not take effect. All others are placed.
-            if self.calls[call_index].ended.is_none() {
-                return OrderSearch::Found;
-            }
-
-            let placed_count = self.order.len();
-            if placed_count >= deepest_dead_end.placed_count {
-                deepest_dead_end = DeadEnd {
-                    placed_count,
-                    call_index,
-                };
-            }
-            let Some(undone_call_index) = self.undo_last() else {
-                return OrderSearch::Stuck(deepest_dead_end.call_index);
-            };
-            position = self.unplaced.position_after_start_of(undone_call_index);
         }
         OrderSearch::TooLarge
     }
 
-    /// Tries to append the call with this index to the linearizable order that is being built, and
-    /// returns whether it did.
-    ///
-    /// It does not if the call is a read of another value than the key holds (`state`). Nor does it
-    /// if another order of the same calls has already left the same value in the key (`visited`),
-    /// because that order could not be completed either.
+    /// Handles the next start or end, by time, of the calls that are not in the order yet.
+    fn step(&mut self) -> ControlFlow<OrderSearch> {
+        let Some(boundary) = self.unplaced.get(self.position) else {
+            return ControlFlow::Break(OrderSearch::Found);
+        };
+        let call = self.calls[boundary.call_index];
+
+        match boundary.kind {
+            // A call that has started is a candidate for the next place in the order.
+            BoundaryKind::Start => self.place_or_skip(boundary.call_index),
+            // Calls that never ended sort last and need not take effect, so all necessary calls are placed.
+            BoundaryKind::End if call.ended.is_none() => ControlFlow::Break(OrderSearch::Found),
+            // No call that starts later may come before this one, so there are no more candidates.
+            BoundaryKind::End => self.backtrack(boundary.call_index),
+        }
+    }
+
+    /// Appends a call to the order if it fits, and continues with the earliest of the remaining calls. A call that
+    /// does not fit is skipped.
+    fn place_or_skip(&mut self, call_index: usize) -> ControlFlow<OrderSearch> {
+        self.position = if self.try_place(call_index) {
+            self.unplaced.first_position()
+        } else {
+            self.unplaced.position_after_start_of(call_index)
+        };
+
+        if self.visited.len() > MAX_VISITED_STATES {
+            return ControlFlow::Break(OrderSearch::TooLarge);
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Undoes the last choice, because the order cannot be continued with the call at `stuck_call_index`. Ends the
+    /// search if there is no choice left to undo.
+    fn backtrack(&mut self, stuck_call_index: usize) -> ControlFlow<OrderSearch> {
+        let placed_count = self.order.len();
+        if placed_count >= self.deepest_dead_end.placed_count {
+            self.deepest_dead_end = DeadEnd {
+                placed_count,
+                call_index: stuck_call_index,
+            };
+        }
+
+        let Some(undone_call_index) = self.undo_last() else {
+            return ControlFlow::Break(OrderSearch::Stuck(self.deepest_dead_end.call_index));
+        };
+        self.position = self.unplaced.position_after_start_of(undone_call_index);
+        ControlFlow::Continue(())
+    }
+
+    /// Tries to append the call with this index to the order that is being built. Returns whether it was appended.
     fn try_place(&mut self, call_index: usize) -> bool {
         let Some(next_state) = self.state.after(self.calls[call_index]) else {
+            // The call is a read of another value than the key holds.
             return false;
         };
 
+        // If the same calls have led to the same value before, in another order, all continuations have failed.
         self.placed_calls.insert(call_index);
         let is_untried = self.visited.insert((self.placed_calls.clone(), next_state));
         if !is_untried {

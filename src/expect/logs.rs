@@ -109,16 +109,10 @@ impl Expectation for Logs {
     }
 
     /// Searches each component's logs for each of its texts, and publishes the results as evidence.
-    /// kubeadm's output is already in the events; the other logs are searched in the nodes.
     async fn gather(&self, context: &GatherContext<'_>) {
         for (component, patterns) in self.patterns_by_component() {
             for text in patterns.texts() {
-                let matches = match component {
-                    Component::Kubeadm => {
-                        context.read_current(|current| search_kubeadm(current, text))
-                    }
-                    _ => search_nodes(context, component, text).await,
-                };
+                let matches = search_logs(context, component, text).await;
                 context.publish(matches.into_evidence(component, text));
             }
         }
@@ -140,14 +134,16 @@ impl Expectation for Logs {
     ) -> Vec<Failure> {
         let mut failures = Vec::new();
         for (component, patterns) in self.patterns_by_component() {
-            for conclusion in patterns.judge_each_text(component, context.evidence) {
-                if conclusion.verdict == Verdict::Fail {
-                    failures.push(Failure {
-                        part,
-                        node: None,
-                        text: format!("logs {component}: {}", conclusion.actual),
-                    });
-                }
+            let mut failed = patterns.judge_each_text(component, context.evidence);
+            failed.retain(|conclusion| conclusion.verdict == Verdict::Fail);
+
+            for conclusion in failed {
+                let text = format!("logs {component}: {}", conclusion.actual);
+                failures.push(Failure {
+                    part,
+                    node: None,
+                    text,
+                });
             }
         }
         failures
@@ -207,12 +203,8 @@ impl LogPatterns {
         conclusions
     }
 
-    /// Finds among a task's evidence the result of searching a component's logs for `text`, which is
-    /// at this index among the required and forbidden texts.
-    ///
-    /// The same text can be listed twice, because a record replaces different secrets with the same
-    /// mask. The searches were made in the order of the list, so the last copy of a text has the
-    /// newest result, the copy before it the second newest, and so on.
+    /// Finds among a task's evidence the result of searching a component's logs for `text`, which is at `index` in
+    /// [`Self::texts`].
     fn find_search(
         &self,
         index: usize,
@@ -220,15 +212,23 @@ impl LogPatterns {
         component: Component,
         evidence: &[Evidence],
     ) -> LogMatches {
-        let later_texts = self.texts().skip(index + 1);
-        let later_copies = later_texts.filter(|later| *later == text).count();
-
         let newest_first = LogMatches::recorded_searches(evidence, component, text);
         let Some(newest) = newest_first.first() else {
             return LogMatches::not_searched("nobody searched");
         };
+
+        // A text can be listed twice, because a record gives different secrets the same mask. The searches ran in
+        // the order of the list, so each later copy of the text has one newer result, which is skipped.
+        let later_texts = self.texts().skip(index + 1);
+        let later_copies = later_texts.filter(|later| *later == text).count();
         newest_first.get(later_copies).unwrap_or(newest).clone()
     }
+}
+
+/// The result of searching the log of one node.
+struct NodeResult {
+    node: String,
+    result: Result<SearchResult, SearchError>,
 }
 
 /// Where a text is in the logs of one component.
@@ -250,16 +250,15 @@ impl LogMatches {
         }
     }
 
-    /// Combines the results of searching a component's log for a text in each node, which are given
-    /// with the names of the nodes.
-    fn from_node_results(results: Vec<(String, Result<SearchResult, SearchError>)>) -> Self {
+    /// Combines the results of searching a component's log for a text in each node.
+    fn from_node_results(results: Vec<NodeResult>) -> Self {
         let component_never_ran = results
             .iter()
-            .all(|(_, result)| matches!(result, Ok(SearchResult::NeverRan)));
+            .all(|searched| matches!(searched.result, Ok(SearchResult::NeverRan)));
 
         let mut matching_nodes = Vec::new();
         let mut unreadable = Vec::new();
-        for (node, result) in results {
+        for NodeResult { node, result } in results {
             match result {
                 Ok(SearchResult::Found) => matching_nodes.push(node),
                 Ok(SearchResult::NotFound | SearchResult::NeverRan) => {}
@@ -359,12 +358,25 @@ impl LogMatches {
     }
 }
 
+/// Searches a component's logs for a text. kubeadm's output is already in the events; the other logs are searched in
+/// the nodes.
+async fn search_logs(context: &GatherContext<'_>, component: Component, text: &str) -> LogMatches {
+    if component == Component::Kubeadm {
+        context.read_current(|current| search_kubeadm(current, text))
+    } else {
+        search_nodes(context, component, text).await
+    }
+}
+
 /// Searches what kubeadm has printed on each node since the start of the task.
 fn search_kubeadm(context: &JudgeContext<'_>, text: &str) -> LogMatches {
     let mut results = Vec::new();
     for (name, node) in &context.state.nodes {
         let result = search_kubeadm_on(node, context.window.start, text);
-        results.push((name.clone(), result));
+        results.push(NodeResult {
+            node: name.clone(),
+            result,
+        });
     }
     LogMatches::from_node_results(results)
 }
@@ -380,12 +392,7 @@ fn search_kubeadm_on(
         return Ok(SearchResult::NeverRan);
     }
 
-    let lines: Vec<&String> = node
-        .kubeadm_lines
-        .iter()
-        .filter(|(time, _)| *time >= since)
-        .map(|(_, line)| line)
-        .collect();
+    let lines = kubeadm_lines_since(node, since);
     let were_lines_dropped = node
         .lines_dropped_until
         .is_some_and(|last_dropped| last_dropped >= since);
@@ -399,6 +406,16 @@ fn search_kubeadm_on(
     } else {
         Ok(SearchResult::NotFound)
     }
+}
+
+fn kubeadm_lines_since(node: &NodeState, since: Stamp) -> Vec<&str> {
+    let mut lines = Vec::new();
+    for (printed_at, line) in &node.kubeadm_lines {
+        if *printed_at >= since {
+            lines.push(line.as_str());
+        }
+    }
+    lines
 }
 
 fn has_run_kubeadm_since(node: &NodeState, since: Stamp) -> bool {
@@ -431,7 +448,10 @@ async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &
             from: context.step_began.wall,
             was_running: running_at_start.contains(&node.name),
         };
-        (node.name.clone(), search.run_in(node).await)
+        NodeResult {
+            node: node.name.clone(),
+            result: search.run_in(node).await,
+        }
     });
     LogMatches::from_node_results(join_all(searches).await)
 }

@@ -6,8 +6,11 @@ use serde::Deserialize;
 
 use super::register_writes::{ReadAnomaly, RegisterWrites};
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, final_read};
-use crate::event::{CallOutcome, ExpectationKey, FinalRead, Judgement, Verdict, write_ids};
+use crate::event::{
+    CallOutcome, ClientCall, ExpectationKey, FinalRead, Judgement, Verdict, write_ids,
+};
 use crate::state::ClientHistory;
+use crate::sys::clock::Stamp;
 use crate::workflow::When;
 
 /// A verdict lists at most this many lost writes.
@@ -50,7 +53,7 @@ impl Expectation for LostWrites {
     }
 
     async fn gather(&self, context: &GatherContext<'_>) {
-        final_read::gather(context).await;
+        final_read::read_back_test_keys(context).await;
     }
 
     /// Compares the keys that were read back from etcd after the step with the writes that etcd had
@@ -85,13 +88,7 @@ impl LostWrites {
             actual = format!("{actual}; {}", missing_evidence.join(", "));
         }
 
-        let evidence = tally
-            .lost
-            .iter()
-            .take(MAX_EVIDENCE)
-            .map(|write| write.event_number)
-            .collect();
-        Conclusion::new(verdict, actual).with_evidence(evidence)
+        Conclusion::new(verdict, actual).with_evidence(tally.events_of_first_lost_writes())
     }
 }
 
@@ -116,64 +113,65 @@ impl WriteTally {
     /// and a number. Every write that was acknowledged before the final read began must be in that
     /// read, unless a restore from a backup has undone it.
     fn count_numbered_keys(&mut self, history: &ClientHistory, final_read: &FinalRead) {
-        for (prefix, writes) in &history.unique_writes {
-            let stored_number_ranges = final_read
-                .unique_keys
-                .get(prefix)
-                .map(Vec::as_slice)
-                .unwrap_or_default();
+        for write in numbered_writes_before(history, final_read.began) {
+            self.acknowledged += 1;
+            if has_numbered_key(final_read, write.prefix, write.number) {
+                continue;
+            }
 
-            for write in writes.iter().filter(|write| write.ended < final_read.began) {
-                self.acknowledged += 1;
-                if ranges_contain(stored_number_ranges, write.number) {
-                    continue;
-                }
-
-                if history.is_undone(write.ended) {
-                    self.undone_by_restore += 1;
-                } else {
-                    self.lost.push(LostWrite {
-                        description: format!("{prefix}{}", write.number),
-                        event_number: write.seq,
-                    });
-                }
+            if history.is_undone(write.acknowledged_at) {
+                self.undone_by_restore += 1;
+            } else {
+                self.lost.push(LostWrite {
+                    description: format!("{}{}", write.prefix, write.number),
+                    event_number: write.event_number,
+                });
             }
         }
     }
 
-    /// Checks the keys that joinder's test clients overwrite again and again (registers). The final
-    /// read of each must not return a value that an acknowledged write had already replaced. A
-    /// register counts as one write.
+    /// Checks the keys that joinder's test clients overwrite again and again (registers) against the final read.
     fn count_registers(&mut self, history: &ClientHistory, final_read: &FinalRead) {
         for (key, register) in &history.registers {
-            let Some(read) = final_read.registers.iter().find(|read| read.key == *key) else {
-                // Keys written through the API server are not read back, so they are not missed.
-                let is_written_directly_to_etcd = write_ids::is_register(key);
-                if is_written_directly_to_etcd {
-                    self.unread_registers.push(key.clone());
+            let read = final_read.registers.iter().find(|read| read.key == *key);
+            let is_written_directly_to_etcd = write_ids::is_register(key);
+
+            match read {
+                Some(read) => {
+                    self.count_register(read, &RegisterWrites::new(history, key, register));
                 }
-                continue;
-            };
-
-            self.acknowledged += 1;
-            if read.outcome != CallOutcome::Ok {
-                self.unread_registers.push(key.clone());
-                continue;
-            }
-
-            let writes = RegisterWrites::new(history, key, register);
-            let anomaly = writes.check_read(read.value, read.began);
-            if let Some(ReadAnomaly::MissedWrite {
-                value,
-                event_number,
-            }) = anomaly
-            {
-                self.lost.push(LostWrite {
-                    description: format!("{value} in {key}"),
-                    event_number,
-                });
+                None if is_written_directly_to_etcd => self.unread_registers.push(key.clone()),
+                // Keys that are written through the API server are not read back.
+                None => {}
             }
         }
+    }
+
+    /// Counts one register as one write. That write is lost if the final `read` of the register has returned a value
+    /// that an acknowledged write had already replaced.
+    fn count_register(&mut self, read: &ClientCall, writes: &RegisterWrites<'_>) {
+        self.acknowledged += 1;
+        if read.outcome != CallOutcome::Ok {
+            self.unread_registers.push(read.key.clone());
+            return;
+        }
+
+        let anomaly = writes.check_read(read.value, read.began);
+        if let Some(ReadAnomaly::MissedWrite {
+            value,
+            event_number,
+        }) = anomaly
+        {
+            self.lost.push(LostWrite {
+                description: format!("{value} in {}", read.key),
+                event_number,
+            });
+        }
+    }
+
+    fn events_of_first_lost_writes(&self) -> Vec<u64> {
+        let first_writes = self.lost.iter().take(MAX_EVIDENCE);
+        first_writes.map(|write| write.event_number).collect()
     }
 
     /// Says how many acknowledged writes are lost, and names the first few.
@@ -227,11 +225,42 @@ impl WriteTally {
     }
 }
 
-/// Whether the number is in one of these sorted ranges, each of which is given by its first and its
-/// last number.
-fn ranges_contain(ranges: &[(u64, u64)], number: u64) -> bool {
-    let index = ranges.partition_point(|(_, last)| *last < number);
-    ranges.get(index).is_some_and(|(first, _)| number >= *first)
+/// An acknowledged write to a key that consists of a client's prefix and a number.
+struct NumberedWrite<'a> {
+    prefix: &'a str,
+    number: u64,
+    acknowledged_at: Stamp,
+    event_number: u64,
+}
+
+/// Returns the writes to numbered keys that etcd acknowledged before this time.
+fn numbered_writes_before(history: &ClientHistory, time: Stamp) -> Vec<NumberedWrite<'_>> {
+    let mut numbered_writes = Vec::new();
+    for (prefix, writes) in &history.unique_writes {
+        for write in writes.iter().filter(|write| write.ended < time) {
+            numbered_writes.push(NumberedWrite {
+                prefix,
+                number: write.number,
+                acknowledged_at: write.ended,
+                event_number: write.seq,
+            });
+        }
+    }
+    numbered_writes
+}
+
+/// Whether the final read has found the key with this prefix and number. It has the numbers of each prefix as sorted
+/// ranges: `[(1, 3), (7, 7)]` stands for 1, 2, 3 and 7.
+fn has_numbered_key(final_read: &FinalRead, prefix: &str, number: u64) -> bool {
+    let Some(ranges) = final_read.unique_keys.get(prefix) else {
+        return false;
+    };
+
+    let lower_range_count = ranges.partition_point(|&(_first, last)| last < number);
+    match ranges.get(lower_range_count) {
+        Some(&(first, _last)) => number >= first,
+        None => false,
+    }
 }
 
 #[cfg(test)]

@@ -68,9 +68,9 @@ impl Members {
         let learners = members.len() - voters;
         let started = members.iter().filter(|member| member.has_started()).count();
 
-        let is_as_expected = self.voters.is_none_or(|bounds| bounds.contains(voters))
-            && self.learners.is_none_or(|bounds| bounds.contains(learners))
-            && self.started.is_none_or(|bounds| bounds.contains(started))
+        let is_as_expected = is_within(voters, self.voters)
+            && is_within(learners, self.learners)
+            && is_within(started, self.started)
             && self.matches_names(members);
 
         let list = describe_members(members);
@@ -80,8 +80,17 @@ impl Members {
         )
     }
 
-    fn is_met_by(&self, members: &[Member]) -> bool {
-        self.judge_list(members).verdict == Verdict::Pass
+    /// Whether a query for the member list has returned a list that is as expected.
+    fn is_met_by<E>(&self, answer: &Result<Vec<Member>, E>) -> bool {
+        match answer {
+            Ok(members) => self.judge_list(members).verdict == Verdict::Pass,
+            Err(_) => false,
+        }
+    }
+
+    fn timeout(&self) -> Duration {
+        self.within
+            .map_or(SETTLE_TIMEOUT, |DurationSpec(within)| within)
     }
 
     /// Whether the members have exactly the expected names, in any order. True if the workflow
@@ -96,13 +105,17 @@ impl Members {
         expected == actual
     }
 
-    /// Judges the first member list in the task's evidence, which is the one that this expectation
-    /// has waited for. Later lists were queried to see what failed joins have left.
     fn conclude(&self, evidence: &[Evidence]) -> Conclusion {
         if self.on.is_some() {
-            return self.conclude_for_each_node(evidence);
+            self.conclude_for_each_node(evidence)
+        } else {
+            self.conclude_for_any_voter(evidence)
         }
+    }
 
+    /// Judges the first member list in the task's evidence, which is the one that this expectation
+    /// has waited for. Later lists were queried to see what failed joins have left.
+    fn conclude_for_any_voter(&self, evidence: &[Evidence]) -> Conclusion {
         let first_list = evidence.iter().find_map(|evidence| match evidence {
             Evidence::Members { members } => Some(members),
             _ => None,
@@ -115,6 +128,7 @@ impl Members {
         }
     }
 
+    /// Judges the member list that each node in `on` has returned. The worst verdict counts.
     fn conclude_for_each_node(&self, evidence: &[Evidence]) -> Conclusion {
         let lists = evidence.iter().find_map(|evidence| match evidence {
             Evidence::MembersOnNodes { lists } if !lists.is_empty() => Some(lists),
@@ -124,34 +138,43 @@ impl Members {
             return Conclusion::inconclusive("`on` selected no node");
         };
 
-        let conclusions = lists.iter().map(|(node, list)| {
+        let mut conclusions = Vec::new();
+        for (node, list) in lists {
             let conclusion = match list {
                 Ok(members) => self.judge_list(members),
                 Err(error) => Conclusion::inconclusive(format!("no answer: {error}")),
             };
-            conclusion.with_subject(node)
-        });
-        Conclusion::combine(conclusions.collect(), "; ")
+            conclusions.push(conclusion.with_subject(node));
+        }
+        Conclusion::combine(conclusions, "; ")
     }
 
-    async fn gather_from_each_node(
-        &self,
-        nodes: &Selector,
-        timeout: Duration,
-        context: &GatherContext<'_>,
-    ) {
+    /// Queries these nodes for their member lists until all lists are as expected or the time is up, and publishes
+    /// the last answers as evidence.
+    async fn gather_from_each_node(&self, nodes: &Selector, context: &GatherContext<'_>) {
         let lists = context
             .sample_until(
-                timeout,
+                self.timeout(),
                 async || context.query_members_on(nodes).await,
-                |lists| {
-                    lists
-                        .values()
-                        .all(|list| list.as_ref().is_ok_and(|members| self.is_met_by(members)))
-                },
+                |lists| lists.values().all(|list| self.is_met_by(list)),
             )
             .await;
         context.publish(Evidence::MembersOnNodes { lists });
+    }
+
+    /// Queries the first voter that answers until its member list is as expected or the time is up, and publishes
+    /// the last answer as evidence.
+    async fn gather_from_any_voter(&self, context: &GatherContext<'_>) {
+        let last_answer = context
+            .sample_until(
+                self.timeout(),
+                async || context.query_members().await,
+                |answer| self.is_met_by(answer),
+            )
+            .await;
+
+        let members = last_answer.map_err(NotCollected::from_error);
+        context.publish(Evidence::Members { members });
     }
 }
 
@@ -164,10 +187,7 @@ impl Expectation for Members {
     /// Reports a mistake before the run if a workflow's `members` expects nothing, or has
     /// impossible bounds.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        let has_count = self
-            .counts_by_key()
-            .iter()
-            .any(|(_, count)| count.is_some());
+        let has_count = self.voters.is_some() || self.learners.is_some() || self.started.is_some();
         if !has_count && self.names.is_none() {
             context.report_with_help(
                 "`members` expects nothing",
@@ -178,23 +198,8 @@ impl Expectation for Members {
         for (key, count) in self.counts_by_key() {
             context.check_bounds(key, count);
         }
-
         if let Some(nodes) = &self.on {
-            let path = context.path.key("on");
-            let selected = check_selector(
-                nodes,
-                context.topology,
-                EmptySelection::Never,
-                &path,
-                context.findings,
-            );
-            if selected.worker_count() > 0 {
-                context.findings.report_with_help(
-                    &path,
-                    "workers have no etcd",
-                    "select control planes only",
-                );
-            }
+            check_nodes_to_ask(nodes, &mut context.at_key("on"));
         }
     }
 
@@ -218,22 +223,10 @@ impl Expectation for Members {
     /// Queries etcd's member list until it is as expected or the time is up, and publishes the last
     /// answer as evidence.
     async fn gather(&self, context: &GatherContext<'_>) {
-        let timeout = self.within.map_or(SETTLE_TIMEOUT, |within| within.0);
-        if let Some(nodes) = &self.on {
-            return self.gather_from_each_node(nodes, timeout, context).await;
+        match &self.on {
+            Some(nodes) => self.gather_from_each_node(nodes, context).await,
+            None => self.gather_from_any_voter(context).await,
         }
-
-        let last_answer = context
-            .sample_until(
-                timeout,
-                async || context.query_members().await,
-                |answer| answer.as_ref().is_ok_and(|members| self.is_met_by(members)),
-            )
-            .await;
-
-        context.publish(Evidence::Members {
-            members: last_answer.map_err(NotCollected::from_error),
-        });
     }
 
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
@@ -242,6 +235,25 @@ impl Expectation for Members {
                 .into_judgement(ExpectationKey::Members, self.describe()),
         ]
     }
+}
+
+/// Reports a mistake if the selector in `on` is invalid, or selects a worker.
+fn check_nodes_to_ask(nodes: &Selector, context: &mut CheckContext<'_, '_>) {
+    let selected = check_selector(
+        nodes,
+        context.topology,
+        EmptySelection::Never,
+        &context.path,
+        context.findings,
+    );
+    if selected.worker_count() > 0 {
+        context.report_with_help("workers have no etcd", "select control planes only");
+    }
+}
+
+/// Whether a count meets its bounds. Without bounds, any count does.
+fn is_within(count: usize, bounds: Option<Bounds<usize>>) -> bool {
+    bounds.is_none_or(|bounds| bounds.contains(count))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::join_results::is_control_plane;
 use crate::event::upstream::etcd::MIN_CONNECTION_AGE;
 use crate::event::{MemberMilestone, SpanKind};
 use crate::state::{ClusterState, KubeadmRun, MemberHistory};
@@ -40,30 +41,34 @@ impl fmt::Display for MissingLine {
     }
 }
 
-/// Looks for a line that the output of a node's `kubeadm join` commands (`runs`) must contain and
-/// does not, as when a new kubeadm words it differently. That is a line that begins a span (a timed
-/// section) of the join, or the line about etcd refusing the new member. Returns `None` if the
-/// output is complete.
+/// Looks for a line that the output of a node's `kubeadm join` commands (`runs`) must contain but lacks, as when a
+/// new kubeadm words it differently. Returns `None` if the output is complete.
 pub(super) fn find_missing_line(
     state: &ClusterState,
     node: &str,
     runs: &[&KubeadmRun],
 ) -> Option<MissingLine> {
     for span in required_spans(state, node, runs) {
-        if !runs.iter().any(|run| has_line_for(run, span)) {
+        if !any_has_line_for(runs, span) {
             return Some(MissingLine::StartOfSpan(span));
         }
     }
 
-    for run in runs {
-        // The span `SlotWait` begins when etcd refuses the member because of another learner.
-        let has_refusal_line = has_line_for(run, SpanKind::SlotWait);
-        let was_refused = run.add_was_refused || had_to_wait_for_other_learner(state, node, run);
-        if was_refused && !has_refusal_line {
-            return Some(MissingLine::Refusal);
-        }
+    if runs.iter().any(|run| lacks_refusal_line(state, node, run)) {
+        return Some(MissingLine::Refusal);
     }
     None
+}
+
+/// Whether etcd has refused to add the member of this `kubeadm join`, but kubeadm's output does not say so.
+fn lacks_refusal_line(state: &ClusterState, node: &str, run: &KubeadmRun) -> bool {
+    let was_refused = run.add_was_refused || had_to_wait_for_other_learner(state, node, run);
+    // The span `SlotWait` begins with the line about the refusal.
+    was_refused && !has_line_for(run, SpanKind::SlotWait)
+}
+
+fn any_has_line_for(runs: &[&KubeadmRun], span: SpanKind) -> bool {
+    runs.iter().any(|run| has_line_for(run, span))
 }
 
 /// Whether this kubeadm command has printed the line that begins the span.
@@ -75,36 +80,50 @@ fn has_line_for(run: &KubeadmRun, span: SpanKind) -> bool {
 /// judging by the result of its join commands (`runs`) and by etcd's member list. kubeadm must have
 /// printed a line for each.
 fn required_spans(state: &ClusterState, node: &str, runs: &[&KubeadmRun]) -> Vec<SpanKind> {
-    let (Some(first_run), Some(last_run)) = (runs.first(), runs.last()) else {
+    let Some(first_run) = runs.first() else {
         return Vec::new();
     };
 
-    let has_joined = last_run.passed();
-    let is_control_plane = state.nodes.get(node).is_some_and(|node| node.has_member);
-    let reached_prepare = runs.iter().any(|run| has_line_for(run, SpanKind::Prepare));
-    // A member is "announced" once it is in the member list, and "started" once it has a name.
-    let member_was_added = member_reached(state, node, MemberMilestone::Announced, first_run.began);
-    let member_has_started = member_reached(state, node, MemberMilestone::Started, first_run.began);
-    let has_joined_with_member = has_joined && member_was_added;
-
-    let mut spans = Vec::new();
-    if has_joined || reached_prepare {
-        spans.extend([SpanKind::Discovery, SpanKind::Preflight]);
-    }
+    let has_joined = runs.last().is_some_and(|run| run.passed());
     if has_joined {
-        spans.push(SpanKind::Prepare);
+        spans_of_successful_join(state, node, first_run.began)
+    } else {
+        spans_of_failed_join(state, node, first_run.began, runs)
     }
-    if has_joined_with_member || member_has_started {
+}
+
+/// Returns the spans that a join has certainly gone through if it has succeeded. `began` is when it began.
+fn spans_of_successful_join(state: &ClusterState, node: &str, began: Stamp) -> Vec<SpanKind> {
+    let mut spans = vec![SpanKind::Discovery, SpanKind::Preflight, SpanKind::Prepare];
+
+    let was_learner_added = member_reached(state, node, MemberMilestone::Announced, began);
+    if was_learner_added {
+        spans.extend([SpanKind::EtcdStart, SpanKind::EtcdPublish]);
+    } else if member_reached(state, node, MemberMilestone::Started, began) {
         spans.push(SpanKind::EtcdStart);
     }
-    if has_joined_with_member {
-        spans.push(SpanKind::EtcdPublish);
-    }
-    if has_joined {
-        spans.push(SpanKind::KubeletCertificate);
-    }
-    if has_joined && is_control_plane {
+
+    spans.push(SpanKind::KubeletCertificate);
+    if is_control_plane(state, node) {
         spans.push(SpanKind::WaitForNodeReady);
+    }
+    spans
+}
+
+/// Returns the spans that a join has certainly reached although it has failed. `began` is when it began.
+fn spans_of_failed_join(
+    state: &ClusterState,
+    node: &str,
+    began: Stamp,
+    runs: &[&KubeadmRun],
+) -> Vec<SpanKind> {
+    let mut spans = Vec::new();
+    // These two come before `Prepare`.
+    if any_has_line_for(runs, SpanKind::Prepare) {
+        spans.extend([SpanKind::Discovery, SpanKind::Preflight]);
+    }
+    if member_reached(state, node, MemberMilestone::Started, began) {
+        spans.push(SpanKind::EtcdStart);
     }
     spans
 }
@@ -144,22 +163,17 @@ fn had_to_wait_for_other_learner(state: &ClusterState, node: &str, run: &Kubeadm
 /// Returns the time in which this `kubeadm join` may have been trying to add its etcd member;
 /// `None` if its output shows neither an attempt nor a success.
 fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
-    // kubeadm's output is divided into spans (timed sections). `EtcdStart` begins with the line
-    // that says that the member was added, and `Prepare` is the section before any attempt.
+    // The span `EtcdStart` begins with the line that says that the member was added.
     let added_at = start_of_span(run, SpanKind::EtcdStart);
 
-    match (run.first_add_attempt, added_at) {
-        (Some(first_attempt), Some(added_at)) => Some(TimeRange::new(first_attempt, added_at)),
-        (Some(first_attempt), None) => {
-            let gave_up_at = run.ended.unwrap_or(first_attempt);
-            Some(TimeRange::new(first_attempt, gave_up_at))
-        }
-        (None, Some(added_at)) => {
-            let earliest_attempt = start_of_span(run, SpanKind::Prepare).unwrap_or(run.began);
-            Some(TimeRange::new(earliest_attempt, added_at))
-        }
-        (None, None) => None,
+    if let Some(first_attempt) = run.first_add_attempt {
+        let stopped_trying = added_at.or(run.ended).unwrap_or(first_attempt);
+        return Some(TimeRange::new(first_attempt, stopped_trying));
     }
+
+    // The output shows no attempt, but kubeadm makes none before the span `Prepare`.
+    let earliest_attempt = start_of_span(run, SpanKind::Prepare).unwrap_or(run.began);
+    Some(TimeRange::new(earliest_attempt, added_at?))
 }
 
 /// Returns when this kubeadm command printed the line that begins the span.

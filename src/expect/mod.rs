@@ -30,6 +30,7 @@ mod progress;
 mod promotion;
 mod register_writes;
 mod resources;
+mod running_maximum;
 mod stale_reads;
 mod state;
 mod time;

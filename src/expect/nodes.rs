@@ -6,9 +6,11 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::gather_context::TimedSample;
+use super::gather_context::ReadinessError;
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, READY_TIMEOUT};
-use crate::event::{Evidence, ExpectationKey, Judgement, NodeReadiness, NotCollected, Operation};
+use crate::event::{
+    Collected, Evidence, ExpectationKey, Judgement, NodeReadiness, NotCollected, Operation,
+};
 use crate::sys::clock::human_duration;
 use crate::workflow::{Bounds, DurationSpec, When};
 
@@ -35,16 +37,26 @@ pub struct NodesReady {
 
 impl NodesReady {
     fn timeout(&self) -> Duration {
-        self.within.map_or(READY_TIMEOUT, |within| within.0)
+        self.within
+            .map_or(READY_TIMEOUT, |DurationSpec(within)| within)
     }
 
     fn is_met_by(&self, nodes: &NodeReadiness) -> bool {
         self.ready.contains(nodes.ready.len())
     }
 
+    fn is_met_by_answer(&self, answer: &Result<NodeReadiness, ReadinessError>) -> bool {
+        answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes))
+    }
+
     /// Compares the number of Ready nodes with the bounds. `waited` is how long joinder had waited
     /// for this answer.
-    fn judge_readiness(&self, nodes: &NodeReadiness, waited: Duration) -> Conclusion {
+    fn judge_readiness(&self, answer: &Collected<NodeReadiness>, waited: Duration) -> Conclusion {
+        let nodes = match answer {
+            Ok(nodes) => nodes,
+            Err(error) => return Conclusion::inconclusive(format!("no list of nodes: {error}")),
+        };
+
         let count = nodes.ready.len();
         if self.is_met_by(nodes) {
             Conclusion::pass(format!("{count} Ready after {}", human_duration(waited)))
@@ -83,39 +95,32 @@ impl Expectation for NodesReady {
     /// Asks the API servers until the expected number of nodes is Ready or the time is up.
     /// Publishes the last answer as evidence and, on success, how long the wait took.
     async fn gather(&self, context: &GatherContext<'_>) {
-        let TimedSample {
-            value: answer,
-            waited,
-        } = context
+        let last_sample = context
             .timed_sample_until(
                 self.timeout(),
                 async || context.query_readiness().await,
-                |answer| answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes)),
+                |answer| self.is_met_by_answer(answer),
             )
             .await;
 
-        if answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes)) {
+        if self.is_met_by_answer(&last_sample.value) {
             context.publish_operation(Operation::WaitForReady);
         }
         context.publish(Evidence::Nodes {
-            nodes: answer.map_err(NotCollected::from_error),
-            elapsed: waited,
+            nodes: last_sample.value.map_err(NotCollected::from_error),
+            elapsed: last_sample.waited,
         });
     }
 
     /// Judges the last answer about Ready nodes in the task's evidence. Inconclusive if no API
     /// server answered.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
-        let last_answer = context.last_evidence(|evidence| match evidence {
-            Evidence::Nodes { nodes, elapsed } => Some((nodes, *elapsed)),
-            _ => None,
-        });
-
-        let conclusion = match last_answer {
-            Some((Ok(nodes), waited)) => self.judge_readiness(nodes, waited),
-            Some((Err(error), _)) => Conclusion::inconclusive(format!("no list of nodes: {error}")),
-            None => Conclusion::inconclusive("no list of nodes: nobody asked"),
-        };
+        let conclusion = context
+            .last_evidence(|evidence| match evidence {
+                Evidence::Nodes { nodes, elapsed } => Some(self.judge_readiness(nodes, *elapsed)),
+                _ => None,
+            })
+            .unwrap_or_else(|| Conclusion::inconclusive("no list of nodes: nobody asked"));
         vec![conclusion.into_judgement(ExpectationKey::Nodes, self.describe())]
     }
 }

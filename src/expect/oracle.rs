@@ -1,18 +1,23 @@
 //! `joins: oracle`: compares how joins end with a prediction from before they ran.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
 use thiserror::Error;
 
+use super::duration_verdict::Machine;
 use super::join_results::{
     JoinsByNode, NO_JOIN_ENDED, end_event_numbers, ended_joins, first_failed, is_result_unrecorded,
-    judge_residue,
+    judge_residue, nodes_with_failed_join,
 };
 use super::{CheckContext, Conclusion, JudgeContext, StepKind};
 use crate::cluster::node::NodeError;
 use crate::cluster::{Cluster, SelectError, select_nodes};
-use crate::event::{Evidence, ExpectationKey, JoinTimeouts, Judgement, NotCollected, Verdict};
+use crate::event::{
+    Collected, Evidence, ExpectationKey, JoinPreconditions, JoinTimeouts, Judgement, NotCollected,
+    Verdict,
+};
 use crate::fault::{Fault, TriggerCause};
 use crate::kubeadm::predict::{Prediction, Unpredictable, predict};
 use crate::kubeadm::probe;
@@ -108,11 +113,9 @@ fn check_faults(context: &mut CheckContext<'_, '_>) {
              and use `heal` afterwards",
         );
     }
-    if let Some(fault) = context
-        .earlier_faults
-        .iter()
-        .find(|fault| waits_for_trigger(fault))
-    {
+
+    let mut earlier_faults = context.earlier_faults.iter();
+    if let Some(fault) = earlier_faults.find(|fault| waits_for_trigger(fault)) {
         let mistake = format!(
             "the oracle cannot predict the effect of fault `{}`, which this join may trigger",
             fault.id
@@ -220,10 +223,13 @@ async fn joining_control_planes(
 
     let mut names = Vec::new();
     for node in selected {
-        if node.index == first_index || !node.role.has_member() {
+        let is_joining_control_plane = node.index != first_index && node.role.has_member();
+        if !is_joining_control_plane {
             continue;
         }
-        if node.read_file_if_exists(KUBELET_CONF).await?.is_some() {
+
+        let has_joined_before = node.read_file_if_exists(KUBELET_CONF).await?.is_some();
+        if has_joined_before {
             return Err(PredictionError::NotReset {
                 node: node.name.clone(),
             });
@@ -245,31 +251,46 @@ fn kubeadm_timeouts(cluster: &Cluster) -> JoinTimeouts {
     }
 }
 
-/// Judges `joins: oracle`: compares how the task's joins have ended with the prediction. The
-/// prediction is computed again from the state that was recorded before the step. Inconclusive if
-/// nothing could be predicted.
+/// Judges `joins: oracle`: compares how the task's joins have ended with the prediction. Inconclusive if nothing
+/// could be predicted.
 pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
-    let recorded_inputs = context.last_evidence(|evidence| match evidence {
+    let judgement = context.last_evidence(|evidence| match evidence {
         Evidence::Prediction {
             nodes,
             preconditions,
-        } => Some((nodes, preconditions)),
+        } => Some(predict_and_compare(nodes, preconditions, context)),
         _ => None,
     });
-    let (nodes, preconditions) = match recorded_inputs {
-        Some((nodes, Ok(preconditions))) => (nodes, preconditions),
-        Some((_, Err(reason))) => return judgement_without_prediction(reason),
-        None => return judgement_without_prediction("it was not asked"),
+    judgement.unwrap_or_else(|| judgement_without_prediction("it was not asked"))
+}
+
+/// Computes the prediction for the joins of these nodes from the state that was recorded before the step, and
+/// compares the task's joins with it.
+fn predict_and_compare(
+    nodes: &[String],
+    preconditions: &Collected<JoinPreconditions>,
+    context: &JudgeContext<'_>,
+) -> Judgement {
+    let preconditions = match preconditions {
+        Ok(preconditions) => preconditions,
+        Err(reason) => return judgement_without_prediction(reason),
+    };
+    let prediction = match predict(nodes.to_vec(), preconditions.clone()) {
+        Ok(prediction) => prediction,
+        Err(reason) => return judgement_without_prediction(reason),
     };
 
-    match predict(nodes.clone(), preconditions.clone()) {
-        Ok(prediction) => {
-            let state_before = &prediction.before;
-            let expected = format!("{DESCRIPTION} of {state_before}: {prediction}");
-            compare_with_prediction(&prediction, context)
-                .into_judgement(ExpectationKey::Joins, expected)
-        }
-        Err(reason) => judgement_without_prediction(reason),
+    let state_before = &prediction.before;
+    let expected = format!("{DESCRIPTION} of {state_before}: {prediction}");
+    compare_with_prediction(&prediction, context).into_judgement(ExpectationKey::Joins, expected)
+}
+
+/// Returns the nodes whose joins have failed, provided that the whole prediction has come true.
+pub(super) fn nodes_failed_as_predicted(context: &JudgeContext<'_>) -> BTreeSet<String> {
+    if judge(context).verdict == Verdict::Pass {
+        nodes_with_failed_join(context).into_iter().collect()
+    } else {
+        BTreeSet::new()
     }
 }
 
@@ -284,25 +305,28 @@ fn compare_with_prediction(prediction: &Prediction, context: &JudgeContext<'_>) 
     let joins = ended_joins(context);
 
     let mut node_conclusions = judge_predicted_nodes(prediction, &joins, context);
-    let has_inconclusive_node = node_conclusions
-        .iter()
-        .any(|node| node.verdict == Verdict::Inconclusive);
+    let verdict_if_count_differs = verdict_for_wrong_count(&node_conclusions);
     node_conclusions.extend(judge_other_nodes(prediction, &joins));
     let mut conclusion = Conclusion::combine(node_conclusions, "; ");
 
     let success_count = count_successes(prediction, &joins);
     if !prediction.successes.contains(&success_count) {
-        // A join whose end was not observed may account for the difference.
-        let count_verdict = if has_inconclusive_node {
-            Verdict::Inconclusive
-        } else {
-            Verdict::Fail
-        };
         // The greater verdict is the worse one.
-        conclusion.verdict = conclusion.verdict.max(count_verdict);
+        conclusion.verdict = conclusion.verdict.max(verdict_if_count_differs);
     }
 
     conclusion.with_evidence(end_event_numbers(&joins))
+}
+
+/// Returns the verdict on a number of successful joins that differs from the prediction. An inconclusive node,
+/// such as one whose join was not seen to end, may account for the difference.
+fn verdict_for_wrong_count(predicted_nodes: &[Conclusion]) -> Verdict {
+    let mut verdicts = predicted_nodes.iter().map(|node| node.verdict);
+    if verdicts.any(|verdict| verdict == Verdict::Inconclusive) {
+        Verdict::Inconclusive
+    } else {
+        Verdict::Fail
+    }
 }
 
 /// Counts the nodes in the prediction whose joins have ended without a failure.
@@ -323,7 +347,7 @@ fn judge_predicted_nodes(
     context: &JudgeContext<'_>,
 ) -> Vec<Conclusion> {
     let residues = context.residues();
-    let was_busy = context.noise().is_some();
+    let machine = Machine::from_noise(context.noise().as_ref());
     let predicted_residue = prediction
         .failure
         .as_ref()
@@ -335,7 +359,7 @@ fn judge_predicted_nodes(
             conclusions.push(Conclusion::inconclusive(NO_JOIN_ENDED).with_subject(node));
             continue;
         };
-        conclusions.push(judge_join(prediction, runs, was_busy).with_subject(node));
+        conclusions.push(judge_join(prediction, runs, machine).with_subject(node));
 
         if let Some(expected) = predicted_residue
             && first_failed(runs).is_some()
@@ -355,7 +379,10 @@ fn judge_other_nodes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> Vec<Co
     let mut conclusions = Vec::new();
     for (node, runs) in joins {
         let is_predicted = prediction.nodes.iter().any(|predicted| predicted == node);
-        if !is_predicted && let Some(failed_run) = first_failed(runs) {
+        if is_predicted {
+            continue;
+        }
+        if let Some(failed_run) = first_failed(runs) {
             let error = failed_run.failure().unwrap_or_default();
             conclusions.push(Conclusion::pass_if(may_fail, error).with_subject(node));
         }
@@ -371,14 +398,13 @@ fn predicts_no_quorum(prediction: &Prediction) -> bool {
 }
 
 /// Judges whether one node's join commands (`runs`) have ended as predicted: with success or with
-/// one of the predicted errors, and after the time that is predicted for that. `was_busy` says
-/// whether the machine was overloaded meanwhile.
-fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> Conclusion {
+/// one of the predicted errors, and after the time that is predicted for that.
+fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], machine: Machine) -> Conclusion {
     let took: Duration = runs.iter().map(|run| run.duration).sum();
 
     let Some(failed_run) = first_failed(runs) else {
         let time_until_success = DurationRange::new(prediction.took.min, prediction.took.max);
-        return judge_time("joined", took, time_until_success, was_busy);
+        return judge_time("joined", took, time_until_success, machine);
     };
     if is_result_unrecorded(failed_run) {
         return Conclusion::inconclusive("its result was not recorded");
@@ -389,7 +415,7 @@ fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> 
         && predicted.texts.iter().any(|text| error.contains(text))
     {
         let time_until_failure = DurationRange::new(predicted.took.min, predicted.took.max);
-        judge_time(&error, took, time_until_failure, was_busy)
+        judge_time(&error, took, time_until_failure, machine)
     } else {
         Conclusion::fail(format!("{error}, in {}", human_duration(took)))
     }
@@ -401,7 +427,7 @@ fn judge_time(
     result: &str,
     took: Duration,
     predicted: DurationRange,
-    was_busy: bool,
+    machine: Machine,
 ) -> Conclusion {
     let actual = format!("{result}, in {}", human_duration(took));
 
@@ -409,7 +435,7 @@ fn judge_time(
         Conclusion::fail(format!("{actual}: too soon"))
     } else if took <= predicted.max {
         Conclusion::pass(actual)
-    } else if was_busy {
+    } else if machine == Machine::Busy {
         Conclusion::inconclusive(format!("{actual}: too late, or the machine was too busy"))
     } else {
         Conclusion::fail(format!("{actual}: too late"))

@@ -152,20 +152,20 @@ impl Expectation for ExpectedOrder {
     /// Reports a mistake before the run unless a workflow's `order` has at least two moments, each
     /// about exactly one node.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        if self.0.len() < 2 {
+        if self.moments().len() < 2 {
             context.report_with_help(
                 "`order` needs at least two moments",
                 "write it as in `[cp2 promoted, cp3 announced]`",
             );
         }
 
-        for (index, moment) in self.0.iter().enumerate() {
+        for (index, moment) in self.moments().iter().enumerate() {
             context.at_index(index).require_one_node(&moment.node);
         }
     }
 
     fn describe(&self) -> String {
-        let moments: Vec<String> = self.0.iter().map(ToString::to_string).collect();
+        let moments: Vec<String> = self.moments().iter().map(ToString::to_string).collect();
         moments.join(", then ")
     }
 
@@ -173,41 +173,39 @@ impl Expectation for ExpectedOrder {
     async fn gather(&self, context: &GatherContext<'_>) {
         // A Node object is only read a few times per second, so its moments may come late.
         context
-            .wait_until(SETTLE_TIMEOUT, |current| {
-                self.0
-                    .iter()
-                    .all(|moment| moment.first_observation(current).is_some())
-            })
+            .wait_until(SETTLE_TIMEOUT, |current| self.are_all_observed(current))
             .await;
     }
 
-    /// Checks that the moments were observed in the listed order, by comparing each with the next.
-    /// The verdict is the worst of those pairs; a pair with an unobserved moment is inconclusive.
+    /// Checks that the moments were observed in the listed order.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut observations = Vec::new();
         let mut descriptions = Vec::new();
-        for moment in &self.0 {
+        let mut evidence = Vec::new();
+        for moment in self.moments() {
             let observation = moment.first_observation(context);
             observations.push(observation);
             descriptions.push(moment.describe_observation(observation, context.window.start));
+            if let Some(observation) = observation {
+                evidence.push(observation.seq);
+            }
         }
 
-        let pair_verdicts = observations
-            .windows(2)
-            .map(|pair| match (pair[0], pair[1]) {
-                (Some(first), Some(second)) => judge_order(first, second),
-                _ => Verdict::Inconclusive,
-            });
-        let worst_verdict = pair_verdicts.max().unwrap_or(Verdict::Inconclusive);
-        let evidence = observations
-            .iter()
-            .flatten()
-            .map(|observation| observation.seq)
-            .collect();
-
-        let conclusion =
-            Conclusion::new(worst_verdict, descriptions.join(", ")).with_evidence(evidence);
+        let verdict = judge_sequence(&observations);
+        let conclusion = Conclusion::new(verdict, descriptions.join(", ")).with_evidence(evidence);
         vec![conclusion.into_judgement(ExpectationKey::Order, self.describe())]
+    }
+}
+
+impl ExpectedOrder {
+    fn moments(&self) -> &[Moment] {
+        &self.0
+    }
+
+    fn are_all_observed(&self, context: &JudgeContext<'_>) -> bool {
+        self.moments()
+            .iter()
+            .all(|moment| moment.first_observation(context).is_some())
     }
 }
 
@@ -288,6 +286,16 @@ fn observation_delay(milestone: NodeMilestone) -> Duration {
         | NodeMilestone::KubeadmFinished
         | NodeMilestone::KubeletCertificate => Duration::from_millis(10),
     }
+}
+
+/// Compares each observation with the next one, and returns the worst verdict. `None` stands for a moment that was
+/// not observed, whose order is unknown.
+fn judge_sequence(observations: &[Option<Observation>]) -> Verdict {
+    let verdicts = observations.windows(2).map(|pair| match *pair {
+        [Some(first), Some(second)] => judge_order(first, second),
+        _ => Verdict::Inconclusive,
+    });
+    verdicts.max().unwrap_or(Verdict::Inconclusive)
 }
 
 /// Passes if `first` certainly happened before `second`, and fails if it certainly happened after

@@ -8,13 +8,12 @@ use serde::Deserialize;
 use thiserror::Error;
 
 use super::duration_verdict::{Machine, judge_duration};
-use super::gather_context::TimedSample;
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext};
 use crate::agent::AgentError;
 use crate::cluster::ApiError;
 use crate::cluster::deployment::{APPLY_SCRIPT, REMOVE_SCRIPT};
 use crate::cluster::node::path;
-use crate::event::{Evidence, ExpectationKey, Judgement, NotCollected};
+use crate::event::{Collected, Evidence, ExpectationKey, Judgement, NotCollected};
 use crate::step::StepError;
 use crate::sys::clock::human_duration;
 use crate::sys::time_range::DurationRange;
@@ -59,20 +58,29 @@ enum ScriptError {
 
 impl Progress {
     fn timeout(&self) -> Duration {
-        self.within.map_or(DEFAULT_TIMEOUT, |within| within.0)
+        self.within
+            .map_or(DEFAULT_TIMEOUT, |DurationSpec(within)| within)
     }
 
     /// Judges whether the test Deployment became available in time, by the last attempt in the
     /// task's evidence.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
-        let last_attempt = context.last_evidence(|evidence| match evidence {
-            Evidence::Deployment { available, elapsed } => Some((available, *elapsed)),
+        let conclusion = context.last_evidence(|evidence| match evidence {
+            Evidence::Deployment { available, elapsed } => {
+                Some(self.judge_attempt(context, available, *elapsed))
+            }
             _ => None,
         });
-        let Some((available, waited)) = last_attempt else {
-            return Conclusion::inconclusive("nobody tried");
-        };
+        conclusion.unwrap_or_else(|| Conclusion::inconclusive("nobody tried"))
+    }
 
+    /// Judges a wait for the test Deployment that has ended, after `waited`, with the result `available`.
+    fn judge_attempt(
+        &self,
+        context: &JudgeContext<'_>,
+        available: &Collected<()>,
+        waited: Duration,
+    ) -> Conclusion {
         match available {
             Ok(()) => {
                 let actual = format!("available after {}", human_duration(waited));
@@ -80,8 +88,7 @@ impl Progress {
             }
             Err(error) => {
                 let actual = format!("not available after {}: {error}", human_duration(waited));
-                // It counts as too slow even if the wait was cut short. That is a failure, or
-                // inconclusive on a busy machine.
+                // A Deployment that never became available counts as too slow, even if the wait was cut short.
                 let took = waited.max(self.just_over_timeout(context));
                 self.judge_time(context, took, actual)
             }
@@ -147,10 +154,7 @@ impl Expectation for Progress {
         let deployment = format!("progress-{}", context.task_index);
 
         let create_and_wait = [APPLY_SCRIPT, WAIT_UNTIL_AVAILABLE];
-        let TimedSample {
-            value: result,
-            waited,
-        } = context
+        let last_attempt = context
             .timed_sample_until(
                 self.timeout(),
                 async || run_scripts(context, &create_and_wait, &deployment).await,
@@ -162,8 +166,8 @@ impl Expectation for Progress {
         let _ = run_scripts(context, &[REMOVE_SCRIPT], &deployment).await;
 
         context.publish(Evidence::Deployment {
-            available: result.map_err(NotCollected::from_error),
-            elapsed: waited,
+            available: last_attempt.value.map_err(NotCollected::from_error),
+            elapsed: last_attempt.waited,
         });
     }
 

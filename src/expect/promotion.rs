@@ -4,10 +4,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::duration_verdict::{Machine, judge_duration};
-use super::join_results::ended_joins;
+use super::join_results::{ended_joins, is_control_plane};
 use super::{CheckContext, Conclusion, Expectation, JudgeContext, StepKind};
 use crate::event::{CheckId, ExpectationKey, Judgement, MemberMilestone};
-use crate::state::{MemberHistory, Noise, Observation};
+use crate::state::{ClusterState, MemberHistory, Noise, Observation};
 use crate::sys::clock::human_duration;
 use crate::sys::time_range::DurationRange;
 use crate::workflow::{Bounds, DurationSpec, When};
@@ -49,7 +49,30 @@ pub enum PromotionStart {
     Started,
 }
 
+impl PromotionStart {
+    fn milestone(self) -> MemberMilestone {
+        match self {
+            Self::Announced => MemberMilestone::Announced,
+            Self::Started => MemberMilestone::Started,
+        }
+    }
+
+    /// Completes the words "after it".
+    fn verb(self) -> &'static str {
+        match self {
+            Self::Announced => "was added",
+            Self::Started => "started",
+        }
+    }
+}
+
 impl Promotion {
+    /// Completes the conclusion about one member or node to its verdict.
+    fn judgement_on(&self, subject: &str, conclusion: Conclusion) -> Judgement {
+        let check_id = CheckId::expectation_of(ExpectationKey::Promotion, subject);
+        conclusion.into_judgement(check_id, self.describe())
+    }
+
     fn bounds(&self) -> Bounds<DurationSpec> {
         Bounds {
             equals: None,
@@ -67,18 +90,13 @@ impl Promotion {
         context: &JudgeContext<'_>,
         noise: Option<&Noise>,
     ) -> Conclusion {
-        let (start_milestone, start_verb) = match self.from {
-            PromotionStart::Announced => (MemberMilestone::Announced, "was added"),
-            PromotionStart::Started => (MemberMilestone::Started, "started"),
-        };
-
-        let Some(start) = learner.observation_of(start_milestone) else {
+        let Some(start) = learner.observation_of(self.from.milestone()) else {
             return Conclusion::fail("it never started");
         };
         let Some(promoted) = learner.observation_of(MemberMilestone::Promoted) else {
             let waited = human_duration(context.window.end.since(start.time));
-            return Conclusion::fail(format!("still a learner {waited} after it {start_verb}"))
-                .with_evidence(vec![start.seq]);
+            let actual = format!("still a learner {waited} after it {}", self.from.verb());
+            return Conclusion::fail(actual).with_evidence(vec![start.seq]);
         };
 
         self.judge_time_between(start, promoted, context, noise)
@@ -162,12 +180,7 @@ impl Expectation for Promotion {
     /// Returns one verdict for each learner that was added or promoted during the task. A control
     /// plane that joined without its learner being sampled gets an inconclusive one.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
-        let learners: Vec<&MemberHistory> = context
-            .state
-            .members
-            .values()
-            .filter(|member| was_added_or_promoted_in_task(member, context))
-            .collect();
+        let learners = learners_of_task(context);
         if learners.is_empty() {
             let conclusion = Conclusion::inconclusive("no learner was seen in this step");
             return vec![conclusion.into_judgement(ExpectationKey::Promotion, self.describe())];
@@ -176,24 +189,31 @@ impl Expectation for Promotion {
         let noise = context.noise();
         let mut judgements = Vec::new();
         for learner in learners {
-            let name = if learner.name.is_empty() {
-                "a member without a name"
-            } else {
-                &learner.name
-            };
-            let check_id = CheckId::expectation_of(ExpectationKey::Promotion, name);
             let conclusion = self.judge_learner(learner, context, noise.as_ref());
-            judgements.push(conclusion.into_judgement(check_id, self.describe()));
+            judgements.push(self.judgement_on(display_name(learner), conclusion));
         }
-
         for node in nodes_with_unobserved_learner(context) {
-            let check_id = CheckId::expectation_of(ExpectationKey::Promotion, node);
             let conclusion =
                 Conclusion::inconclusive("it joined, but its member was never seen as a learner");
-            judgements.push(conclusion.into_judgement(check_id, self.describe()));
+            judgements.push(self.judgement_on(node, conclusion));
         }
         judgements
     }
+}
+
+fn display_name(member: &MemberHistory) -> &str {
+    if member.name.is_empty() {
+        "a member without a name"
+    } else {
+        &member.name
+    }
+}
+
+fn learners_of_task<'a>(context: &JudgeContext<'a>) -> Vec<&'a MemberHistory> {
+    let members = context.state.members.values();
+    members
+        .filter(|member| was_added_or_promoted_in_task(member, context))
+        .collect()
 }
 
 fn was_added_or_promoted_in_task(member: &MemberHistory, context: &JudgeContext<'_>) -> bool {
@@ -217,24 +237,21 @@ fn possible_duration(start: Observation, end: Observation) -> DurationRange {
 /// Returns the control planes that have joined during the task, although no sample of the member
 /// list has shown their member as a learner.
 fn nodes_with_unobserved_learner<'a>(context: &JudgeContext<'a>) -> Vec<&'a str> {
+    let state = context.state;
+
     let mut nodes = Vec::new();
     for (node, runs) in ended_joins(context) {
         let has_joined = runs.last().is_some_and(|run| run.passed());
-        let is_control_plane = context
-            .state
-            .nodes
-            .get(node)
-            .is_some_and(|node| node.has_member);
-        let was_learner = context
-            .state
-            .milestones_on_node(node)
-            .is_some_and(|milestones| milestones.contains_key(&MemberMilestone::Announced));
-
-        if has_joined && is_control_plane && !was_learner {
+        if has_joined && is_control_plane(state, node) && !was_seen_as_learner(state, node) {
             nodes.push(node);
         }
     }
     nodes
+}
+
+fn was_seen_as_learner(state: &ClusterState, node: &str) -> bool {
+    let milestones = state.milestones_on_node(node);
+    milestones.is_some_and(|milestones| milestones.contains_key(&MemberMilestone::Announced))
 }
 
 #[cfg(test)]

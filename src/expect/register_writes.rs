@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::running_maximum::RunningMaximum;
 use crate::event::CallKind;
 use crate::state::{ClientHistory, RegisterCall, RegisterHistory};
 use crate::sys::clock::Stamp;
@@ -17,19 +18,13 @@ pub(super) enum ReadAnomaly {
     NeverWritten,
 }
 
-/// Of the writes that were acknowledged until a time, the one that started last.
-struct NewestWrite<'a> {
-    until: Stamp,
-    write: &'a RegisterCall,
-}
-
 /// A register's writes, prepared to check reads against them.
 pub(super) struct RegisterWrites<'a> {
     history: &'a ClientHistory,
     key: &'a str,
     by_value: BTreeMap<u64, &'a RegisterCall>,
-    /// One entry for each acknowledgement, in their order.
-    newest_over_time: Vec<NewestWrite<'a>>,
+    /// The acknowledged write that started last. It need not have ended last: a slow write can be overtaken.
+    newest_write: RunningMaximum<'a>,
     has_dropped_calls: bool,
 }
 
@@ -59,7 +54,7 @@ impl<'a> RegisterWrites<'a> {
             history,
             key,
             by_value,
-            newest_over_time: newest_write_over_time(&writes),
+            newest_write: RunningMaximum::new(writes, |write| write.began),
             has_dropped_calls: register.dropped_until.is_some(),
         }
     }
@@ -71,27 +66,36 @@ impl<'a> RegisterWrites<'a> {
     /// A read must not return a value that was never written, nor one that an acknowledged write
     /// had already replaced when the read began.
     pub(super) fn check_read(&self, value: Option<u64>, read_began: Stamp) -> Option<ReadAnomaly> {
-        let newest_write = self.newest_write_before(read_began);
-        let Some(value) = value else {
-            // Finding no key is only right if no write had been acknowledged.
-            return newest_write.map(ReadAnomaly::missed);
-        };
-
-        let Some(write_of_value) = self.by_value.get(&value) else {
-            if self.may_have_unrecorded_write(value) {
-                return None;
-            }
-            return Some(ReadAnomaly::NeverWritten);
-        };
-
-        // Of two writes that overlap in time, either may have taken effect last.
-        if let Some(newest_write) = newest_write
-            && let Some(value_acknowledged_at) = write_of_value.ended
-            && value_acknowledged_at < newest_write.began
+        if let Some(value) = value
+            && self.was_never_written(value)
         {
-            return Some(ReadAnomaly::missed(newest_write));
+            return Some(ReadAnomaly::NeverWritten);
         }
-        None
+
+        let newest_write = self.newest_write.before(read_began)?;
+        let is_outdated = match value {
+            Some(value) => self.was_acknowledged_before(value, newest_write.began),
+            // The key must exist once a write has been acknowledged.
+            None => true,
+        };
+        if is_outdated {
+            Some(ReadAnomaly::missed(newest_write))
+        } else {
+            None
+        }
+    }
+
+    fn was_never_written(&self, value: u64) -> bool {
+        !self.by_value.contains_key(&value) && !self.may_have_unrecorded_write(value)
+    }
+
+    /// Whether the write of this value was acknowledged before this time. Only then has a write that began at this
+    /// time certainly replaced the value: of two writes that overlap, either may have taken effect last.
+    fn was_acknowledged_before(&self, value: u64, time: Stamp) -> bool {
+        let Some(write) = self.by_value.get(&value) else {
+            return false;
+        };
+        write.ended.is_some_and(|ended| ended < time)
     }
 
     /// Whether this value may have been written although the history has no such write: old calls
@@ -100,42 +104,6 @@ impl<'a> RegisterWrites<'a> {
         let unreported_write = self.history.earliest_unreported_write(self.key, value);
         self.has_dropped_calls || unreported_write.is_some()
     }
-
-    /// Of the writes that were acknowledged before this time, the one that started last.
-    fn newest_write_before(&self, time: Stamp) -> Option<&'a RegisterCall> {
-        let count = self
-            .newest_over_time
-            .partition_point(|newest| newest.until < time);
-        self.newest_over_time[..count]
-            .last()
-            .map(|newest| newest.write)
-    }
-}
-
-/// Returns an entry for each time at which one of these writes to a key was acknowledged, in the
-/// order of those times. Each has the write that started last among all acknowledged until then.
-/// That is not always the one just acknowledged: a slow write can be overtaken by a later one.
-fn newest_write_over_time<'a>(writes: &[&'a RegisterCall]) -> Vec<NewestWrite<'a>> {
-    let mut acknowledgements = Vec::new();
-    for &write in writes {
-        if let Some(acknowledged_at) = write.ended {
-            acknowledgements.push((acknowledged_at, write));
-        }
-    }
-    acknowledgements.sort_by_key(|(acknowledged_at, _)| *acknowledged_at);
-
-    let mut entries: Vec<NewestWrite<'a>> = Vec::new();
-    for (acknowledged_at, write) in acknowledgements {
-        let started_last = match entries.last() {
-            Some(previous) if previous.write.began > write.began => previous.write,
-            _ => write,
-        };
-        entries.push(NewestWrite {
-            until: acknowledged_at,
-            write: started_last,
-        });
-    }
-    entries
 }
 
 impl ReadAnomaly {

@@ -157,8 +157,7 @@ impl Amounts {
         entries.into_iter().flatten()
     }
 
-    /// Reports mistakes in the bounds for one component: none at all, invalid ones, a ratio for a
-    /// measure that has no earlier value, or a metric of etcd for another component.
+    /// Reports mistakes in the bounds for one component.
     fn check(&self, component: Component, context: &mut CheckContext<'_, '_>) {
         if self.by_measure().next().is_none() {
             context.report_with_help(
@@ -169,25 +168,12 @@ impl Amounts {
         }
 
         for (measure, amount) in self.by_measure() {
-            let key = key_of(measure);
-            let mut measure_context = context.at_key(key);
-            amount.check(&mut measure_context);
-
-            // `ratioTo` compares with the value before the task. A counter, such as CPU time, is
-            // only the increase during the task.
-            if amount.is_relative() && measure.is_counter() {
-                measure_context.at_key("ratioTo").report(format!(
-                    "`{key}` is counted during the task, so there is no earlier value"
-                ));
-            }
-
-            let is_etcd_metric = matches!(
+            check_amount(
+                component,
                 measure,
-                Measure::PeerBytes | Measure::DbSize | Measure::FsyncP99
+                amount,
+                &mut context.at_key(key_of(measure)),
             );
-            if is_etcd_metric && component != Component::Etcd {
-                measure_context.report(format!("only etcd has `{key}`"));
-            }
         }
     }
 
@@ -198,6 +184,33 @@ impl Amounts {
             .collect();
         descriptions.join(", ")
     }
+}
+
+/// Reports mistakes in the bounds for one measure of one component, such as etcd's `rss`.
+fn check_amount(
+    component: Component,
+    measure: Measure,
+    amount: &dyn AnyAmount,
+    context: &mut CheckContext<'_, '_>,
+) {
+    amount.check(context);
+
+    let key = key_of(measure);
+    if amount.is_relative() && measure.is_counter() {
+        context.at_key("ratioTo").report(format!(
+            "`{key}` is counted during the task, so there is no earlier value"
+        ));
+    }
+    if is_metric_of_etcd(measure) && component != Component::Etcd {
+        context.report(format!("only etcd has `{key}`"));
+    }
+}
+
+fn is_metric_of_etcd(measure: Measure) -> bool {
+    matches!(
+        measure,
+        Measure::PeerBytes | Measure::DbSize | Measure::FsyncP99
+    )
 }
 
 /// Pairs a measure with its bounds as a trait object, if the workflow gives any.

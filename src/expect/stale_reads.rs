@@ -8,12 +8,12 @@ use serde::Deserialize;
 
 use super::linearizability::{Call, OrderSearch, RegisterState, is_valid_order, search_order};
 use super::register_writes::{ReadAnomaly, RegisterWrites};
+use super::running_maximum::RunningMaximum;
 use super::{
     CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, TimeScope, final_read,
 };
 use crate::event::{CallKind, ExpectationKey, Judgement, Verdict, write_ids};
 use crate::state::{ClientHistory, RegisterCall, RegisterHistory};
-use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 use crate::workflow::When;
 
@@ -61,7 +61,7 @@ impl Expectation for StaleReads {
     }
 
     async fn gather(&self, context: &GatherContext<'_>) {
-        final_read::gather(context).await;
+        final_read::read_back_test_keys(context).await;
     }
 
     /// Checks the reads of joinder's test clients in three ways: for outdated values, for revisions
@@ -74,21 +74,16 @@ impl Expectation for StaleReads {
         audit.check_linearizability();
 
         if audit.read_count == 0 {
-            audit
-                .missing_evidence
-                .push("there were no reads in this time".to_owned());
+            let reason = "there were no reads in this time".to_owned();
+            audit.missing_evidence.push(reason);
         }
         if let Some(Err(error)) = final_read::find_result(context) {
-            audit
-                .missing_evidence
-                .push(format!("the last read of the registers failed: {error}"));
+            let reason = format!("the last read of the registers failed: {error}");
+            audit.missing_evidence.push(reason);
         }
 
-        vec![
-            audit
-                .conclude(self.max)
-                .into_judgement(ExpectationKey::StaleReads, self.describe()),
-        ]
+        let conclusion = audit.conclude(self.max);
+        vec![conclusion.into_judgement(ExpectationKey::StaleReads, self.describe())]
     }
 }
 
@@ -143,17 +138,22 @@ impl<'a> ReadAudit<'a> {
     /// never written. Also counts all reads in the range.
     fn check_values(&mut self) {
         for (key, register) in &self.history.registers {
-            let writes = RegisterWrites::new(self.history, key, register);
+            self.check_values_of(key, register);
+        }
+    }
 
-            for call in &register.calls {
-                if !self.is_read_in_range(call) {
-                    continue;
-                }
-                self.read_count += 1;
-                if let Some(kind) = writes.check_read(call.value, call.began) {
-                    self.anomalies
-                        .insert(call.seq, Anomaly::wrong_value(key, call, &kind));
-                }
+    fn check_values_of(&mut self, key: &str, register: &RegisterHistory) {
+        let writes = RegisterWrites::new(self.history, key, register);
+
+        for call in &register.calls {
+            if !self.is_read_in_range(call) {
+                continue;
+            }
+            self.read_count += 1;
+
+            if let Some(kind) = writes.check_read(call.value, call.began) {
+                let anomaly = Anomaly::wrong_value(key, call, &kind);
+                self.anomalies.insert(call.seq, anomaly);
             }
         }
     }
@@ -171,21 +171,23 @@ impl<'a> ReadAudit<'a> {
         self.check_revisions_among(&through_api);
     }
 
-    /// Records an anomaly for each read whose etcd revision is lower than that of a call that had
-    /// ended before the read began, unless that read already has one. `answers` must be sorted by
-    /// their end times.
+    /// Records an anomaly for each read whose etcd revision is lower than that of a call that had ended before the
+    /// read began. A read that already has an anomaly keeps it.
     fn check_revisions_among(&mut self, answers: &[RevisionAnswer<'_>]) {
-        let highest_revisions = HighestRevisions::new(answers);
+        let calls = answers.iter().map(|answer| answer.call);
+        let highest_revision = RunningMaximum::new(calls, |call| (call.revision, call.seq));
 
-        for answer in answers {
-            let read = answer.call;
-            if self.is_read_in_range(read)
-                && let Some(earlier_call) = highest_revisions.call_before(read.began)
-                && earlier_call.revision > read.revision
-            {
-                self.anomalies
-                    .entry(read.seq)
-                    .or_insert_with(|| Anomaly::older_revision(answer.key, read, earlier_call));
+        for &RevisionAnswer { key, call } in answers {
+            if !self.is_read_in_range(call) {
+                continue;
+            }
+            let Some(earlier_call) = highest_revision.before(call.began) else {
+                continue;
+            };
+
+            if call.revision < earlier_call.revision {
+                let anomaly = Anomaly::older_revision(key, call, earlier_call);
+                self.anomalies.entry(call.seq).or_insert(anomaly);
             }
         }
     }
@@ -194,12 +196,11 @@ impl<'a> ReadAudit<'a> {
     /// of which some of those calls were dropped cannot be checked, which is noted.
     fn check_linearizability(&mut self) {
         for (key, register) in &self.history.registers {
-            if register
-                .dropped_until
-                .is_some_and(|last_dropped| last_dropped > self.range.start)
+            if let Some(last_dropped) = register.dropped_until
+                && last_dropped > self.range.start
             {
-                self.missing_evidence
-                    .push(format!("{key}: not all of its calls were recorded"));
+                let reason = format!("{key}: not all of its calls were recorded");
+                self.missing_evidence.push(reason);
             } else {
                 self.check_linearizability_of(key, register);
             }
@@ -212,38 +213,21 @@ impl<'a> ReadAudit<'a> {
     fn check_linearizability_of(&mut self, key: &str, register: &RegisterHistory) {
         let recorded_calls = self.calls_for_order_check(register);
         let unreported_writes = self.unreported_writes(key, register, &recorded_calls);
-        let has_unreported_writes = !unreported_writes.is_empty();
-        let all_calls: Vec<Call> = recorded_calls
-            .iter()
-            .copied()
-            .map(to_linearizability_call)
-            .chain(unreported_writes)
-            .collect();
+        let call_count = recorded_calls.len() + unreported_writes.len();
         let initial_state = self.initial_state(register);
 
-        // Usually the order of etcd's revisions is a valid one, which saves the search.
-        if !has_unreported_writes
-            && is_valid_order(
-                &all_calls,
-                &order_by_revision(&recorded_calls),
-                initial_state,
-            )
-        {
-            return;
-        }
-
-        match search_order(&all_calls, initial_state) {
+        match find_order(&recorded_calls, &unreported_writes, initial_state) {
             OrderSearch::Found => {}
-            OrderSearch::TooLarge => self.missing_evidence.push(format!(
-                "{key}: too many possible orders of its {} calls to check",
-                all_calls.len()
-            )),
+            OrderSearch::TooLarge => {
+                let reason =
+                    format!("{key}: too many possible orders of its {call_count} calls to check");
+                self.missing_evidence.push(reason);
+            }
+            // A stale read that another check has found must not count twice.
+            OrderSearch::Stuck(_) if self.has_anomaly(register) => {}
             OrderSearch::Stuck(call_index) => {
-                // A stale read that another check has found must not count twice.
-                if !self.has_anomaly(register)
-                    && let Some(call) = recorded_calls.get(call_index)
-                {
-                    let anomaly = Anomaly::no_order(key, call, all_calls.len());
+                if let Some(call) = recorded_calls.get(call_index) {
+                    let anomaly = Anomaly::no_order(key, call, call_count);
                     self.anomalies.insert(call.seq, anomaly);
                 }
             }
@@ -269,24 +253,34 @@ impl<'a> ReadAudit<'a> {
             .any(|call| self.anomalies.contains_key(&call.seq))
     }
 
-    /// Returns the calls to one key that overlap with the time range. A write without an end, whose
-    /// result is unknown, is only included if one of the reads returned its value.
+    /// Returns the calls to one key whose order is checked. A write without an end may never have taken effect, so it
+    /// is only included if one of the reads has returned its value.
     fn calls_for_order_check<'r>(&self, register: &'r RegisterHistory) -> Vec<&'r RegisterCall> {
         let mut calls: Vec<&RegisterCall> = register
             .calls
             .iter()
-            .filter(|call| call.began <= self.range.end)
-            .filter(|call| call.ended.is_none_or(|ended| self.range.start <= ended))
+            .filter(|call| self.is_in_range_for_order_check(call))
             .collect();
-
-        // A read that began before the range may precede writes that are left out. It is only checked by itself.
-        calls.retain(|call| call.kind == CallKind::Write || self.range.start <= call.began);
 
         let read_values = values_read_by(&calls);
         calls.retain(|call| {
-            call.ended.is_some() || call.value.is_some_and(|value| read_values.contains(&value))
+            let was_value_read = call.value.is_some_and(|value| read_values.contains(&value));
+            call.ended.is_some() || was_value_read
         });
         calls
+    }
+
+    fn is_in_range_for_order_check(&self, call: &RegisterCall) -> bool {
+        let ended_before_range = call.ended.is_some_and(|ended| ended < self.range.start);
+        if ended_before_range || call.began > self.range.end {
+            return false;
+        }
+
+        match call.kind {
+            CallKind::Write => true,
+            // A read that began before the range may have returned the value of a write that is left out.
+            CallKind::Read => call.began >= self.range.start,
+        }
     }
 
     /// Reconstructs the writes to a test key that are missing in its history (`register`), although
@@ -301,13 +295,10 @@ impl<'a> ReadAudit<'a> {
     ) -> Vec<Call> {
         let mut writes = Vec::new();
         for value in values_read_by(calls) {
-            let is_reported = register
-                .calls
-                .iter()
-                .any(|call| call.kind == CallKind::Write && call.value == Some(value));
-
-            if !is_reported && let Some(began) = self.history.earliest_unreported_write(key, value)
-            {
+            if has_write_of(register, value) {
+                continue;
+            }
+            if let Some(began) = self.history.earliest_unreported_write(key, value) {
                 writes.push(Call {
                     kind: CallKind::Write,
                     value: Some(value),
@@ -322,10 +313,9 @@ impl<'a> ReadAudit<'a> {
     /// Fails if more than `max_anomalies` calls cannot be explained. Otherwise passes, unless
     /// evidence is missing. The text describes the first few anomalies.
     fn conclude(self, max_anomalies: usize) -> Conclusion {
-        let verdict = Verdict::from_certainty(
-            self.anomalies.len() > max_anomalies,
-            self.missing_evidence.is_empty(),
-        );
+        let certainly_fails = self.anomalies.len() > max_anomalies;
+        let certainly_passes = self.missing_evidence.is_empty();
+        let verdict = Verdict::from_certainty(certainly_fails, certainly_passes);
 
         let mut parts = vec![format!(
             "{} of {} reads of {} registers",
@@ -411,7 +401,6 @@ fn describe_call(call: &RegisterCall) -> String {
 struct RevisionAnswer<'a> {
     key: &'a str,
     call: &'a RegisterCall,
-    ended: Stamp,
 }
 
 impl RevisionAnswer<'_> {
@@ -421,52 +410,19 @@ impl RevisionAnswer<'_> {
     }
 }
 
-/// Returns the calls to all test keys that have ended and reported a revision, sorted by their end
-/// times. A call without a revision has the value 0.
+/// Returns the calls to all test keys that have ended and reported a revision, sorted by their end times.
 fn answers_with_revision(history: &ClientHistory) -> Vec<RevisionAnswer<'_>> {
     let mut answers = Vec::new();
     for (key, register) in &history.registers {
         for call in &register.calls {
-            if let Some(ended) = call.ended
-                && call.revision > 0
-            {
-                answers.push(RevisionAnswer { key, call, ended });
+            let has_revision = call.revision > 0;
+            if call.ended.is_some() && has_revision {
+                answers.push(RevisionAnswer { key, call });
             }
         }
     }
-    answers.sort_by_key(|answer| answer.ended);
+    answers.sort_by_key(|answer| answer.call.ended);
     answers
-}
-
-/// For each time at which a call ended, the call with the highest revision until then.
-struct HighestRevisions<'a> {
-    /// Sorted by time.
-    by_end_time: Vec<(Stamp, &'a RegisterCall)>,
-}
-
-impl<'a> HighestRevisions<'a> {
-    /// Notes, for the end time of each answer, the call with the highest etcd revision among all
-    /// answers until then. Of calls with the same revision, the one with the higher event number
-    /// (`seq`) counts. `answers` must be sorted by their end times.
-    fn new(answers: &[RevisionAnswer<'a>]) -> Self {
-        let mut by_end_time: Vec<(Stamp, &RegisterCall)> = Vec::new();
-        for &RevisionAnswer { call, ended, .. } in answers {
-            let mut highest = call;
-            if let Some(&(_, previous)) = by_end_time.last()
-                && (previous.revision, previous.seq) > (call.revision, call.seq)
-            {
-                highest = previous;
-            }
-            by_end_time.push((ended, highest));
-        }
-        Self { by_end_time }
-    }
-
-    /// Of the calls that ended before this time, returns the one with the highest revision.
-    fn call_before(&self, time: Stamp) -> Option<&'a RegisterCall> {
-        let count = self.by_end_time.partition_point(|(ended, _)| *ended < time);
-        self.by_end_time[..count].last().map(|(_, call)| *call)
-    }
 }
 
 fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {
@@ -475,6 +431,37 @@ fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {
         .filter(|call| call.kind == CallKind::Read)
         .filter_map(|call| call.value)
         .collect()
+}
+
+/// Looks for an order in which all these calls to one key are linearizable. An index in the result counts the
+/// recorded calls first.
+fn find_order(
+    recorded_calls: &[&RegisterCall],
+    unreported_writes: &[Call],
+    initial_state: RegisterState,
+) -> OrderSearch {
+    let mut calls: Vec<Call> = recorded_calls
+        .iter()
+        .copied()
+        .map(to_linearizability_call)
+        .collect();
+
+    // Usually the order of etcd's revisions is a valid one, which saves the search. Unreported writes have no revision.
+    if unreported_writes.is_empty()
+        && is_valid_order(&calls, &order_by_revision(recorded_calls), initial_state)
+    {
+        return OrderSearch::Found;
+    }
+
+    calls.extend(unreported_writes);
+    search_order(&calls, initial_state)
+}
+
+fn has_write_of(register: &RegisterHistory, value: u64) -> bool {
+    register
+        .calls
+        .iter()
+        .any(|call| call.kind == CallKind::Write && call.value == Some(value))
 }
 
 fn to_linearizability_call(call: &RegisterCall) -> Call {

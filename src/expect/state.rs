@@ -9,9 +9,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT};
+use crate::cluster::Topology;
 use crate::cluster::node::path;
 use crate::event::cluster_facts::{API_SERVER, ETCD, FactLists, forms_of, is_possible};
 use crate::event::{ClusterFacts, Evidence, ExpectationKey, Judgement, Verdict};
+use crate::step::CaseContext;
 use crate::workflow::DurationSpec;
 
 /// A verdict names at most this many differences.
@@ -61,6 +63,24 @@ pub(crate) struct Difference {
     pub(crate) is_missing: bool,
 }
 
+impl Difference {
+    fn missing(source: &str, fact: &str) -> Self {
+        Self {
+            source: source.to_owned(),
+            fact: fact.to_owned(),
+            is_missing: true,
+        }
+    }
+
+    fn unexpected(source: &str, fact: &str) -> Self {
+        Self {
+            source: source.to_owned(),
+            fact: fact.to_owned(),
+            is_missing: false,
+        }
+    }
+}
+
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = if self.is_missing {
@@ -72,7 +92,7 @@ impl fmt::Display for Difference {
     }
 }
 
-/// The first few in one line.
+/// Describes the first few differences in one line, and says how many more there are.
 pub(crate) fn describe_differences(differences: &[Difference]) -> String {
     let listed = differences.iter().take(MAX_LISTED_DIFFERENCES);
     let mut texts: Vec<String> = listed.map(ToString::to_string).collect();
@@ -83,23 +103,13 @@ pub(crate) fn describe_differences(differences: &[Difference]) -> String {
 }
 
 impl ExpectedState {
-    /// Those of etcd come first. A source that has not answered has no differences.
+    /// Returns the facts that are not as expected, with those of etcd first. A source that has not answered has no
+    /// differences.
     pub(crate) fn differences(&self, facts: &ClusterFacts) -> Vec<Difference> {
         let mut differences = Vec::new();
         for source in self.sources() {
-            let Some(actual) = facts.of(source) else {
-                continue;
-            };
-
-            let required = self.has.get(source).into_iter().flatten();
-            let missing = required.filter(|fact| !actual.contains(*fact));
-            let unexpected = actual.iter().filter(|fact| self.forbids(source, fact));
-            for fact in missing.chain(unexpected) {
-                differences.push(Difference {
-                    source: source.to_owned(),
-                    fact: fact.clone(),
-                    is_missing: !actual.contains(fact),
-                });
+            if let Some(actual) = facts.of(source) {
+                differences.extend(self.differences_of_source(source, actual));
             }
         }
 
@@ -107,10 +117,32 @@ impl ExpectedState {
         differences
     }
 
+    /// Returns the facts that one source, such as `etcd` or `cp2`, lacks, and then those that it should not have.
+    fn differences_of_source(&self, source: &str, actual: &BTreeSet<String>) -> Vec<Difference> {
+        let mut differences = Vec::new();
+        for fact in facts_of(&self.has, source) {
+            if !actual.contains(fact) {
+                differences.push(Difference::missing(source, fact));
+            }
+        }
+        for fact in actual {
+            if self.forbids(source, fact) {
+                differences.push(Difference::unexpected(source, fact));
+            }
+        }
+        differences
+    }
+
+    /// Whether a source must not have this fact: it is in `lacks`, or `mayHave` limits the source to other facts.
     fn forbids(&self, source: &str, fact: &str) -> bool {
-        let is_in = |lists: &FactLists| lists.get(source).is_some_and(|list| list.contains(fact));
-        let is_list_complete = self.may_have.contains_key(source);
-        is_in(&self.lacks) || (is_list_complete && !is_in(&self.has) && !is_in(&self.may_have))
+        if contains_fact(&self.lacks, source, fact) {
+            return true;
+        }
+
+        let allows_only_listed_facts = self.may_have.contains_key(source);
+        let is_listed =
+            contains_fact(&self.has, source, fact) || contains_fact(&self.may_have, source, fact);
+        allows_only_listed_facts && !is_listed
     }
 
     fn sources(&self) -> BTreeSet<&str> {
@@ -122,41 +154,44 @@ impl ExpectedState {
             .collect()
     }
 
-    /// A misspelt fact is never true, so `lacks` would always pass.
+    /// Reports mistakes in the facts that the workflow lists for one source, such as `etcd` or `cp2`.
     fn check_facts(&self, source: &str, context: &mut CheckContext<'_, '_>) {
-        let lists = [
-            ("has", &self.has),
-            ("lacks", &self.lacks),
-            ("mayHave", &self.may_have),
-        ];
-        for (key, list) in lists {
-            for fact in list.get(source).into_iter().flatten() {
-                if !is_possible(source, fact) {
-                    context.at_key(key).report_with_help(
-                        format!("{source} never reports {fact:?}"),
-                        format!("its facts are: {}", forms_of(source).join("; ")),
-                    );
-                } else if key == "has" && self.forbids(source, fact) {
-                    context
-                        .at_key(key)
-                        .report(format!("{fact:?} of {source} is also in `lacks`"));
-                }
+        self.check_required_facts(source, &mut context.at_key("has"));
+        check_facts_are_possible(&self.lacks, source, &mut context.at_key("lacks"));
+        check_facts_are_possible(&self.may_have, source, &mut context.at_key("mayHave"));
+    }
+
+    /// Reports each fact in `has` that the source can never have, or that is also forbidden.
+    fn check_required_facts(&self, source: &str, context: &mut CheckContext<'_, '_>) {
+        for fact in facts_of(&self.has, source) {
+            if !is_possible(source, fact) {
+                report_impossible_fact(source, fact, context);
+            } else if self.forbids(source, fact) {
+                context.report(format!("{fact:?} of {source} is also in `lacks`"));
             }
         }
     }
 
-    fn timeout(&self) -> Duration {
-        self.within.map_or(SETTLE_TIMEOUT, |within| within.0)
+    fn expects_nothing(&self) -> bool {
+        let mut lists = self.has.values().chain(self.lacks.values());
+        lists.all(BTreeSet::is_empty) && self.may_have.is_empty()
     }
 
+    fn timeout(&self) -> Duration {
+        self.within
+            .map_or(SETTLE_TIMEOUT, |DurationSpec(within)| within)
+    }
+
+    /// Fails if a fact is not as expected. Otherwise passes, provided that each source has answered.
     fn conclude(&self, facts: &ClusterFacts) -> Conclusion {
         let differences = self.differences(facts);
         if !differences.is_empty() {
             return Conclusion::fail(describe_differences(&differences));
         }
 
+        let ClusterFacts(answers_by_source) = facts;
         for source in self.sources() {
-            match facts.0.get(source) {
+            match answers_by_source.get(source) {
                 Some(Ok(_)) => {}
                 Some(Err(reason)) => {
                     return Conclusion::inconclusive(format!("{source}: {reason}"));
@@ -170,25 +205,19 @@ impl ExpectedState {
 
 #[async_trait(?Send)]
 impl Expectation for ExpectedState {
+    /// Reports mistakes in a workflow's `state` before the run.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if context.topology.is_etcd_only() {
             return context.report_with_help("this cluster has only etcd", "use `members`");
         }
-        let has_no_fact = self
-            .has
-            .values()
-            .chain(self.lacks.values())
-            .all(BTreeSet::is_empty);
-        if has_no_fact && self.may_have.is_empty() {
+        if self.expects_nothing() {
             return context.report_with_help(
                 "`state` expects nothing",
                 "write it as in `{has: {etcd: [has a quorum]}}`",
             );
         }
 
-        let nodes = context.topology.nodes.iter();
-        let mut known: Vec<String> = nodes.map(|node| node.numbered().to_string()).collect();
-        known.extend([ETCD.to_owned(), API_SERVER.to_owned()]);
+        let known = known_sources(context.topology);
         for source in self.sources() {
             if known.iter().any(|name| name == source) {
                 self.check_facts(source, context);
@@ -201,16 +230,10 @@ impl Expectation for ExpectedState {
         }
     }
 
+    /// Lists the expected facts, or only counts them if they are many: `etcd: "has a quorum", cp2: not "runs"`.
     fn describe(&self) -> String {
-        let mut facts = Vec::new();
-        for (prefix, lists) in [("", &self.has), ("not ", &self.lacks)] {
-            for (source, list) in lists {
-                facts.extend(
-                    list.iter()
-                        .map(|fact| format!("{source}: {prefix}\"{fact}\"")),
-                );
-            }
-        }
+        let mut facts = describe_facts(&self.has, "");
+        facts.extend(describe_facts(&self.lacks, "not "));
 
         let listed = if facts.len() <= MAX_LISTED_DIFFERENCES {
             facts.join(", ")
@@ -224,22 +247,17 @@ impl Expectation for ExpectedState {
         }
     }
 
+    /// Collects the cluster's facts until they are as expected or the time is up, and publishes the last ones.
     async fn gather(&self, context: &GatherContext<'_>) {
         let Ok(cluster) = context.case.cluster() else {
             return;
         };
-        let overrides = &context.case.kubeadm_overrides;
-        let configured_dir = overrides.cluster_setting("/etcd/local/dataDir");
-        let data_dir = configured_dir.and_then(serde_json::Value::as_str);
+        let data_dir = etcd_data_dir(context.case);
 
         let facts = context
             .sample_until(
                 self.timeout(),
-                async || {
-                    cluster
-                        .collect_facts(data_dir.unwrap_or(path::ETCD_DATA))
-                        .await
-                },
+                async || cluster.collect_facts(data_dir).await,
                 |facts| self.conclude(facts).verdict == Verdict::Pass,
             )
             .await;
@@ -257,6 +275,60 @@ impl Expectation for ExpectedState {
         };
         vec![conclusion.into_judgement(ExpectationKey::State, self.describe())]
     }
+}
+
+fn facts_of<'a>(lists: &'a FactLists, source: &str) -> impl Iterator<Item = &'a String> {
+    lists.get(source).into_iter().flatten()
+}
+
+fn contains_fact(lists: &FactLists, source: &str, fact: &str) -> bool {
+    lists.get(source).is_some_and(|facts| facts.contains(fact))
+}
+
+/// Describes each fact with its source. With the prefix `not `, a fact becomes `cp2: not "runs"`.
+fn describe_facts(lists: &FactLists, prefix: &str) -> Vec<String> {
+    let mut descriptions = Vec::new();
+    for (source, facts) in lists {
+        for fact in facts {
+            descriptions.push(format!("{source}: {prefix}\"{fact}\""));
+        }
+    }
+    descriptions
+}
+
+/// Returns the names of all sources of facts in this cluster: `cp1`, `cp2`, `etcd`, `api`.
+fn known_sources(topology: &Topology) -> Vec<String> {
+    let nodes = topology.nodes.iter();
+    let mut sources: Vec<String> = nodes.map(|node| node.numbered().to_string()).collect();
+    sources.extend([ETCD.to_owned(), API_SERVER.to_owned()]);
+    sources
+}
+
+/// Reports each listed fact that the source can never have. A misspelt fact is never true, so it would always pass
+/// in `lacks`.
+fn check_facts_are_possible(lists: &FactLists, source: &str, context: &mut CheckContext<'_, '_>) {
+    for fact in facts_of(lists, source) {
+        if !is_possible(source, fact) {
+            report_impossible_fact(source, fact, context);
+        }
+    }
+}
+
+fn report_impossible_fact(source: &str, fact: &str, context: &mut CheckContext<'_, '_>) {
+    context.report_with_help(
+        format!("{source} never reports {fact:?}"),
+        format!("its facts are: {}", forms_of(source).join("; ")),
+    );
+}
+
+/// Returns etcd's data folder: the one in the workflow's `ClusterConfiguration`, or kubeadm's default.
+fn etcd_data_dir(case: &CaseContext) -> &str {
+    let configured = case
+        .kubeadm_overrides
+        .cluster_setting("/etcd/local/dataDir");
+    configured
+        .and_then(serde_json::Value::as_str)
+        .unwrap_or(path::ETCD_DATA)
 }
 
 #[cfg(test)]

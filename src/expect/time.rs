@@ -158,11 +158,11 @@ fn check_id(subject: &str) -> CheckId {
 
 /// Reports a mistake at `key` if no node joins in the task.
 fn require_joins(context: &mut CheckContext<'_, '_>, key: &'static str) {
-    // A group may contain tasks that join nodes.
-    if !matches!(
+    let may_join_nodes = matches!(
         context.step,
         StepKind::Join(_) | StepKind::Scale | StepKind::Group
-    ) {
+    );
+    if !may_join_nodes {
         context.at_key(key).report_with_help(
             format!("`{key}` needs nodes that join, but this task joins none"),
             "move it to a task with join, scale or group",
@@ -197,11 +197,8 @@ impl TimeJudge<'_> {
         Conclusion::combine(parts, ", ").mention_busy_machine(self.noise.as_ref())
     }
 
-    /// Compares with the bounds how long one node's `kubeadm join` commands (`runs`) have spent in
-    /// spans (timed sections, such as the preflight checks) of one kind.
-    ///
-    /// A span begins with a certain line of kubeadm's output. If such a line is missing, the times of
-    /// all spans are unreliable, so the result is inconclusive.
+    /// Judges how long one node's `kubeadm join` commands (`runs`) have spent on one kind of part, such as the
+    /// preflight checks.
     fn judge_join(
         &self,
         node: &str,
@@ -213,7 +210,7 @@ impl TimeJudge<'_> {
             return Conclusion::inconclusive(format!("{node} was not observed until its end"));
         };
 
-        // The time of the whole join does not depend on kubeadm's lines.
+        // The parts of a join are found by lines of kubeadm's output, so their times are wrong if a line is missing.
         let is_whole_join = kind == SpanKind::Join;
         if !is_whole_join
             && let Some(missing_line) = find_missing_line(self.context.state, node, runs)

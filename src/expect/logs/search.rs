@@ -146,13 +146,18 @@ fn result_of_script(
     code: Option<i32>,
     last_line: Option<String>,
 ) -> Result<SearchResult, SearchError> {
-    match (code, last_line) {
-        (Some(EXIT_FOUND), _) => Ok(SearchResult::Found),
-        (Some(EXIT_NOT_FOUND), _) => Ok(SearchResult::NotFound),
-        (Some(EXIT_NEVER_RAN), _) => Ok(SearchResult::NeverRan),
-        (Some(_), Some(last_line)) => Err(SearchError::Unreadable { last_line }),
-        (Some(code), None) => Err(SearchError::Exited(code)),
-        (None, _) => Err(SearchError::Killed),
+    let Some(code) = code else {
+        return Err(SearchError::Killed);
+    };
+
+    match code {
+        EXIT_FOUND => Ok(SearchResult::Found),
+        EXIT_NOT_FOUND => Ok(SearchResult::NotFound),
+        EXIT_NEVER_RAN => Ok(SearchResult::NeverRan),
+        _ => match last_line {
+            Some(last_line) => Err(SearchError::Unreadable { last_line }),
+            None => Err(SearchError::Exited(code)),
+        },
     }
 }
 
@@ -167,7 +172,7 @@ fn lines_since(log: &str, from: Timestamp) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Returns the time in the field `ts` of a line of etcd's JSON log; `None` if the line has none.
+/// Returns the time of a line of etcd's log, such as `{"level":"info","ts":"2025-01-31T10:00:00.000Z","msg":"…"}`.
 fn parse_timestamp(line: &str) -> Option<Timestamp> {
     let (_, after_key) = line.split_once(r#""ts":""#)?;
     let value = after_key.split('"').next()?;

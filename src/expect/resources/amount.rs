@@ -179,9 +179,7 @@ impl<T: Unit> AnyAmount for Amount<T> {
         format!("{} {nodes}{time}", self.describe_bounds())
     }
 
-    /// Compares what was measured of one component with the bounds, on each node or in sum, and
-    /// combines the results. A node that should have been measured and was not makes the result
-    /// inconclusive, unless another has already failed.
+    /// Compares what was measured of one component with the bounds, on each node or in sum.
     fn judge(
         &self,
         component: Component,
@@ -196,16 +194,24 @@ impl<T: Unit> AnyAmount for Amount<T> {
             needs_earlier_values: self.is_relative(),
         };
         let node_scope = self.of;
-        let measurements = Measurements::collect(&query, node_scope);
+        self.judge_measurements(&Measurements::collect(&query, node_scope))
+    }
+}
 
-        let mut parts: Vec<Conclusion> = measurements
-            .values
-            .iter()
-            .filter_map(|(node, value)| self.judge_value(node, *value, &measurements))
-            .collect();
+impl<T: Comparable> Amount<T> {
+    /// Compares each measured value with the bounds, and combines the results.
+    fn judge_measurements(&self, measurements: &Measurements) -> Conclusion
+    where
+        T: Unit,
+    {
+        let mut parts = match self.ratio_to {
+            None => self.judge_amounts(measurements),
+            Some(RatioTo::Before) => self.judge_percentages(measurements),
+        };
 
-        // A failure is certain, whatever else was not measured.
-        if parts.iter().all(|part| part.verdict != Verdict::Fail) {
+        // Nodes that were not measured make the result inconclusive, unless it has already failed.
+        let has_failed = parts.iter().any(|part| part.verdict == Verdict::Fail);
+        if !has_failed {
             for (node, reason) in &measurements.unmeasured {
                 parts.push(Conclusion::inconclusive(format!("{node} {reason}")));
             }
@@ -220,9 +226,46 @@ impl<T: Unit> AnyAmount for Amount<T> {
             Conclusion::inconclusive("nothing was measured before the step")
         }
     }
-}
 
-impl<T: Comparable> Amount<T> {
+    /// Compares each measured value with bounds such as `max: 300MiB`.
+    fn judge_amounts(&self, measurements: &Measurements) -> Vec<Conclusion>
+    where
+        T: Unit,
+    {
+        let mut conclusions = Vec::new();
+        for (node, &value) in &measurements.values {
+            let amount = T::from_measurement(value);
+            let may_be_higher = measurements.is_incomplete(node);
+
+            let holds = is_within(self.absolute_bounds(), amount, may_be_higher);
+            conclusions.push(Conclusion::pass_if(holds, format!("{node} {amount}")));
+        }
+        conclusions
+    }
+
+    /// Compares each measured value with bounds such as `max: 150%`, which refer to the value before the task. Nodes
+    /// without such a value are left out.
+    fn judge_percentages(&self, measurements: &Measurements) -> Vec<Conclusion>
+    where
+        T: Unit,
+    {
+        let mut conclusions = Vec::new();
+        for (node, &value) in &measurements.values {
+            let Some(earlier_value) = measurements.base_for_percentage(node) else {
+                continue;
+            };
+            let percent = percentage(value, earlier_value);
+            let may_be_higher = measurements.is_incomplete(node);
+            let holds = is_within(self.relative_bounds(), percent, may_be_higher);
+
+            let amount = T::from_measurement(value);
+            let earlier_amount = T::from_measurement(earlier_value);
+            let actual = format!("{node} {percent}, {earlier_amount} before and {amount} then");
+            conclusions.push(Conclusion::pass_if(holds, actual));
+        }
+        conclusions
+    }
+
     /// Checks bounds without `ratioTo`: they must not be percentages, and some value must be able
     /// to meet them.
     fn check_absolute_bounds(&self, context: &mut CheckContext<'_, '_>) {
@@ -276,33 +319,6 @@ impl<T: Comparable> Amount<T> {
             max: self.max.and_then(Limit::relative),
         }
     }
-
-    /// Compares one measured value with the bounds. `node` is the name of a node, or stands for the
-    /// sum of all. If the bounds are percentages, they refer to the value before the task; without
-    /// such a value, this returns `None`.
-    fn judge_value(&self, node: &str, value: u64, measurements: &Measurements) -> Option<Conclusion>
-    where
-        T: Unit,
-    {
-        let amount = T::from_measurement(value);
-        // If measurements are missing, the true value may be higher, so only a maximum can fail.
-        let may_be_higher = measurements.is_incomplete(node);
-
-        if !self.is_relative() {
-            let holds = is_within(self.absolute_bounds(), amount, may_be_higher);
-            return Some(Conclusion::pass_if(holds, format!("{node} {amount}")));
-        }
-
-        let earlier_value = measurements.base_for_percentage(node)?;
-        let earlier_amount = T::from_measurement(earlier_value);
-        let percent = percentage(value, earlier_value);
-
-        let holds = is_within(self.relative_bounds(), percent, may_be_higher);
-        Some(Conclusion::pass_if(
-            holds,
-            format!("{node} {percent}, {earlier_amount} before and {amount} then"),
-        ))
-    }
 }
 
 /// Whether a measured value meets the bounds. If the true value `may_be_higher`, because
@@ -335,17 +351,8 @@ impl Measurements {
     /// `scope` decides whether the nodes are kept apart, added up, or reduced to the one with etcd's
     /// leader.
     fn collect(query: &MeasurementQuery<'_>, scope: NodeScope) -> Self {
-        let MeasurementQuery {
-            state,
-            component,
-            measure,
-            range,
-            ..
-        } = *query;
-        let recorded = &state.measurements;
-        let mut values = recorded.amounts_between(component.as_str(), measure, range);
-        // A limit such as `150%` refers to the node's last value before the task.
-        let mut earlier_values = recorded.values_before(component.as_str(), measure, range.start);
+        let mut values = query.values_by_node();
+        let mut earlier_values = query.earlier_values_by_node();
         let mut unmeasured = query.unmeasured_nodes();
 
         match scope {
@@ -356,7 +363,7 @@ impl Measurements {
             }
             NodeScope::Leader => {
                 // `earlier_values` needs no filter: it is only read for the nodes in `values`.
-                let leader = state.leader_at(range.end);
+                let leader = query.state.leader_at(query.range.end);
                 values.retain(|node, _| leader.as_ref() == Some(node));
                 unmeasured.retain(|node, _| leader.as_ref() == Some(node));
             }

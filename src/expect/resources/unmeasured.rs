@@ -52,6 +52,18 @@ pub(super) struct MeasurementQuery<'a> {
 }
 
 impl MeasurementQuery<'_> {
+    /// Returns what was measured on each node within the query's time range.
+    pub(super) fn values_by_node(&self) -> BTreeMap<String, u64> {
+        let recorded = &self.state.measurements;
+        recorded.amounts_between(self.component.as_str(), self.measure, self.range)
+    }
+
+    /// Returns each node's last value from before the query's time range.
+    pub(super) fn earlier_values_by_node(&self) -> BTreeMap<String, u64> {
+        let recorded = &self.state.measurements;
+        recorded.values_before(self.component.as_str(), self.measure, self.range.start)
+    }
+
     /// Returns the nodes for which the measurement should exist and is missing or incomplete, each
     /// with the reason. Nodes that the workflow has removed or keeps down are left out.
     pub(super) fn unmeasured_nodes(&self) -> BTreeMap<String, Unmeasured> {
@@ -160,20 +172,13 @@ impl MeasurementQuery<'_> {
     }
 
     fn has_earlier_value(&self, name: &str) -> bool {
-        let measures = &self.state.measurements;
-        let values =
-            measures.values_before(self.component.as_str(), self.measure, self.range.start);
-        values.contains_key(name)
+        self.earlier_values_by_node().contains_key(name)
     }
 
     /// Whether the component had been running on this node for long enough before the query's time
     /// range that it should have been measured then.
     fn ran_before(&self, name: &str, node: &NodeState) -> bool {
-        let member_started = self
-            .state
-            .milestones_on_node(name)
-            .and_then(|milestones| milestones.get(&MemberMilestone::Started))
-            .map(|started| started.time);
+        let member_started = member_started_at(self.state, name);
         let running_since = match self.component {
             Component::Etcd => member_started,
             _ => joined_at(node).or(member_started),
@@ -181,20 +186,13 @@ impl MeasurementQuery<'_> {
         running_since.is_some_and(|since| since.after(TIME_TO_FIRST_MEASUREMENT) < self.range.start)
     }
 
-    /// If the query's measure comes from a Prometheus metric that this node's etcd does not report,
-    /// returns the name of that metric. Returns `None` if it is reported, and also if that is unknown
-    /// because no metrics were read, or etcd had stopped before the query's time range.
+    /// If the query's measure comes from a Prometheus metric that this node's etcd does not report, returns the name
+    /// of that metric.
     fn missing_metric(&self, name: &str, node: &NodeState) -> Option<&'static str> {
         if self.component != Component::Etcd {
             return None;
         }
-        let (metrics_read_at, metrics) = node.metrics.as_ref()?;
-
-        let has_stopped_earlier =
-            *metrics_read_at < self.range.start && !self.is_expected_to_run(name, node);
-        if has_stopped_earlier {
-            return None;
-        }
+        let metrics = self.relevant_metrics(name, node)?;
 
         // A size or a byte counter that etcd does not report is recorded as zero.
         match self.measure {
@@ -205,6 +203,18 @@ impl MeasurementQuery<'_> {
             Measure::PeerBytes if metrics.peer_sent_bytes == 0 => Some(metric::PEER_SENT),
             Measure::PeerBytes if metrics.peer_received_bytes == 0 => Some(metric::PEER_RECEIVED),
             _ => None,
+        }
+    }
+
+    /// Returns the latest metrics of the node's etcd, unless that etcd had stopped before the query's time range.
+    fn relevant_metrics<'n>(&self, name: &str, node: &'n NodeState) -> Option<&'n EtcdMetrics> {
+        let (read_at, metrics) = node.metrics.as_ref()?;
+        let has_stopped_earlier =
+            *read_at < self.range.start && !self.is_expected_to_run(name, node);
+        if has_stopped_earlier {
+            None
+        } else {
+            Some(metrics)
         }
     }
 
@@ -227,8 +237,14 @@ impl MeasurementQuery<'_> {
 }
 
 fn is_running(member: &MemberHistory) -> bool {
-    member.observation_of(MemberMilestone::Started).is_some()
-        && member.observation_of(MemberMilestone::Removed).is_none()
+    member.has_reached(MemberMilestone::Started) && !member.has_reached(MemberMilestone::Removed)
+}
+
+fn member_started_at(state: &ClusterState, node: &str) -> Option<Stamp> {
+    let started = state
+        .milestones_on_node(node)?
+        .get(&MemberMilestone::Started)?;
+    Some(started.time)
 }
 
 /// Returns when the node's `kubeadm init` or `kubeadm join` ended. Returns `None` if its last such

@@ -47,21 +47,19 @@ pub(super) fn describe_clients(history: &ClientHistory, range: TimeRange) -> Str
 fn count_failures(history: &ClientHistory, range: TimeRange) -> BTreeMap<&str, ClientFailures<'_>> {
     let mut failures_by_client: BTreeMap<&str, ClientFailures<'_>> = BTreeMap::new();
 
-    for call in history
-        .failed_calls
-        .iter()
-        .filter(|call| range.contains(call.ended))
-    {
+    for call in &history.failed_calls {
+        if !range.contains(call.ended) {
+            continue;
+        }
+
         let failures = failures_by_client.entry(&call.client).or_default();
         if call.is_result_unknown {
             failures.unknown_result += 1;
         } else {
             failures.failed += 1;
         }
-        *failures
-            .count_by_cause
-            .entry(call.root_cause())
-            .or_default() += 1;
+        let cause = call.root_cause();
+        *failures.count_by_cause.entry(cause).or_default() += 1;
     }
     failures_by_client
 }
@@ -77,10 +75,11 @@ impl ClientFailures<'_> {
 
     /// Returns the most frequent cause of the failures, after "mostly:" if there are several.
     fn describe_cause(&self) -> String {
-        let most_frequent = self.count_by_cause.iter().max_by_key(|(_, count)| **count);
-        let cause = most_frequent.map_or("", |(cause, _)| cause);
+        let counts = &self.count_by_cause;
+        let most_frequent = counts.keys().copied().max_by_key(|cause| counts[cause]);
+        let cause = most_frequent.unwrap_or_default();
 
-        if self.count_by_cause.len() > 1 {
+        if counts.len() > 1 {
             format!("mostly: {cause}")
         } else {
             cause.to_owned()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::client_failures::describe_clients;
-use super::gaps::{Gap, NoWrites, find_gaps};
+use super::gaps::{Gap, GapParts, NoWrites, find_gaps};
 use super::quorum::{is_near_promotion, planned_outages, second_voter_promotions};
 use crate::event::Verdict;
 use crate::expect::Conclusion;
@@ -82,32 +82,32 @@ impl<'a> GapJudge<'a> {
     }
 
     /// Returns the gaps between acknowledged writes that are of this kind.
-    ///
-    /// Writes through the API server have their own gaps. A gap between direct writes to etcd is
-    /// first cut into the parts during which the workflow had taken the quorum away (outages), and
-    /// the other parts. Each part then counts as a gap.
     fn gaps_of_kind(&self, kind: GapKind) -> Result<Vec<Gap>, NoWrites> {
-        if kind == GapKind::ThroughApiServer {
-            return find_gaps(self.state.client_history.api_writes.iter(), self.range);
-        }
-        let etcd_gaps = match &self.etcd_gaps {
-            Ok(gaps) => gaps,
-            Err(no_writes) => return Err(*no_writes),
-        };
-
-        let mut gaps = Vec::new();
-        for gap in etcd_gaps {
-            let parts = gap.split_at_outages(&self.outages);
-            if kind == GapKind::WithoutQuorum {
-                gaps.extend(parts.during_outages);
-            } else {
-                let parts_with_quorum = parts.outside_outages.into_iter();
-                gaps.extend(
-                    parts_with_quorum.filter(|part| self.kind_outside_outages(part) == kind),
-                );
+        match kind {
+            GapKind::ThroughApiServer => {
+                find_gaps(self.state.client_history.api_writes.iter(), self.range)
+            }
+            GapKind::WithoutQuorum => Ok(self.split_etcd_gaps_at_outages()?.during_outages),
+            GapKind::Ordinary | GapKind::AtSecondVoterPromotion => {
+                let mut gaps = self.split_etcd_gaps_at_outages()?.outside_outages;
+                gaps.retain(|gap| self.kind_outside_outages(gap) == kind);
+                Ok(gaps)
             }
         }
-        Ok(gaps)
+    }
+
+    /// Cuts the gaps between direct writes to etcd into the parts during which the workflow had taken the quorum
+    /// away (outages), and the other parts.
+    fn split_etcd_gaps_at_outages(&self) -> Result<GapParts, NoWrites> {
+        let etcd_gaps = self.etcd_gaps.as_ref().map_err(|no_writes| *no_writes)?;
+
+        let mut all_parts = GapParts::default();
+        for gap in etcd_gaps {
+            let parts = gap.split_at_outages(&self.outages);
+            all_parts.during_outages.extend(parts.during_outages);
+            all_parts.outside_outages.extend(parts.outside_outages);
+        }
+        Ok(all_parts)
     }
 
     /// Classifies a gap between acknowledged writes during which there should have been a quorum. A
@@ -175,12 +175,9 @@ impl<'a> GapJudge<'a> {
     /// Judges the bounds for gaps without a quorum (`whileDown`) if the workflow never took the
     /// quorum away. That counts as a gap of zero, provided that any voter was observed.
     fn judge_no_outage(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
-        if self
-            .state
-            .members
-            .values()
-            .all(|member| member.voter_since().is_none())
-        {
+        let mut members = self.state.members.values();
+        let was_voter_seen = members.any(|member| member.voter_since().is_some());
+        if !was_voter_seen {
             return Conclusion::inconclusive(
                 "no voter was seen, so it is unknown whether there was a quorum",
             );

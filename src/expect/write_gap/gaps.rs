@@ -116,8 +116,7 @@ pub(super) fn find_gaps<'a>(
     };
     for gap_end in possible_gap_ends(writes, range.end) {
         if gap_end.time <= gap_start.time {
-            // This acknowledgement is too early to end a gap. Its event is kept as the evidence
-            // for the start of the next one.
+            // This acknowledgement is too early to end the gap. Its event becomes the evidence for the gap's start.
             gap_start.event_number = gap_end.event_number;
             continue;
         }
@@ -199,8 +198,10 @@ impl Attempts {
         };
         let last_attempt = starts.last().unwrap_or(first_attempt);
 
-        let pauses = starts.windows(2).map(|pair| pair[1].since(pair[0]));
-        let long_pauses: Duration = pauses.filter(|pause| *pause > self.max_normal_pause).sum();
+        let long_pauses: Duration = ranges_between(starts)
+            .map(TimeRange::duration)
+            .filter(|pause| *pause > self.max_normal_pause)
+            .sum();
         let final_pause = gap.end.since(*last_attempt);
         let excess_of_final_pause = final_pause.saturating_sub(self.max_normal_pause);
 
@@ -221,6 +222,13 @@ fn mean_pause(starts: &[Stamp], range: TimeRange) -> Duration {
 
     let pause_count = u32::try_from(starts_in_range.len()).unwrap_or(u32::MAX) - 1;
     last.since(*first) / pause_count
+}
+
+/// Returns the range from each time to the next: `a..b` and `b..c` for `[a, b, c]`.
+pub(super) fn ranges_between(times: &[Stamp]) -> impl Iterator<Item = TimeRange> {
+    times
+        .windows(2)
+        .map(|pair| TimeRange::new(pair[0], pair[1]))
 }
 
 fn times_within(sorted_times: &[Stamp], range: TimeRange) -> &[Stamp] {

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::event::MemberMilestone;
+use super::gaps::ranges_between;
 use crate::event::upstream::etcd::quorum;
+use crate::event::{MemberId, MemberMilestone};
 use crate::state::{ClusterState, MemberHistory, Observation};
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
@@ -30,35 +31,42 @@ pub(super) fn second_voter_promotions(state: &ClusterState, range: TimeRange) ->
             continue;
         };
 
-        let other_voters = state
-            .members
-            .iter()
-            .filter(|(other_id, other)| *other_id != id && is_voter_at(other, promotion.time));
-        if other_voters.count() == 1 && is_near_promotion(range, &promotion) {
+        let is_second_voter = count_other_voters(state, *id, promotion.time) == 1;
+        if is_second_voter && is_near_promotion(range, &promotion) {
             promotions.push(promotion);
         }
     }
     promotions
 }
 
-/// Returns the parts of a time range in which there was no quorum because the workflow had taken
-/// voters down, sorted by time. The range is cut wherever the quorum may have changed, and adjacent
-/// periods without one are merged.
+/// Counts the members, apart from `except`, that were voters at this time.
+fn count_other_voters(state: &ClusterState, except: MemberId, time: Stamp) -> usize {
+    state
+        .members
+        .iter()
+        .filter(|(id, member)| **id != except && is_voter_at(member, time))
+        .count()
+}
+
+/// Returns the parts of a time range in which there was no quorum because the workflow had taken voters down, sorted
+/// by time.
 pub(super) fn planned_outages(state: &ClusterState, range: TimeRange) -> Vec<TimeRange> {
-    let mut outages: Vec<TimeRange> = Vec::new();
+    let change_times = quorum_change_times(state, range);
+    let periods_without_quorum =
+        ranges_between(&change_times).filter(|period| is_quorum_taken_down(state, period.start));
+    merge_adjacent(periods_without_quorum)
+}
 
-    for pair in quorum_change_times(state, range).windows(2) {
-        let period = TimeRange::new(pair[0], pair[1]);
-        if !is_quorum_taken_down(state, period.start) {
-            continue;
-        }
-
-        match outages.last_mut() {
-            Some(previous) if previous.end == period.start => previous.end = period.end,
-            _ => outages.push(period),
+/// Merges each of these sorted ranges with the one before it, if it starts where that one ends.
+fn merge_adjacent(ranges: impl Iterator<Item = TimeRange>) -> Vec<TimeRange> {
+    let mut merged: Vec<TimeRange> = Vec::new();
+    for range in ranges {
+        match merged.last_mut() {
+            Some(previous) if previous.end == range.start => previous.end = range.end,
+            _ => merged.push(range),
         }
     }
-    outages
+    merged
 }
 
 /// Returns, sorted, both ends of the range and each time within it at which the quorum may have
@@ -101,7 +109,8 @@ fn is_quorum_taken_down(state: &ClusterState, time: Stamp) -> bool {
         .filter(|voter| is_taken_down(state, voter, time))
         .count();
 
-    down_count > 0 && voters.len() - down_count < quorum(voters.len())
+    let running_count = voters.len() - down_count;
+    down_count > 0 && running_count < quorum(voters.len())
 }
 
 /// Whether the member had been observed as a voter by this time, and was not yet removed.

@@ -1,0 +1,52 @@
+//! Answers questions such as: of the calls that had ended by some time, which had the highest revision?
+
+use std::cmp;
+
+use crate::state::RegisterCall;
+use crate::sys::clock::Stamp;
+
+/// For any time, the call with the greatest sort key among those that had ended before it.
+pub(super) struct RunningMaximum<'a> {
+    /// One entry for each call that has ended, sorted by time.
+    entries: Vec<Entry<'a>>,
+}
+
+struct Entry<'a> {
+    time: Stamp,
+    /// The greatest call among those that had ended by `time`.
+    call: &'a RegisterCall,
+}
+
+impl<'a> RunningMaximum<'a> {
+    /// Calls without an end are left out. Of two calls with the same sort key, the one that ended later counts.
+    pub(super) fn new<K: Ord>(
+        calls: impl IntoIterator<Item = &'a RegisterCall>,
+        sort_key: impl Fn(&RegisterCall) -> K,
+    ) -> Self {
+        let mut calls: Vec<&RegisterCall> = calls.into_iter().collect();
+        calls.sort_by_key(|call| call.ended);
+
+        let mut entries: Vec<Entry<'a>> = Vec::new();
+        for call in calls {
+            let Some(ended) = call.ended else {
+                continue;
+            };
+            let greatest = match entries.last() {
+                Some(previous) => cmp::max_by_key(previous.call, call, |call| sort_key(call)),
+                None => call,
+            };
+            entries.push(Entry {
+                time: ended,
+                call: greatest,
+            });
+        }
+        Self { entries }
+    }
+
+    /// Returns the greatest of the calls that ended before this time.
+    pub(super) fn before(&self, time: Stamp) -> Option<&'a RegisterCall> {
+        let earlier_count = self.entries.partition_point(|entry| entry.time < time);
+        let latest_entry = self.entries[..earlier_count].last()?;
+        Some(latest_entry.call)
+    }
+}
