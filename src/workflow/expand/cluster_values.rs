@@ -29,25 +29,24 @@ pub(super) fn insert_cluster_values(
     let mut copied_until = 0;
 
     for reference in find_cluster_references(source.text) {
-        let after_prefix = &source.text[reference.offset + PREFIX.len()..];
-        let after_reference =
-            after_prefix.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '.');
-        // For `.cluster.cp2.address`, `fields` is `.cp2.address`, and `name` is `cp2.address`.
-        let fields = &after_prefix[..after_prefix.len() - after_reference.len()];
-        let name = fields.trim_start_matches('.');
+        let path = leading_path(&source.text[reference.offset..]);
+        let name = path[PREFIX.len()..].trim_start_matches('.');
         let Some(value) = values.get(name) else {
-            let problem = Problem::at(
-                source.locate(&reference),
-                format!("there is no `{PREFIX}{fields}`"),
-            );
+            let problem = Problem::at(source.locate(&reference), format!("there is no `{path}`"));
             return Err(problem.with_help(advise_on_unknown_value(name, values)));
         };
 
         text += &source.text[copied_until..reference.offset];
         text.extend(["\"", value, "\""]);
-        copied_until = source.text.len() - after_reference.len();
+        copied_until = reference.offset + path.len();
     }
     Ok(text + &source.text[copied_until..])
+}
+
+/// The names and dots at the start of a text: `.cluster.cp2.address` for `.cluster.cp2.address }}:2379`.
+fn leading_path(text: &str) -> &str {
+    let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '.');
+    &text[..end.unwrap_or(text.len())]
 }
 
 fn find_cluster_references(text: &str) -> Vec<Reference> {
@@ -56,29 +55,41 @@ fn find_cluster_references(text: &str) -> Vec<Reference> {
     references
 }
 
-/// Returns advice for a template that uses `.cluster.NAME`, where `name` is not among the `values`. A name has the form
-/// `MACHINE.FIELD`, such as `cp2.address`. If the machine exists, its fields are listed. Otherwise a similar machine is
-/// suggested, or all machines are listed.
+/// Advice for a template that uses `.cluster.NAME`, where `name`, such as `cp2.address`, is not among the `values`.
 fn advise_on_unknown_value(name: &str, values: &ClusterValues) -> String {
     let machine = name.split('.').next().unwrap_or_default();
-    let fields: Vec<&str> = values
-        .keys()
-        .filter_map(|known| known.strip_prefix(machine)?.strip_prefix('.'))
-        .collect();
-    if !fields.is_empty() {
-        return format!("{machine} has: {}", fields.join(", "));
+    let fields = fields_of_machine(machine, values);
+    if fields.is_empty() {
+        advise_on_unknown_machine(machine, values)
+    } else {
+        format!("{machine} has: {}", fields.join(", "))
     }
+}
 
+/// For the machine `cp2`, the value `cp2.address` gives the field `address`.
+fn fields_of_machine<'a>(machine: &str, values: &'a ClusterValues) -> Vec<&'a str> {
+    let prefix = format!("{machine}.");
+    values
+        .keys()
+        .filter_map(|name| name.strip_prefix(&prefix))
+        .collect()
+}
+
+/// Suggests a machine with a similar name, or lists all machines.
+fn advise_on_unknown_machine(machine: &str, values: &ClusterValues) -> String {
     let machines: Vec<&str> = values
         .keys()
-        .filter_map(|known| known.strip_suffix(".address"))
+        .filter_map(|name| name.strip_suffix(".address"))
         .collect();
     if machines.is_empty() {
         return "the cluster has no addresses before its other mistakes are fixed".to_owned();
     }
 
-    match closest_name(machine, machines.iter().copied()) {
-        Some(meant) if !meant.ends_with(char::is_numeric) => format!("did you mean `{meant}`?"),
-        _ => format!("the cluster begins with: {}", machines.join(", ")),
+    // A numbered node is not suggested: `cp4` is similar to `cp3`, but is hardly a typo for it.
+    if let Some(meant) = closest_name(machine, machines.iter().copied())
+        && !meant.ends_with(char::is_numeric)
+    {
+        return format!("did you mean `{meant}`?");
     }
+    format!("the cluster begins with: {}", machines.join(", "))
 }

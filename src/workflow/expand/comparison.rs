@@ -7,16 +7,16 @@ use gtmpl_ng::{FuncError, Template, Value, funcs};
 /// Replaces the template engine's comparison functions with versions that refuse to compare a text with a number or a
 /// boolean, as Go does.
 pub(super) fn add_comparisons(template: &mut Template) {
-    template.add_func("eq", |args| funcs::eq(check_types(args)?));
-    template.add_func("ne", |args| funcs::ne(check_types(args)?));
-    template.add_func("lt", |args| funcs::lt(check_types(args)?));
-    template.add_func("le", |args| funcs::le(check_types(args)?));
-    template.add_func("gt", |args| funcs::gt(check_types(args)?));
-    template.add_func("ge", |args| funcs::ge(check_types(args)?));
+    template.add_func("eq", |args| funcs::eq(refuse_mixed_types(args)?));
+    template.add_func("ne", |args| funcs::ne(refuse_mixed_types(args)?));
+    template.add_func("lt", |args| funcs::lt(refuse_mixed_types(args)?));
+    template.add_func("le", |args| funcs::le(refuse_mixed_types(args)?));
+    template.add_func("gt", |args| funcs::gt(refuse_mixed_types(args)?));
+    template.add_func("ge", |args| funcs::ge(refuse_mixed_types(args)?));
 }
 
 /// Checks that the arguments of a comparison do not mix a text with a number or a boolean, and returns them unchanged.
-fn check_types(args: &[Value]) -> Result<&[Value], FuncError> {
+fn refuse_mixed_types(args: &[Value]) -> Result<&[Value], FuncError> {
     let has_text = args.iter().any(|arg| matches!(arg, Value::String(_)));
     let number_or_boolean = args
         .iter()

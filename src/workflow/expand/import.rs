@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use super::vars::{RawText, collect_scalars};
-use crate::workflow::file::{Dialect, Problem, Sources, YamlNode, YamlValue, decode};
+use crate::workflow::file::{Dialect, MapEntry, Problem, Sources, YamlNode, YamlValue, decode};
 use crate::workflow::{OrderedMap, Scalar};
 
 /// A file with all imports resolved.
@@ -83,7 +83,12 @@ impl Importer<'_> {
         }
 
         let is_imported = !self.import_chain.is_empty();
-        let is_valid = !is_imported || check_imported_file(&root, self.problems);
+        let is_valid = if is_imported {
+            check_imported_file(&root, self.problems)
+        } else {
+            // The keys of the main file are checked when it is decoded.
+            true
+        };
         let mut file = FlattenedFile {
             vars: collect_scalars(root.get("vars")),
             env: collect_scalars(root.get("env")),
@@ -176,7 +181,7 @@ impl Importer<'_> {
 /// Checks the top-level keys of an imported file, which may only contribute tasks, and vars and environment for them. Returns true if it
 /// found no error. The tasks themselves are checked later, with those of the importing file.
 fn check_imported_file(root: &YamlNode, problems: &mut Vec<Problem>) -> bool {
-    let earlier_problems = problems.len();
+    let earlier_problem_count = problems.len();
 
     for key in ["version", "tasks"] {
         if root.get(key).is_none() {
@@ -186,23 +191,27 @@ fn check_imported_file(root: &YamlNode, problems: &mut Vec<Problem>) -> bool {
             ));
         }
     }
-
     for entry in root.entries() {
-        match entry.key.as_str() {
-            "version" | "summary" | "tasks" => {}
-            "vars" | "env" => {
-                decode::<OrderedMap<Scalar>>(&entry.node, problems);
-            }
-            key => {
-                let message = format!("an imported file cannot have `{key}`");
-                let help = "it has version, summary, vars, env and tasks; \
-                            move the rest to the file that imports it";
-                problems.push(Problem::at(entry.key_position, message).with_help(help));
-            }
-        }
+        check_imported_entry(entry, problems);
     }
 
-    problems.len() == earlier_problems
+    problems.len() == earlier_problem_count
+}
+
+/// Reports a top-level key that an imported file cannot have, and `vars` or `env` that are not maps of scalars.
+fn check_imported_entry(entry: &MapEntry, problems: &mut Vec<Problem>) {
+    match entry.key.as_str() {
+        "version" | "summary" | "tasks" => {}
+        "vars" | "env" => {
+            decode::<OrderedMap<Scalar>>(&entry.node, problems);
+        }
+        key => {
+            let message = format!("an imported file cannot have `{key}`");
+            let help = "it has version, summary, vars, env and tasks; \
+                        move the rest to the file that imports it";
+            problems.push(Problem::at(entry.key_position, message).with_help(help));
+        }
+    }
 }
 
 /// Refuses a file whose `version` is a number other than 2, which is the version of joinder's own language. A version
@@ -217,6 +226,7 @@ fn check_version(root: &YamlNode, path: &Path) -> Result<(), Problem> {
 
     let path = path.display();
     match version.text.as_str() {
+        "2" => Ok(()),
         "1" => {
             let message = format!(
                 "{path} is a workflow of version 1 (kinder's), which a file of version 2 cannot import"
@@ -224,7 +234,7 @@ fn check_version(root: &YamlNode, path: &Path) -> Result<(), Problem> {
             Err(Problem::at(node.position, message)
                 .with_help(format!("run it on its own: joinder run {path}")))
         }
-        other if other != "2" && other.parse::<u32>().is_ok() => {
+        other if other.parse::<u32>().is_ok() => {
             let message = format!("version {other} of the workflow language is not supported");
             Err(Problem::at(node.position, message).with_help("write `version: 2`"))
         }

@@ -48,7 +48,8 @@ impl CaseFilter {
 
         while !rest.is_empty() {
             let (axis, after_axis) = rest.split_once('=').unwrap_or((rest, ""));
-            let (value, after_value) = after_axis.split_at(value_length(after_axis, axis, known));
+            let length = value_length(after_axis, axis, known);
+            let (value, after_value) = after_axis.split_at(length);
             pairs.push((axis, value));
             rest = after_value.trim_start_matches(SEPARATORS);
         }
@@ -59,12 +60,17 @@ impl CaseFilter {
 /// Returns the length of the value of `axis` at the start of `text`. This is the longest value of that axis among the
 /// `known` pairs that `text` begins with. If no known value matches, the value extends to the next separator.
 fn value_length(text: &str, axis: &str, known: &[(&str, &str)]) -> usize {
-    let longest_known = known
-        .iter()
-        .filter(|(known_axis, value)| *known_axis == axis && begins_with_value(text, value))
-        .map(|(_, value)| value.len())
-        .max();
-    longest_known.unwrap_or_else(|| text.find(SEPARATORS).unwrap_or(text.len()))
+    let mut matching_lengths = Vec::new();
+    for (known_axis, value) in known {
+        if *known_axis == axis && begins_with_value(text, value) {
+            matching_lengths.push(value.len());
+        }
+    }
+
+    match matching_lengths.into_iter().max() {
+        Some(length) => length,
+        None => text.find(SEPARATORS).unwrap_or(text.len()),
+    }
 }
 
 fn begins_with_value(text: &str, value: &str) -> bool {
@@ -239,15 +245,16 @@ fn estimate_bytes(axes: &[Axis], combination_count: usize) -> usize {
     bytes
 }
 
-/// Returns the combination of values with this `index`. The index is read as a number with one digit for each axis,
-/// where the base of a digit is the number of that axis's values. The last axis changes fastest.
+/// Returns the combination of values with this `index`, where the last axis changes fastest. With the axes `[a, b]` and
+/// `[x, y, z]`, the indexes 0 to 3 give `a x`, `a y`, `a z` and `b x`.
 fn combination_at(axes: &[Axis], index: usize) -> Combination {
     let mut combination = Combination::new();
-    let mut higher_digits = index;
+    let mut remaining_index = index;
     for axis in axes.iter().rev() {
-        let value = &axis.values[higher_digits % axis.values.len()];
+        let value_count = axis.values.len();
+        let value = &axis.values[remaining_index % value_count];
         combination.push((axis.name.clone(), value.clone()));
-        higher_digits /= axis.values.len();
+        remaining_index /= value_count;
     }
 
     combination.reverse();

@@ -18,6 +18,14 @@ impl Namespace {
             Self::Env => "env",
         }
     }
+
+    pub(super) fn from_name(name: &str) -> Option<Self> {
+        match name {
+            "vars" => Some(Self::Vars),
+            "env" => Some(Self::Env),
+            _ => None,
+        }
+    }
 }
 
 /// A name that a template uses.
@@ -43,24 +51,23 @@ impl Reference {
     /// and `.env` alone, which stand for whole maps and name no value.
     fn parse(text: &str, offset: usize) -> Option<Self> {
         let after_dot = &text[offset + ".".len()..];
-        let (first_identifier, rest) = split_identifier(after_dot);
-        let namespace = match first_identifier {
-            "" => return None,
-            "vars" => Some(Namespace::Vars),
-            "env" => Some(Namespace::Env),
-            _ => None,
+        let (identifier, rest) = split_identifier(after_dot);
+        if identifier.is_empty() {
+            return None;
+        }
+
+        let Some(namespace) = Namespace::from_name(identifier) else {
+            // `.NAME` without a namespace is a mistake, which is reported later.
+            return Some(Self {
+                namespace: None,
+                name: identifier.to_owned(),
+                offset,
+            });
         };
 
-        let name = if namespace.is_some() {
-            let after_second_dot = rest.strip_prefix('.')?;
-            let (second_identifier, _) = split_identifier(after_second_dot);
-            second_identifier
-        } else {
-            // `.NAME` without a namespace is a mistake, which is reported later.
-            first_identifier
-        };
+        let (name, _) = split_identifier(rest.strip_prefix('.')?);
         Some(Self {
-            namespace,
+            namespace: Some(namespace),
             name: name.to_owned(),
             offset,
         })
@@ -70,6 +77,8 @@ impl Reference {
 /// What stands between `{{` and `}}` in a Go template.
 pub(super) struct Action {
     pub(super) references: Vec<Reference>,
+    /// The offset after `{{`.
+    start: usize,
     /// The offset of the first `}}` outside quotes, or the end of the text.
     pub(super) end: usize,
 }
@@ -79,35 +88,47 @@ impl Action {
     /// it refers to, such as `.vars.x`. Nothing inside a string literal counts.
     pub(super) fn scan(text: &str, start: usize) -> Self {
         let mut references = Vec::new();
-        let mut quotes = QuoteTracker::default();
-        let mut previous = ' ';
-
-        for (index, character) in text[start..].char_indices() {
-            let offset = start + index;
-            quotes.advance(character);
-
-            if !quotes.is_in_literal() {
-                if text[offset..].starts_with("}}") {
-                    return Self {
-                        references,
-                        end: offset,
-                    };
-                }
-
-                // after a name or a parenthesis, a dot selects a field and begins no new reference
-                let follows_value = is_identifier_char(previous) || previous == ')';
-                if character == '.' && !follows_value {
-                    references.extend(Reference::parse(text, offset));
-                }
+        for offset in offsets_outside_literals(text, start) {
+            if text[offset..].starts_with("}}") {
+                return Self {
+                    references,
+                    start,
+                    end: offset,
+                };
             }
-            previous = character;
+            if begins_reference(text, offset) {
+                references.extend(Reference::parse(text, offset));
+            }
         }
 
         Self {
             references,
+            start,
             end: text.len(),
         }
     }
+}
+
+/// The offset of each character from `start` on that is not inside a string or character literal of Go.
+fn offsets_outside_literals(text: &str, start: usize) -> impl Iterator<Item = usize> {
+    let mut quotes = QuoteTracker::default();
+    text[start..]
+        .char_indices()
+        .filter_map(move |(index, character)| {
+            quotes.advance(character);
+            if quotes.is_in_literal() {
+                None
+            } else {
+                Some(start + index)
+            }
+        })
+}
+
+/// Whether a reference such as `.vars.x` begins at `offset`. A dot after a name or a parenthesis only selects a field.
+fn begins_reference(text: &str, offset: usize) -> bool {
+    let (before, rest) = text.split_at(offset);
+    let follows_value = before.ends_with(is_identifier_char) || before.ends_with(')');
+    rest.starts_with('.') && !follows_value
 }
 
 /// Follows the string and character literals in an action, character by character.
@@ -167,23 +188,32 @@ pub(super) fn contains_template(text: &str) -> bool {
 pub(super) fn find_references(text: &str) -> Vec<Reference> {
     let mut references = Vec::new();
     let mut open_blocks = Vec::new();
-    let mut offset = 0;
 
-    while let Some(distance) = text[offset..].find("{{") {
-        let start = offset + distance + "{{".len();
-        let mut action = Action::scan(text, start);
+    for action in find_actions(text) {
         let is_dot_changed = open_blocks.last() == Some(&Block::ChangesDot);
-        if is_dot_changed {
-            action
-                .references
-                .retain(|reference| reference.namespace.is_some());
+        for reference in action.references {
+            if reference.namespace.is_some() || !is_dot_changed {
+                references.push(reference);
+            }
         }
-        references.extend(action.references);
-
-        track_blocks(&mut open_blocks, first_word(&text[start..action.end]));
-        offset = action.end;
+        track_blocks(
+            &mut open_blocks,
+            first_word(&text[action.start..action.end]),
+        );
     }
     references
+}
+
+/// Scans each `{{ … }}` of a Go template, in order.
+fn find_actions(text: &str) -> Vec<Action> {
+    let mut actions = Vec::new();
+    let mut offset = 0;
+    while let Some(distance) = text[offset..].find("{{") {
+        let action = Action::scan(text, offset + distance + "{{".len());
+        offset = action.end;
+        actions.push(action);
+    }
+    actions
 }
 
 /// Updates the stack of a Go template's open blocks for an action (a `{{ … }}`) that begins with `keyword`.
@@ -234,11 +264,11 @@ fn action_may_use_any_name(after_opening: &str) -> bool {
 
     // The action ends at `}}`, unless that is inside a string. So if there is any string, the whole text is searched.
     let has_string = after_opening.contains(['"', '`']);
-    let searched = match without_named_values.split_once("}}") {
-        Some((action, _)) if !has_string => action,
-        _ => &without_named_values,
-    };
-    searched.contains(['.', '$'])
+    if has_string {
+        return without_named_values.contains(['.', '$']);
+    }
+    let action = without_named_values.split("}}").next().unwrap_or_default();
+    action.contains(['.', '$'])
 }
 
 /// Returns the first word of a template action, such as `if` or `end`. The `-` in `{{- if` is skipped.

@@ -3,7 +3,7 @@
 use super::references::contains_template;
 use super::{FlattenedFile, TemplateValues, render_template};
 use crate::workflow::file::{
-    Position, Problem, ScalarStyle, Sources, YamlNode, YamlScalar, YamlValue,
+    MapEntry, Position, Problem, ScalarStyle, Sources, YamlNode, YamlScalar, YamlValue,
 };
 
 /// Kept in `cmd` tasks for the folder of the case's artifacts, which only exists when they run.
@@ -61,8 +61,7 @@ struct TreeRenderer<'a> {
 }
 
 impl TreeRenderer<'_> {
-    /// Evaluates the templates in a node and in all below it, in place. The command, arguments and folder of a `cmd` task get
-    /// `cmd_values`, which also have `.env.ARTIFACTS`; everything else gets `values`.
+    /// Evaluates the templates in a node and in all nodes below it, in place.
     fn render_node(&mut self, node: &mut YamlNode, values: &TemplateValues) {
         match &mut node.value {
             YamlValue::Scalar(scalar) => self.render_scalar(scalar, node.position, values),
@@ -71,17 +70,19 @@ impl TreeRenderer<'_> {
                     self.render_node(item, values);
                 }
             }
-            YamlValue::Map(entries) => {
-                let is_cmd_task = entries.iter().any(|entry| entry.key == "cmd");
-                for entry in entries {
-                    let is_part_of_command = is_cmd_task && CMD_KEYS.contains(&entry.key.as_str());
-                    let entry_values = if is_part_of_command {
-                        self.cmd_values
-                    } else {
-                        values
-                    };
-                    self.render_node(&mut entry.node, entry_values);
-                }
+            YamlValue::Map(entries) => self.render_map(entries, values),
+        }
+    }
+
+    /// Evaluates the templates in the values of a map. The command, arguments and folder of a `cmd` task get
+    /// `cmd_values`, which also have `.env.ARTIFACTS`.
+    fn render_map(&mut self, entries: &mut [MapEntry], values: &TemplateValues) {
+        let is_cmd_task = entries.iter().any(|entry| entry.key == "cmd");
+        for entry in entries {
+            if is_cmd_task && CMD_KEYS.contains(&entry.key.as_str()) {
+                self.render_node(&mut entry.node, self.cmd_values);
+            } else {
+                self.render_node(&mut entry.node, values);
             }
         }
     }

@@ -2,6 +2,7 @@
 //! takes far longer.
 
 use super::TemplateValues;
+use super::references::Namespace;
 use crate::workflow::limits::TEMPLATE_OUTPUT_LIMIT;
 
 /// A fast path for the most common templates: returns the text with each `{{ .vars.NAME }}` and `{{ .env.NAME }}` replaced by its
@@ -34,15 +35,15 @@ pub(super) fn substitute_names(text: &str, values: &TemplateValues) -> Option<St
 /// The value that the code between `{{` and `}}` stands for, if that is exactly `.vars.NAME` or `.env.NAME`. Returns `None` for any
 /// other code, and for an unknown name.
 fn look_up_value<'a>(action: &str, values: &'a TemplateValues) -> Option<&'a str> {
-    let (map, name) = match action.strip_prefix(".vars.") {
-        Some(name) => (&values.vars, name),
-        None => (&values.env, action.strip_prefix(".env.")?),
-    };
-
-    let is_identifier = name.starts_with(|c: char| c.is_ascii_alphabetic())
-        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-    if !is_identifier {
+    let (namespace, name) = action.strip_prefix('.')?.split_once('.')?;
+    let namespace = Namespace::from_name(namespace)?;
+    if !is_simple_identifier(name) {
         return None;
     }
-    map.get(name).map(String::as_str)
+    values.in_namespace(namespace).get(name).map(String::as_str)
+}
+
+fn is_simple_identifier(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }

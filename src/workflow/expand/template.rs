@@ -71,9 +71,7 @@ fn evaluate(source: TemplateSource<'_>, values: &TemplateValues) -> Result<Strin
     }
 
     let text = match &values.cluster {
-        Some(cluster) => {
-            Cow::Owned(insert_cluster_values(source, cluster).map_err(|problem| vec![problem])?)
-        }
+        Some(cluster) => Cow::Owned(insert_cluster_values(source, cluster)?),
         None => Cow::Borrowed(source.text),
     };
     let source = TemplateSource {
@@ -81,11 +79,12 @@ fn evaluate(source: TemplateSource<'_>, values: &TemplateValues) -> Result<Strin
         ..source
     };
 
+    // Most templates only insert values, which is much faster without the template engine.
     let output = match substitute_names(source.text, values) {
         Some(output) => output,
         None => evaluate_with_engine(source, values)?,
     };
-    check_output(&output, source).map_err(|problem| vec![problem])?;
+    check_output(&output, source)?;
     Ok(output)
 }
 
@@ -97,7 +96,7 @@ fn evaluate_with_engine(
 ) -> Result<String, Vec<Problem>> {
     let TemplateSource { text, position, .. } = source;
     let references = find_references(text);
-    // With `RejectIfEvaluated`, unknown names are only found during the evaluation below, so skipped branches may have them.
+    // The evaluation only finds unknown names in the branches that it takes, so check all branches beforehand.
     if values.unknown_names == UnknownNames::RejectAlways {
         let problems = source.find_unknown_names(&references, values);
         if !problems.is_empty() {
@@ -105,17 +104,26 @@ fn evaluate_with_engine(
         }
     }
 
-    let template = parse_template(text, position).map_err(|problem| vec![problem])?;
-    check_copied_values(source, values).map_err(|problem| vec![problem])?;
+    let template = parse_template(text, position)?;
+    check_copied_values(source, values)?;
     let context = Context::from(build_context(text, &references, values));
 
-    match with_release_labels(&values.labels, || template.render(&context)) {
-        Ok(output) => Ok(output),
-        // `build_context` makes unknown names fail with this marker, since errors only pass through the engine as text
-        Err(error) if error.to_string().contains(UNKNOWN_NAME_MARKER) => {
-            Err(source.find_unknown_names(&references, values))
-        }
-        Err(error) => Err(vec![evaluation_problem(position, &error.to_string())]),
+    let result = with_release_labels(&values.labels, || template.render(&context));
+    result.map_err(|error| explain_render_error(&error.to_string(), source, &references, values))
+}
+
+/// Turns the error with which the engine has stopped evaluating a template into errors for the user. If the cause is a
+/// name without a value, each such name among the template's `references` gets an error.
+fn explain_render_error(
+    engine_error: &str,
+    source: TemplateSource<'_>,
+    references: &[Reference],
+    values: &TemplateValues,
+) -> Vec<Problem> {
+    if engine_error.contains(UNKNOWN_NAME_MARKER) {
+        source.find_unknown_names(references, values)
+    } else {
+        vec![evaluation_problem(source.position, engine_error)]
     }
 }
 
@@ -211,13 +219,9 @@ fn fail_as_unknown_name(_: &[Value]) -> Result<Value, FuncError> {
 /// The engine would silently accept a name that has no value. So each of the `references` that has no value is bound to
 /// a function that fails when it is evaluated.
 fn build_context(text: &str, references: &[Reference], values: &TemplateValues) -> Value {
-    // Only the values that the template names are copied, unless it may use others too.
-    let needs_all = may_use_any_name(text);
-    let mut names: BTreeSet<&str> = find_indexed_names(text).collect();
-    names.extend(references.iter().map(|reference| reference.name.as_str()));
-
-    let mut vars = copy_values(&values.vars, &names, needs_all);
-    let mut env = copy_values(&values.env, &names, needs_all);
+    let used_names = UsedNames::of_template(text, references);
+    let mut vars = used_names.copy_values(&values.vars);
+    let mut env = used_names.copy_values(&values.env);
     let mut root = HashMap::new();
 
     for reference in references {
@@ -239,25 +243,37 @@ fn build_context(text: &str, references: &[Reference], values: &TemplateValues) 
     Value::Map(root)
 }
 
-/// Converts values for the template engine: all of them if `needs_all`, and otherwise only those with these `names`, which saves
-/// copying the whole environment for each template.
-fn copy_values(
-    values: &BTreeMap<String, String>,
-    names: &BTreeSet<&str>,
-    needs_all: bool,
-) -> HashMap<String, Value> {
-    let needed: Vec<(&String, &String)> = if needs_all {
-        values.iter().collect()
-    } else {
-        names
-            .iter()
-            .filter_map(|name| values.get_key_value(*name))
-            .collect()
-    };
-    needed
-        .into_iter()
-        .map(|(name, value)| (name.clone(), Value::String(value.clone())))
-        .collect()
+/// The names whose values a template needs. Knowing them saves copying the whole environment for each template.
+enum UsedNames<'a> {
+    Any,
+    Only(BTreeSet<&'a str>),
+}
+
+impl<'a> UsedNames<'a> {
+    fn of_template(text: &'a str, references: &'a [Reference]) -> Self {
+        if may_use_any_name(text) {
+            return Self::Any;
+        }
+        let mut names: BTreeSet<&str> = find_indexed_names(text).collect();
+        names.extend(references.iter().map(|reference| reference.name.as_str()));
+        Self::Only(names)
+    }
+
+    /// Converts the values with these names for the template engine.
+    fn copy_values(&self, values: &BTreeMap<String, String>) -> HashMap<String, Value> {
+        match self {
+            Self::Any => values.iter().map(to_engine_entry).collect(),
+            Self::Only(names) => names
+                .iter()
+                .filter_map(|name| values.get_key_value(*name))
+                .map(to_engine_entry)
+                .collect(),
+        }
+    }
+}
+
+fn to_engine_entry((name, value): (&String, &String)) -> (String, Value) {
+    (name.clone(), Value::String(value.clone()))
 }
 
 /// Works around a bug of the template engine, which misreads a string that ends in an escaped backslash: it takes the closing quote of
@@ -297,8 +313,11 @@ fn escape_final_backslashes_in_action(action: &str) -> String {
 
 /// Whether the text is nested too deeply for the engine.
 fn is_too_deep(text: &str) -> bool {
-    contains_template(text)
-        && parenthesis_depth(text).max(count_blocks(text)) > TEMPLATE_DEPTH_LIMIT.max
+    if !contains_template(text) {
+        return false;
+    }
+    parenthesis_depth(text) > TEMPLATE_DEPTH_LIMIT.max
+        || count_blocks(text) > TEMPLATE_DEPTH_LIMIT.max
 }
 
 /// The deepest nesting of parentheses anywhere in the text.

@@ -19,7 +19,7 @@ pub(super) struct TemplateSource<'a> {
     pub(super) sources: &'a Sources,
 }
 
-impl TemplateSource<'_> {
+impl<'a> TemplateSource<'a> {
     /// Returns an error for each of the template's `references` that has no value, but at most [`MAX_PROBLEMS`].
     pub(super) fn find_unknown_names(
         self,
@@ -49,28 +49,20 @@ impl TemplateSource<'_> {
             return Ok(());
         }
 
-        let position = self.locate(reference);
-        let problem = match namespace {
-            Namespace::Vars => Problem {
-                missing_var: Some(name.clone()),
-                ..Problem::at(position, format!("there is no var `{name}`"))
-            },
-            Namespace::Env => Problem::at(
-                position,
-                format!("there is no environment variable `{name}`"),
-            ),
-        };
-
-        // Go reads `.vars.my-name` as `.vars.my`, followed by something else.
-        let reference_end = reference.offset + reference.source_text().len();
-        let is_followed_by_dash = self.text[reference_end..].starts_with('-');
-        let help = if is_followed_by_dash {
+        let problem = unknown_name_problem(namespace, name, self.locate(reference));
+        let help = if self.is_followed_by_dash(reference) {
             "a name ends at `-`: read this var with {{ index .vars \"NAME\" }}, or rename it"
                 .to_owned()
         } else {
             advise_on_unknown_name(namespace, name, values)
         };
         Err(problem.with_help(help))
+    }
+
+    /// True for the reference in `.vars.my-name`, which Go reads as `.vars.my`.
+    fn is_followed_by_dash(self, reference: &Reference) -> bool {
+        let reference_end = reference.offset + reference.source_text().len();
+        self.text[reference_end..].starts_with('-')
     }
 
     /// Finds where a name that the template uses, such as `.vars.x`, is written in the file. Falls back to the position
@@ -80,17 +72,10 @@ impl TemplateSource<'_> {
     /// template's text. So the file is searched for the name: its nth occurrence in the template is taken to be its nth
     /// occurrence in the file after the template's start.
     pub(super) fn locate(self, reference: &Reference) -> Position {
-        let file_text = self.sources.text(self.position.file);
-        let Some(rest_of_file) = file_text.get(self.position.start..) else {
-            return self.position;
-        };
-        // Search only as far as the template can reach in the file.
-        let max_length = self.text.len() * MAX_GROWTH_BY_QUOTING + SEARCH_MARGIN_BYTES;
-        let searched = &rest_of_file[..rest_of_file.ceil_char_boundary(max_length)];
-
         let name = reference.source_text();
         let earlier_occurrences = self.text[..reference.offset].matches(&name).count();
-        let Some((offset, _)) = searched.match_indices(&name).nth(earlier_occurrences) else {
+        let mut occurrences_in_file = self.text_in_file().match_indices(&name);
+        let Some((offset, _)) = occurrences_in_file.nth(earlier_occurrences) else {
             return self.position;
         };
 
@@ -100,6 +85,28 @@ impl TemplateSource<'_> {
             start,
             end: start + name.len(),
         }
+    }
+
+    /// The file's text from the start of the template on, as far as the template can reach.
+    fn text_in_file(self) -> &'a str {
+        let file_text = self.sources.text(self.position.file);
+        let rest_of_file = file_text.get(self.position.start..).unwrap_or_default();
+
+        let max_length = self.text.len() * MAX_GROWTH_BY_QUOTING + SEARCH_MARGIN_BYTES;
+        &rest_of_file[..rest_of_file.ceil_char_boundary(max_length)]
+    }
+}
+
+fn unknown_name_problem(namespace: Namespace, name: &str, position: Position) -> Problem {
+    match namespace {
+        Namespace::Vars => Problem {
+            missing_var: Some(name.to_owned()),
+            ..Problem::at(position, format!("there is no var `{name}`"))
+        },
+        Namespace::Env => Problem::at(
+            position,
+            format!("there is no environment variable `{name}`"),
+        ),
     }
 }
 
@@ -128,18 +135,22 @@ fn advise_on_unknown_name(namespace: Namespace, name: &str, values: &TemplateVal
     }
 
     match namespace {
-        Namespace::Vars if known.is_empty() => {
-            "the file has no vars: add `vars: {NAME: VALUE}`, or a matrix".into()
-        }
-        Namespace::Vars if known.len() > MAX_LISTED_VARS => format!(
-            "vars are: {} and {} more",
-            known[..MAX_LISTED_VARS].join(", "),
-            known.len() - MAX_LISTED_VARS
-        ),
-        Namespace::Vars => format!("vars are: {}", known.join(", ")),
+        Namespace::Vars => describe_known_vars(&known),
         Namespace::Env if name == "ARTIFACTS" => "only `cmd`, `args` and `dir` can use it: \
              the folder for artifacts is chosen when the run begins"
             .into(),
         Namespace::Env => "set it, or give it a value under `env:`".into(),
     }
+}
+
+fn describe_known_vars(names: &[&str]) -> String {
+    if names.is_empty() {
+        return "the file has no vars: add `vars: {NAME: VALUE}`, or a matrix".into();
+    }
+    if names.len() <= MAX_LISTED_VARS {
+        return format!("vars are: {}", names.join(", "));
+    }
+
+    let (listed, others) = names.split_at(MAX_LISTED_VARS);
+    format!("vars are: {} and {} more", listed.join(", "), others.len())
 }

@@ -20,8 +20,12 @@ pub(crate) struct RawText {
 /// The entries of a map such as `vars` whose values are scalars, by name. Other entries are skipped here, and reported when the file is
 /// decoded.
 pub(super) fn collect_scalars(map: Option<&YamlNode>) -> BTreeMap<String, RawText> {
+    let Some(map) = map else {
+        return BTreeMap::new();
+    };
+
     let mut scalars = BTreeMap::new();
-    for entry in map.map(YamlNode::entries).unwrap_or_default() {
+    for entry in map.entries() {
         if let Some(scalar) = entry.node.as_scalar() {
             let raw = RawText {
                 text: scalar.text.clone(),
@@ -148,6 +152,35 @@ fn circle_problem(circle: &[Variable], position: Position) -> Problem {
     problem
 }
 
+/// What a map had for some names before they were overridden.
+struct SavedEntries {
+    /// `None` for a name that was not in the map.
+    previous_values: BTreeMap<String, Option<String>>,
+}
+
+impl SavedEntries {
+    fn override_in(
+        map: &mut BTreeMap<String, String>,
+        overrides: BTreeMap<String, String>,
+    ) -> Self {
+        let mut previous_values = BTreeMap::new();
+        for (name, value) in overrides {
+            let previous = map.insert(name.clone(), value);
+            previous_values.insert(name, previous);
+        }
+        Self { previous_values }
+    }
+
+    fn restore_in(self, map: &mut BTreeMap<String, String>) {
+        for (name, previous) in self.previous_values {
+            match previous {
+                Some(value) => map.insert(name, value),
+                None => map.remove(&name),
+            };
+        }
+    }
+}
+
 struct Resolver<'a> {
     vars: &'a BTreeMap<String, RawText>,
     file_env: &'a BTreeMap<String, RawText>,
@@ -177,12 +210,13 @@ impl Resolver<'_> {
             return;
         }
 
-        match raw.position {
-            Some(position) if contains_template(&raw.text) => {
-                self.resolve_template(variable, &raw.text, position);
-            }
-            // a value without a position is from the command line, and is never a template
-            _ => self.set(variable, raw.text.clone()),
+        // A value without a position is from the command line, and is never a template.
+        if let Some(position) = raw.position
+            && contains_template(&raw.text)
+        {
+            self.resolve_template(variable, &raw.text, position);
+        } else {
+            self.set_value(variable, raw.text.clone());
         }
     }
 
@@ -190,12 +224,12 @@ impl Resolver<'_> {
     /// is reached again through its own references is reported, and gets an empty value.
     fn resolve_template(&mut self, variable: &Variable, template: &str, position: Position) {
         if should_stop_checking(self.problems) {
-            self.set(variable, String::new());
+            self.set_value(variable, String::new());
             return;
         }
         if let Err(problem) = self.check_chain(variable, position) {
             self.problems.push(problem);
-            self.set(variable, String::new());
+            self.set_value(variable, String::new());
             return;
         }
 
@@ -208,7 +242,7 @@ impl Resolver<'_> {
             return;
         }
         let value = self.render(template, position, env_overrides);
-        self.set(variable, value);
+        self.set_value(variable, value);
     }
 
     /// Evaluates the variables that the `text` of `variable` refers to.
@@ -274,21 +308,11 @@ impl Resolver<'_> {
         position: Position,
         env_overrides: BTreeMap<String, String>,
     ) -> String {
-        // the overrides are put in and taken out again, since a copy of all values for each template would take quadratic time
-        let mut replaced_values = Vec::new();
-        for (name, value) in env_overrides {
-            let previous = self.values.env.insert(name.clone(), value);
-            replaced_values.push((name, previous));
-        }
-
+        // The environment is changed and restored, because copying it for each template would take quadratic time.
+        let saved = SavedEntries::override_in(&mut self.values.env, env_overrides);
         let output = render_template(text, position, &self.values, self.sources, self.problems);
+        saved.restore_in(&mut self.values.env);
 
-        for (name, previous) in replaced_values {
-            match previous {
-                Some(value) => self.values.env.insert(name, value),
-                None => self.values.env.remove(&name),
-            };
-        }
         output.unwrap_or_default()
     }
 
@@ -298,7 +322,7 @@ impl Resolver<'_> {
             .contains_key(&variable.name)
     }
 
-    fn set(&mut self, variable: &Variable, value: String) {
+    fn set_value(&mut self, variable: &Variable, value: String) {
         self.values
             .in_namespace_mut(variable.namespace)
             .insert(variable.name.clone(), value);

@@ -35,8 +35,9 @@ impl Removal {
         let Some(missing_key) = error.missing_key else {
             return false;
         };
-        error.node_id == Some(self.parent_id)
-            && (missing_key == ONE_OF || self.key.as_deref() == Some(missing_key))
+        let is_about_same_map = error.node_id == Some(self.parent_id);
+        let misses_removed_key = self.key.as_deref() == Some(missing_key);
+        is_about_same_map && (misses_removed_key || missing_key == ONE_OF)
     }
 }
 
@@ -63,23 +64,16 @@ pub(crate) fn decode<T: DeserializeOwned>(
         };
 
         let faulty_node_id = error.node_id;
-        // A key that is only missing because it was removed here is not the user's mistake.
-        let is_caused_by_removal = removals.iter().any(|removal| removal.explains(&error));
-        if !is_caused_by_removal {
-            problems.extend(error.into_problem());
-        }
+        problems.extend(to_users_mistake(error, &removals));
         if problems.len() >= MAX_PROBLEMS {
             break;
         }
 
-        let Some(faulty_node_id) = faulty_node_id else {
-            break;
-        };
-        let Some(removal) = remove_node(tree.to_mut(), faulty_node_id) else {
-            // The error is about the root, which cannot be removed.
-            break;
-        };
-        removals.push(removal);
+        match faulty_node_id.and_then(|id| remove_node(tree.to_mut(), id)) {
+            Some(removal) => removals.push(removal),
+            // The error is about no node, or about the root, which cannot be removed.
+            None => break,
+        }
     }
 
     Decoded {
@@ -88,32 +82,50 @@ pub(crate) fn decode<T: DeserializeOwned>(
     }
 }
 
-/// Removes the node with this id from its map or list, anywhere below `parent`. Returns where it was; `None` if there is no such node.
-fn remove_node(parent: &mut YamlNode, id: usize) -> Option<Removal> {
-    let parent_id = parent.id;
-    match &mut parent.value {
-        YamlValue::Scalar(_) => None,
+/// The error as it is shown to the user. Returns `None` if it was reported before, or is only a consequence of the
+/// `removals`.
+fn to_users_mistake(error: DecodeError, removals: &[Removal]) -> Option<Problem> {
+    if removals.iter().any(|removal| removal.explains(&error)) {
+        return None;
+    }
+    error.into_problem()
+}
+
+/// Removes the node with this id from its map or list, anywhere below `root`. Returns where it was; `None` if there is
+/// no such node.
+fn remove_node(root: &mut YamlNode, id: usize) -> Option<Removal> {
+    if let Some(removal) = remove_child(root, id) {
+        return Some(removal);
+    }
+    children_mut(root)
+        .into_iter()
+        .find_map(|child| remove_node(child, id))
+}
+
+/// Removes the node with this id if it is directly in the list or map `parent`.
+fn remove_child(parent: &mut YamlNode, id: usize) -> Option<Removal> {
+    let key = match &mut parent.value {
+        YamlValue::Scalar(_) => return None,
         YamlValue::List(items) => {
-            if let Some(index) = items.iter().position(|item| item.id == id) {
-                items.remove(index);
-                return Some(Removal {
-                    parent_id,
-                    key: None,
-                });
-            }
-            items.iter_mut().find_map(|item| remove_node(item, id))
+            let index = items.iter().position(|item| item.id == id)?;
+            items.remove(index);
+            None
         }
         YamlValue::Map(entries) => {
-            if let Some(index) = entries.iter().position(|entry| entry.node.id == id) {
-                let removed = entries.remove(index);
-                return Some(Removal {
-                    parent_id,
-                    key: Some(removed.key),
-                });
-            }
-            entries
-                .iter_mut()
-                .find_map(|entry| remove_node(&mut entry.node, id))
+            let index = entries.iter().position(|entry| entry.node.id == id)?;
+            Some(entries.remove(index).key)
         }
+    };
+    Some(Removal {
+        parent_id: parent.id,
+        key,
+    })
+}
+
+fn children_mut(parent: &mut YamlNode) -> Vec<&mut YamlNode> {
+    match &mut parent.value {
+        YamlValue::Scalar(_) => Vec::new(),
+        YamlValue::List(items) => items.iter_mut().collect(),
+        YamlValue::Map(entries) => entries.iter_mut().map(|entry| &mut entry.node).collect(),
     }
 }

@@ -177,18 +177,27 @@ impl de::Error for DecodeError {
 /// common mistake nor a typo, the advice lists the known keys.
 fn advise_on_unknown_key(key: &str, known: &[&'static str]) -> String {
     if matches!(key, "args" | "dir") {
-        format!("`{key}` belongs to `cmd`")
-    } else if key == "import" {
-        "import tasks in the file's own list, not in a group".into()
-    } else if key.contains("{{") {
-        "a key cannot be a template, only a value can".into()
-    } else if let Some(meant) = closest_name(key, known.iter().copied()) {
-        format!("did you mean `{meant}`?")
-    } else if let Some((_, parents)) = PARENT_KEYS.iter().find(|(child, _)| *child == key) {
-        format!("`{key}` is a key of {parents}: indent it below that")
-    } else {
-        format!("valid keys: {}", known.join(", "))
+        return format!("`{key}` belongs to `cmd`");
     }
+    if key == "import" {
+        return "import tasks in the file's own list, not in a group".into();
+    }
+    if key.contains("{{") {
+        return "a key cannot be a template, only a value can".into();
+    }
+    if let Some(meant) = closest_name(key, known.iter().copied()) {
+        return format!("did you mean `{meant}`?");
+    }
+    if let Some(parents) = usual_parents_of(key) {
+        return format!("`{key}` is a key of {parents}: indent it below that");
+    }
+    format!("valid keys: {}", known.join(", "))
+}
+
+/// The keys below which this key usually stands, in words: `join or scale` for `order`.
+fn usual_parents_of(key: &str) -> Option<&'static str> {
+    let (_, parents) = PARENT_KEYS.into_iter().find(|(child, _)| *child == key)?;
+    Some(parents)
 }
 
 /// Translates serde's terms for what it expects.

@@ -25,18 +25,23 @@ impl<'a> NodeDeserializer<'a> {
     /// Returns this node as a scalar. Fails if it is null, a list, a map, or a template that could not be evaluated.
     /// `expected` describes the wanted type for the error message.
     fn read_scalar(self, expected: &dyn Expected) -> Result<&'a YamlScalar, DecodeError> {
-        let error = match &self.node.value {
-            YamlValue::Scalar(scalar) if scalar.is_null() => {
-                DecodeError::invalid_type(Unexpected::Unit, expected)
-            }
-            YamlValue::Scalar(scalar) if scalar.style == ScalarStyle::FailedTemplate => {
-                DecodeError::already_reported()
-            }
-            YamlValue::Scalar(scalar) => return Ok(scalar),
-            YamlValue::List(_) => DecodeError::invalid_type(Unexpected::Seq, expected),
-            YamlValue::Map(_) => DecodeError::invalid_type(Unexpected::Map, expected),
+        let scalar = match &self.node.value {
+            YamlValue::Scalar(scalar) => scalar,
+            YamlValue::List(_) => return Err(self.wrong_type(Unexpected::Seq, expected)),
+            YamlValue::Map(_) => return Err(self.wrong_type(Unexpected::Map, expected)),
         };
-        Err(error.at_node(self.node))
+
+        if scalar.is_null() {
+            return Err(self.wrong_type(Unexpected::Unit, expected));
+        }
+        if scalar.style == ScalarStyle::FailedTemplate {
+            return Err(DecodeError::already_reported().at_node(self.node));
+        }
+        Ok(scalar)
+    }
+
+    fn wrong_type(self, found: Unexpected<'_>, expected: &dyn Expected) -> DecodeError {
+        DecodeError::invalid_type(found, expected).at_node(self.node)
     }
 
     /// Reads a whole number without a sign or quotes that fits into `T`. `expected` describes such a number for the error message.
@@ -49,33 +54,26 @@ impl<'a> NodeDeserializer<'a> {
 
         // `parse` alone would accept a `+`
         let has_only_digits = text.bytes().all(|byte| byte.is_ascii_digit());
-        match text.parse() {
-            Ok(number) if has_only_digits => Ok(number),
-            _ => {
-                Err(DecodeError::invalid_type(Unexpected::Str(text), &expected).at_node(self.node))
-            }
+        if has_only_digits && let Ok(number) = text.parse() {
+            return Ok(number);
         }
+        Err(self.wrong_type(Unexpected::Str(text), &expected))
     }
 
     /// Reads `true` or `false` without quotes. YAML 1.1's other words, such as `yes`, are refused.
     fn read_bool(self) -> Result<bool, DecodeError> {
         let YamlScalar { text, style } = self.read_scalar(&"true or false")?;
-        let is_quoted = *style == ScalarStyle::Quoted;
-        if !is_quoted && let Some(value) = parse_bool(text) {
-            return Ok(value);
+        if *style == ScalarStyle::Quoted {
+            return Err(self.not_a_bool(text).with_help("remove the quotes"));
         }
+        parse_bool(text).ok_or_else(|| self.not_a_bool(text))
+    }
 
-        let mut error = DecodeError::new(format!("expected true or false, found {text:?}"));
-        if is_quoted {
-            error = error.with_help("remove the quotes");
-        }
-        Err(error.at_node(self.node))
+    fn not_a_bool(self, text: &str) -> DecodeError {
+        DecodeError::new(format!("expected true or false, found {text:?}")).at_node(self.node)
     }
 
     /// Makes the error for a value that should be a map with these `fields`, but is something else (`found`).
-    ///
-    /// Some maps also need one of several alternative keys, such as `command` or `script`. Their struct has a field with the
-    /// special name [`ONE_OF`] for that. The error's help then lists the alternatives.
     fn not_a_map<'de>(
         self,
         found: Unexpected<'_>,
@@ -89,16 +87,28 @@ impl<'a> NodeDeserializer<'a> {
         };
         let error = DecodeError::invalid_type(found, &expected.as_str());
 
-        // serde does not reveal the alternatives. But if the visitor is given an empty map, its error lists them.
-        let empty_map = MapEntries::new(self.node, &[]).into_reader(fields);
-        match visitor.visit_map(empty_map) {
-            Err(missing) if missing.missing_key == Some(ONE_OF) => error.with_help(missing.message),
-            _ => error,
+        match self.describe_alternative_keys(fields, visitor) {
+            Some(help) => error.with_help(help),
+            None => error,
         }
     }
 
+    /// For a struct that needs one of several keys, returns a text such as "one of these keys is required: command,
+    /// script".
+    ///
+    /// serde does not reveal these keys, so they are taken from the error for an empty map.
+    fn describe_alternative_keys<'de>(
+        self,
+        fields: &'static [&'static str],
+        visitor: impl Visitor<'de>,
+    ) -> Option<String> {
+        let empty_map = MapEntries::new(self.node, &[]).into_reader(fields);
+        let error = visitor.visit_map(empty_map).err()?;
+        (error.missing_key == Some(ONE_OF)).then_some(error.message)
+    }
+
     /// Gives the error in `result`, if any, the position of this node. An error that already has a position keeps it.
-    fn locate<T>(self, result: Result<T, DecodeError>) -> Result<T, DecodeError> {
+    fn locate_error<T>(self, result: Result<T, DecodeError>) -> Result<T, DecodeError> {
         result.map_err(|error| error.at_node(self.node))
     }
 }
@@ -118,7 +128,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
                 visitor.visit_map(MapEntries::new(self.node, entries).into_plain_reader())
             }
         };
-        self.locate(result)
+        self.locate_error(result)
     }
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
@@ -127,22 +137,22 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
 
     fn deserialize_u8<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         let number = self.read_number("a whole number from 0 to 255")?;
-        self.locate(visitor.visit_u8(number))
+        self.locate_error(visitor.visit_u8(number))
     }
 
     fn deserialize_u16<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         let number = self.read_number("a whole number up to 65535")?;
-        self.locate(visitor.visit_u16(number))
+        self.locate_error(visitor.visit_u16(number))
     }
 
     fn deserialize_u32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         let number = self.read_number("a whole number, 0 or more")?;
-        self.locate(visitor.visit_u32(number))
+        self.locate_error(visitor.visit_u32(number))
     }
 
     fn deserialize_u64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         let number = self.read_number("a whole number, 0 or more")?;
-        self.locate(visitor.visit_u64(number))
+        self.locate_error(visitor.visit_u64(number))
     }
 
     /// A key that is in the file always counts as `Some`. If it has no value, the inner type reports that.
@@ -170,7 +180,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
             }
             YamlValue::List(_) => Err(self.not_a_map(Unexpected::Seq, fields, visitor)),
         };
-        self.locate(result)
+        self.locate_error(result)
     }
 
     /// Reads an enum from a single word, which names a variant without data, or from a map whose one key names the variant.
@@ -186,7 +196,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
             let word = self.read_scalar(&"a word")?;
             visitor.visit_enum(StrDeserializer::<DecodeError>::new(&word.text))
         };
-        self.locate(result)
+        self.locate_error(result)
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
@@ -266,40 +276,52 @@ impl<'a> MapEntries<'a> {
         MapReader::new(items)
     }
 
-    /// Finds the one entry of a map whose key names a variant of an enum, as `script` does in `{nodes: all, script: …}`.
-    ///
-    /// The entries that belong to other fields of the surrounding struct (`sibling_keys`, here `nodes`) are already taken out. So
-    /// it is an error if no entry is left, if several are, or if a key is not among the `variants`.
+    /// Finds the one entry whose key names a variant of an enum, as `script` does in `{nodes: all, script: …}`.
     fn find_variant_entry(
         &self,
         variants: &'static [&'static str],
     ) -> Result<&'a MapEntry, DecodeError> {
-        let mut candidates = self.entries.clone();
-        // The step `cmd` is an exception: its options `args` and `dir` stand next to its key, and not below it.
-        if candidates.iter().any(|entry| entry.key == "cmd") {
-            candidates.retain(|entry| entry.key != "args" && entry.key != "dir");
+        let candidates = self.entries_without_cmd_options();
+        for entry in &candidates {
+            self.check_names_variant(entry, variants)?;
         }
 
-        if let Some(unknown) = candidates
-            .iter()
-            .find(|entry| !variants.contains(&entry.key.as_str()))
-        {
-            let mut valid_keys = keys_of_fields(self.sibling_keys);
-            valid_keys.extend(variants);
-            return Err(DecodeError::for_unknown_key(&unknown.key, &valid_keys).at_key(unknown));
+        match candidates.as_slice() {
+            [entry] => Ok(entry),
+            [] => {
+                let message = format!("one of these keys is required: {}", variants.join(", "));
+                Err(DecodeError::for_missing_key(ONE_OF, message).at_node(self.map))
+            }
+            [first, second, ..] => {
+                let message = format!("`{}` and `{}` cannot be combined", first.key, second.key);
+                Err(DecodeError::new(message)
+                    .with_help("keep one of them, and make another task for the other")
+                    .at_key(second))
+            }
         }
+    }
 
-        let Some(&first) = candidates.first() else {
-            let message = format!("one of these keys is required: {}", variants.join(", "));
-            return Err(DecodeError::for_missing_key(ONE_OF, message).at_node(self.map));
-        };
-        if let Some(second) = candidates.get(1) {
-            let message = format!("`{}` and `{}` cannot be combined", first.key, second.key);
-            return Err(DecodeError::new(message)
-                .with_help("keep one of them, and make another task for the other")
-                .at_key(second));
+    /// The options `args` and `dir` of the step `cmd` stand next to its key, and not below it. They name no variant.
+    fn entries_without_cmd_options(&self) -> Vec<&'a MapEntry> {
+        let mut entries = self.entries.clone();
+        let has_cmd = entries.iter().any(|entry| entry.key == "cmd");
+        if has_cmd {
+            entries.retain(|entry| entry.key != "args" && entry.key != "dir");
         }
-        Ok(first)
+        entries
+    }
+
+    fn check_names_variant(
+        &self,
+        entry: &MapEntry,
+        variants: &[&'static str],
+    ) -> Result<(), DecodeError> {
+        if variants.contains(&entry.key.as_str()) {
+            return Ok(());
+        }
+        let mut valid_keys = keys_of_fields(self.sibling_keys);
+        valid_keys.extend(variants);
+        Err(DecodeError::for_unknown_key(&entry.key, &valid_keys).at_key(entry))
     }
 }
 

@@ -33,6 +33,12 @@ struct DistinctProblem<'a> {
     repetitions: Vec<Position>,
 }
 
+impl DistinctProblem<'_> {
+    fn has_same_text(&self, problem: &Problem) -> bool {
+        self.first.message == problem.message && self.first.help == problem.help
+    }
+}
+
 impl Problems {
     /// Collects errors for display: sorts them by position, removes duplicates, and keeps at most [`MAX_PROBLEMS`].
     ///
@@ -64,9 +70,7 @@ impl Problems {
     fn group_repetitions(&self) -> Vec<DistinctProblem<'_>> {
         let mut groups: Vec<DistinctProblem<'_>> = Vec::new();
         for problem in &self.list {
-            let existing = groups.iter_mut().find(|group| {
-                group.first.message == problem.message && group.first.help == problem.help
-            });
+            let existing = groups.iter_mut().find(|group| group.has_same_text(problem));
             match existing {
                 Some(group) => group.repetitions.extend(problem.position),
                 None => groups.push(DistinctProblem {
@@ -134,7 +138,8 @@ fn annotate<'a>(level: Level<'a>, problem: &'a Problem, sources: &'a Sources) ->
 impl From<Problem> for Problems {
     /// For an error without a position.
     fn from(problem: Problem) -> Self {
-        Self::new(Sources::default(), vec![problem], false)
+        let has_skipped_checks = false;
+        Self::new(Sources::default(), vec![problem], has_skipped_checks)
     }
 }
 

@@ -17,6 +17,38 @@ struct EmbeddedLine {
     length: usize,
 }
 
+impl EmbeddedLine {
+    /// Converts an offset in the embedded text. An offset after this line becomes the line's end.
+    fn offset_in_file(&self, offset_in_value: usize) -> usize {
+        let offset_in_line = offset_in_value - self.start_in_value;
+        self.start_in_file + offset_in_line.min(self.length)
+    }
+}
+
+/// A line without the whitespace around it.
+struct TrimmedLine<'a> {
+    /// The offset of `content` in the whole text.
+    start: usize,
+    content: &'a str,
+}
+
+fn non_blank_lines(text: &str) -> Vec<TrimmedLine<'_>> {
+    let mut lines = Vec::new();
+    let mut line_start = 0;
+    for line in text.split_inclusive('\n') {
+        let content = line.trim();
+        if !content.is_empty() {
+            let indentation = line.len() - line.trim_start().len();
+            lines.push(TrimmedLine {
+                start: line_start + indentation,
+                content,
+            });
+        }
+        line_start += line.len();
+    }
+    lines
+}
+
 impl Embedding {
     /// Locates each line of the text `value` in `file_text`, starting at `value_position`.
     ///
@@ -24,27 +56,19 @@ impl Embedding {
     /// Blank lines are skipped, and the search ends at the first line that the file does not contain literally.
     pub(super) fn find(value: &str, value_position: Position, file_text: &str) -> Self {
         let mut lines = Vec::new();
-        let mut next_in_value = 0;
-        let mut next_in_file = value_position.start;
+        let mut search_from = value_position.start;
 
-        for line in value.split_inclusive('\n') {
-            let indentation = line.len() - line.trim_start().len();
-            let start_in_value = next_in_value + indentation;
-            next_in_value += line.len();
-            let content = line.trim();
-            if content.is_empty() {
-                continue;
-            }
-
-            let Some(distance) = file_text[next_in_file..].find(content) else {
+        for TrimmedLine { start, content } in non_blank_lines(value) {
+            let Some(distance) = file_text[search_from..].find(content) else {
                 break;
             };
+            let start_in_file = search_from + distance;
             lines.push(EmbeddedLine {
-                start_in_value,
-                start_in_file: next_in_file + distance,
+                start_in_value: start,
+                start_in_file,
                 length: content.len(),
             });
-            next_in_file += distance + content.len();
+            search_from = start_in_file + content.len();
         }
         Self {
             value_position,
@@ -55,21 +79,22 @@ impl Embedding {
     /// Converts a position in the embedded text into a position in the file. The result does not extend beyond the line
     /// in which it starts. If no line was located at or before `inner`, the position of the whole value is returned.
     pub(super) fn translate(&self, inner: Position) -> Position {
-        // Find the last line that starts at or before the position.
-        let begun_lines = self
-            .lines
-            .partition_point(|line| line.start_in_value <= inner.start);
-        let Some(line) = self.lines[..begun_lines].last() else {
+        let Some(line) = self.last_line_up_to(inner.start) else {
             return self.value_position;
         };
-
-        let start = inner.start - line.start_in_value;
-        let end = inner.end - line.start_in_value;
         Position {
             file: self.value_position.file,
-            start: line.start_in_file + start.min(line.length),
-            end: line.start_in_file + end.min(line.length),
+            start: line.offset_in_file(inner.start),
+            end: line.offset_in_file(inner.end),
         }
+    }
+
+    /// The last line that starts at or before this offset in the embedded text.
+    fn last_line_up_to(&self, offset: usize) -> Option<&EmbeddedLine> {
+        let line_count = self
+            .lines
+            .partition_point(|line| line.start_in_value <= offset);
+        self.lines[..line_count].last()
     }
 
     /// Converts all positions in a tree that was parsed from the embedded text into positions in the file.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use granit_parser::{Event, Parser, ScanError, Span};
+use granit_parser::{Event, Parser, ScanError, Span, Tag};
 
 use super::syntax_advice::explain_syntax_error;
 use super::tree::TreeSize;
@@ -94,20 +94,8 @@ impl KeyInterpreter<'_> {
         }
 
         match self.dialect {
-            Dialect::Yaml12 if entry.key == "<<" => {
-                let problem = Problem::at(entry.key_position, "merge keys are not supported");
-                Err(problem
-                    .with_help("write the keys out, or let an alias stand for a whole value"))
-            }
-            Dialect::Yaml12 => Ok(()),
-            Dialect::Yaml11 => {
-                let Some(key) = yaml11_key(&entry.key) else {
-                    let problem = Problem::at(entry.key_position, "this cannot be a key");
-                    return Err(problem.with_help("put it into quotes if it is a name"));
-                };
-                entry.key = key;
-                Ok(())
-            }
+            Dialect::Yaml12 => refuse_merge_key(entry),
+            Dialect::Yaml11 => rewrite_as_yaml11_key(entry),
         }
     }
 
@@ -128,6 +116,25 @@ impl KeyInterpreter<'_> {
     }
 }
 
+fn refuse_merge_key(entry: &MapEntry) -> Result<(), Problem> {
+    if entry.key == "<<" {
+        let problem = Problem::at(entry.key_position, "merge keys are not supported");
+        return Err(
+            problem.with_help("write the keys out, or let an alias stand for a whole value")
+        );
+    }
+    Ok(())
+}
+
+fn rewrite_as_yaml11_key(entry: &mut MapEntry) -> Result<(), Problem> {
+    let Some(key) = yaml11_key(&entry.key) else {
+        let problem = Problem::at(entry.key_position, "this cannot be a key");
+        return Err(problem.with_help("put it into quotes if it is a name"));
+    };
+    entry.key = key;
+    Ok(())
+}
+
 /// Parses the first YAML document of a text into a tree with positions. `file` is the index of the text among all files of the workflow.
 /// The nodes get ids above `first_node_id`, and their size is added to `total_size`, which is limited for all files together.
 ///
@@ -141,17 +148,17 @@ pub(super) fn parse_document(
 ) -> Result<Document, Problem> {
     let mut builder = TreeBuilder::new(file, text, first_node_id, total_size);
 
-    let mut has_first_document_begun = false;
+    let mut document_count = 0;
     for parsed in Parser::new_from_str(text) {
         let (event, span) = parsed.map_err(|error| syntax_problem(&error, file, text))?;
         let position = builder.position_of(&span);
 
         if let Event::DocumentStart(..) = event {
-            if has_first_document_begun {
-                builder.report_second_document(position);
-                break;
-            }
-            has_first_document_begun = true;
+            document_count += 1;
+        }
+        if document_count > 1 {
+            builder.report_second_document(position);
+            break;
         }
         builder.add_event(event, position)?;
     }
@@ -182,8 +189,12 @@ pub(super) fn parse_all_documents(
         builder.add_event(event, position)?;
     }
 
-    documents.retain(|root| !root.as_scalar().is_some_and(YamlScalar::is_null));
+    documents.retain(|root| !is_empty_document(root));
     Ok(documents)
+}
+
+fn is_empty_document(root: &YamlNode) -> bool {
+    root.as_scalar().is_some_and(YamlScalar::is_null)
 }
 
 fn syntax_problem(error: &ScanError, file: usize, text: &str) -> Problem {
@@ -266,21 +277,12 @@ impl<'a> TreeBuilder<'a> {
     fn add_event(&mut self, event: Event<'_>, position: Position) -> Result<(), Problem> {
         match event {
             Event::Scalar(text, style, anchor, tag) => {
-                // No tag is supported, but `!!str` still has its effect: it makes the value a text, as quotes do.
-                let has_str_tag = tag.as_ref().is_some_and(|tag| tag.suffix() == "str");
-                if tag.is_some() {
-                    self.report_tag(position, has_str_tag);
+                if let Some(tag) = &tag {
+                    self.report_tag(tag, position);
                 }
-                let is_plain = style == granit_parser::ScalarStyle::Plain && !has_str_tag;
-                let style = if is_plain {
-                    ScalarStyle::Plain
-                } else {
-                    ScalarStyle::Quoted
-                };
-
                 let scalar = YamlScalar {
                     text: text.into_owned(),
-                    style,
+                    style: scalar_style(style, tag.as_deref()),
                 };
                 let node = self.new_node(position, YamlValue::Scalar(scalar))?;
                 self.attach(node, anchor)
@@ -292,20 +294,17 @@ impl<'a> TreeBuilder<'a> {
             Event::MappingStart(_, anchor, _) => {
                 self.open_collection(position, YamlValue::Map(Vec::new()), anchor)
             }
-            Event::SequenceEnd | Event::MappingEnd => match self.open_collections.pop() {
-                Some(collection) => self.attach(collection.node, collection.anchor),
-                None => Err(Problem::at(position, "an end without a beginning")),
-            },
+            Event::SequenceEnd | Event::MappingEnd => self.close_collection(position),
             // The other events, such as the start of a document, add nothing to the tree.
             _ => Ok(()),
         }
     }
 
     /// Reports a YAML tag, which workflows do not support. `!!str` is only an error in YAML 1.2, because kinder's files (YAML 1.1) may have it.
-    fn report_tag(&mut self, position: Position, is_str_tag: bool) {
+    fn report_tag(&mut self, tag: &Tag, position: Position) {
         let problem = Problem::at(position, "tags are not supported")
             .with_help("remove the !tag: the type of a value follows from its key");
-        if is_str_tag {
+        if is_str_tag(tag) {
             self.yaml12_problems.push(problem);
         } else {
             self.problems.push(problem);
@@ -356,6 +355,13 @@ impl<'a> TreeBuilder<'a> {
             pending_key: None,
         });
         Ok(())
+    }
+
+    fn close_collection(&mut self, position: Position) -> Result<(), Problem> {
+        let Some(collection) = self.open_collections.pop() else {
+            return Err(Problem::at(position, "an end without a beginning"));
+        };
+        self.attach(collection.node, collection.anchor)
     }
 
     /// Makes a node with the next id, and counts it for the limit on the size of all files.
@@ -426,6 +432,19 @@ impl OpenCollection {
         }
         Ok(())
     }
+}
+
+/// Converts the parser's style of a scalar. The tag `!!str` makes the scalar a text, as quotes do.
+fn scalar_style(parsed_style: granit_parser::ScalarStyle, tag: Option<&Tag>) -> ScalarStyle {
+    if parsed_style != granit_parser::ScalarStyle::Plain || tag.is_some_and(is_str_tag) {
+        ScalarStyle::Quoted
+    } else {
+        ScalarStyle::Plain
+    }
+}
+
+fn is_str_tag(tag: &Tag) -> bool {
+    tag.suffix() == "str"
 }
 
 /// Returns the error for a key that is a list or a map. YAML reads a template without quotes, `{{ … }}`, as such a key,

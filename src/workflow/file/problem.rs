@@ -46,6 +46,13 @@ impl Problem {
     }
 }
 
+/// Lets `?` pass a single error on from a function that can fail with several.
+impl From<Problem> for Vec<Problem> {
+    fn from(problem: Problem) -> Self {
+        vec![problem]
+    }
+}
+
 /// The name in `known` that a mistyped `word` was probably meant to be; `None` if none is similar enough. Case is ignored.
 pub(crate) fn closest_name<'a>(
     word: &str,

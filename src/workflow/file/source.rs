@@ -1,5 +1,6 @@
 //! Reads files, and keeps the text of each.
 
+use std::fs::Metadata;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -120,17 +121,21 @@ impl Sources {
 
         match self.read_tree(&path, dialect, problems) {
             Ok(root) => Some((path, root)),
-            Err(mut problem) => {
-                // If no line of the imported file is to blame, the error points at the task that imports it.
-                let is_about_whole_file =
-                    self.has_exceeded_total_limit || problem.position.is_none();
-                if is_about_whole_file {
-                    problem.position = Some(position);
-                }
-                problems.push(problem);
+            Err(problem) => {
+                problems.push(self.locate_import_problem(problem, position));
                 None
             }
         }
+    }
+
+    /// If no line of an imported file is to blame for its error, makes the error point at the task that imports the
+    /// file.
+    fn locate_import_problem(&self, mut problem: Problem, import_position: Position) -> Problem {
+        let is_about_whole_file = self.has_exceeded_total_limit || problem.position.is_none();
+        if is_about_whole_file {
+            problem.position = Some(import_position);
+        }
+        problem
     }
 
     /// Adds a text to the sources as the file `path`, and parses it.
@@ -148,20 +153,28 @@ impl Sources {
             return Err(not_a_workflow(path, "it is empty"));
         }
 
-        // The ids of YAML nodes must be unique across files, so each file reserves a range. It cannot have more values than bytes.
-        let first_node_id = self.next_node_id;
-        self.next_node_id += text.len() + 1;
-
-        // The limits on the size are for all files together. The text counts, and the parser adds what aliases repeat.
-        self.total_size.bytes += text.len();
-        let result = EXPANDED_SIZE_LIMIT
-            .check(self.total_size.bytes, Position::start_of_file(file))
-            .and_then(|()| parse_document(file, text, first_node_id, &mut self.total_size));
+        let result = self.count_and_parse(file, text);
         if self.total_size.is_above_limits() {
-            // No further files are imported from now on.
             self.has_exceeded_total_limit = true;
         }
         result
+    }
+
+    /// Parses the text of the file with the index `file`, and adds its size to the total of all files.
+    fn count_and_parse(&mut self, file: usize, text: &str) -> Result<Document, Problem> {
+        let first_node_id = self.reserve_node_ids(text);
+
+        self.total_size.bytes += text.len();
+        EXPANDED_SIZE_LIMIT.check(self.total_size.bytes, Position::start_of_file(file))?;
+        parse_document(file, text, first_node_id, &mut self.total_size)
+    }
+
+    /// Reserves a range of ids for the nodes of a text, so that ids are unique across files, and returns its start. A
+    /// text cannot have more values than bytes.
+    fn reserve_node_ids(&mut self, text: &str) -> usize {
+        let first_node_id = self.next_node_id;
+        self.next_node_id += text.len() + 1;
+        first_node_id
     }
 
     /// Adds the text of another program's file to the sources, and parses each of its documents.
@@ -271,24 +284,35 @@ fn check_import_circle(
 
 /// The text of the workflow file or pipe at `path`. If there is no such file, it is the built-in example with that name.
 pub(crate) fn read_workflow(path: &Path) -> Result<String, Problem> {
-    if !input::is_pipe(path) {
-        match std::fs::metadata(path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                return find_example(path)
-                    .map_err(|advice| cannot_read(path, &error).with_help(advice.to_string()));
-            }
-            Ok(metadata) if metadata.is_dir() => {
-                return Err(not_a_workflow(path, "it is a folder"));
-            }
-            Ok(metadata) if !metadata.is_file() => {
-                return Err(not_a_workflow(path, "it is not a regular file"));
-            }
-            // any other error comes again when the file is read
-            _ => {}
-        }
+    if input::is_pipe(path) {
+        return read_text(path);
     }
 
-    input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).map_err(|error| match error.kind() {
+    match std::fs::metadata(path) {
+        Ok(metadata) => {
+            check_is_regular_file(path, &metadata)?;
+            read_text(path)
+        }
+        Err(error) if error.kind() == ErrorKind::NotFound => find_example(path)
+            .map_err(|advice| cannot_read(path, &error).with_help(advice.to_string())),
+        // Any other error comes again when the file is read.
+        Err(_) => read_text(path),
+    }
+}
+
+fn check_is_regular_file(path: &Path, metadata: &Metadata) -> Result<(), Problem> {
+    if metadata.is_dir() {
+        return Err(not_a_workflow(path, "it is a folder"));
+    }
+    if !metadata.is_file() {
+        return Err(not_a_workflow(path, "it is not a regular file"));
+    }
+    Ok(())
+}
+
+fn read_text(path: &Path) -> Result<String, Problem> {
+    let result = input::read_to_string(path, FILE_SIZE_LIMIT.max as u64);
+    result.map_err(|error| match error.kind() {
         ErrorKind::FileTooLarge => not_a_workflow(path, &FILE_SIZE_LIMIT.exceeded_message()),
         ErrorKind::InvalidData => not_a_workflow(path, &error.to_string()),
         _ => cannot_read(path, &error),

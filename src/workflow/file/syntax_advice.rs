@@ -31,63 +31,82 @@ pub(super) fn explain_syntax_error(message: &str, position: Position, text: &str
 fn advise_on_syntax_error(message: &str, text: &str, offset: usize) -> Option<&'static str> {
     let from_error = &text[offset..];
 
-    let help = if text.trim_start().starts_with("```") || from_error.starts_with("```") {
-        "remove the lines with ```: they belong to the Markdown that this was copied from"
-    } else if message.contains("tab") {
-        "YAML is indented with spaces, never with tabs"
-    } else if from_error.starts_with(['@', '`']) {
-        "a word that begins with this sign needs quotes, as in \"@cp*\""
-    } else if message.contains("block scalar") && line_at(text, offset).contains(['>', '|']) {
-        "a text that begins with `>` or `|` needs quotes, as in \">=1.33\"; without them, the text begins in the next line"
-    } else if message.contains("unknown anchor") {
-        "in YAML, *NAME is an alias for a value marked with &NAME earlier; if this is a text, put it into quotes"
-    } else if message.contains("mapping values are not allowed") {
-        "a text that contains `: ` needs quotes; otherwise this line is indented too far, or the line above is incomplete"
-    } else if message.contains("did not find expected") {
-        "a text that contains `: `, `, ` or a bracket needs quotes here; otherwise a bracket is not closed, or the indentation is wrong"
-    } else {
-        return None;
-    };
-    Some(help)
+    if text.trim_start().starts_with("```") || from_error.starts_with("```") {
+        return Some(
+            "remove the lines with ```: they belong to the Markdown that this was copied from",
+        );
+    }
+    if message.contains("tab") {
+        return Some("YAML is indented with spaces, never with tabs");
+    }
+    if from_error.starts_with(['@', '`']) {
+        return Some("a word that begins with this sign needs quotes, as in \"@cp*\"");
+    }
+    if message.contains("block scalar") && line_at(text, offset).contains(['>', '|']) {
+        return Some(
+            "a text that begins with `>` or `|` needs quotes, as in \">=1.33\"; without them, the text begins in the next line",
+        );
+    }
+    advise_on_parser_message(message)
+}
+
+/// Advice for the mistakes that the parser's message alone reveals.
+fn advise_on_parser_message(message: &str) -> Option<&'static str> {
+    if message.contains("unknown anchor") {
+        return Some(
+            "in YAML, *NAME is an alias for a value marked with &NAME earlier; if this is a text, put it into quotes",
+        );
+    }
+    if message.contains("mapping values are not allowed") {
+        return Some(
+            "a text that contains `: ` needs quotes; otherwise this line is indented too far, or the line above is incomplete",
+        );
+    }
+    if message.contains("did not find expected") {
+        return Some(
+            "a text that contains `: `, `, ` or a bracket needs quotes here; otherwise a bracket is not closed, or the indentation is wrong",
+        );
+    }
+    None
 }
 
 /// Reports the first character that only looks like a space, such as a no-break space, in a place where YAML needs a real one.
 /// `file` is the index of the file whose `text` this is.
 pub(super) fn find_unicode_space(file: usize, text: &str) -> Option<Problem> {
-    let mut line_end = 0;
+    let mut line_start = 0;
     for line in text.split_inclusive('\n') {
-        line_end += line.len();
-        for suffix in suffixes_where_spaces_matter(line) {
-            let suffix_start = line_end - suffix.len();
-            if let Some(problem) = check_leading_unicode_space(suffix, file, suffix_start) {
+        for offset in offsets_where_spaces_matter(line) {
+            if let Some(problem) = unicode_space_at(file, text, line_start + offset) {
                 return Some(problem);
             }
         }
+        line_start += line.len();
     }
     None
 }
 
-/// Finds the places in a line at which YAML needs a real space, and returns the rest of the line from each of them.
-///
-/// One place is the end of the indentation, including the `-` of a list. If a key follows, the other is right after its colon. For
-/// `  - name: x`, the result is `["name: x", " x"]`.
-fn suffixes_where_spaces_matter(line: &str) -> Vec<&str> {
+/// The offsets in a line at which YAML needs a real space: the end of the indentation, which includes the `-` of a
+/// list, and right after the colon of a key. For `- name: x`, they are 2 and 7.
+fn offsets_where_spaces_matter(line: &str) -> Vec<usize> {
     let after_indentation = line.trim_start_matches([' ', '-']);
-    let after_key = after_indentation
-        .trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    let mut offsets = vec![line.len() - after_indentation.len()];
 
-    match after_key.strip_prefix(':') {
-        Some(after_colon) => vec![after_indentation, after_colon],
-        None => vec![after_indentation],
+    let after_key = after_indentation.trim_start_matches(is_key_character);
+    if let Some(after_colon) = after_key.strip_prefix(':') {
+        offsets.push(line.len() - after_colon.len());
     }
+    offsets
 }
 
-/// Returns a problem if `text` begins with a character that only looks like a space. `start` is the offset of `text` in
-/// its file.
-fn check_leading_unicode_space(text: &str, file: usize, start: usize) -> Option<Problem> {
+fn is_key_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "-_.".contains(character)
+}
+
+/// Returns a problem if the character at the offset `start` of a file's `text` only looks like a space.
+fn unicode_space_at(file: usize, text: &str, start: usize) -> Option<Problem> {
     let (character, name) = UNICODE_SPACES
         .into_iter()
-        .find(|(character, _)| text.starts_with(*character))?;
+        .find(|(character, _)| text[start..].starts_with(*character))?;
 
     let position = Position {
         file,

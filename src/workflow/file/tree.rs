@@ -48,19 +48,23 @@ impl YamlScalar {
             return serde_json::Value::Null;
         }
 
-        if self.style != ScalarStyle::Quoted {
-            if let Some(boolean) = parse_bool(&self.text) {
-                return boolean.into();
-            }
-            // `010` and `1.30` stay strings, since they would be written differently as numbers
-            if let Ok(number) = self.text.parse::<u64>()
-                && number.to_string() == self.text
-            {
-                return number.into();
-            }
+        if self.style == ScalarStyle::Quoted {
+            return self.text.clone().into();
+        }
+        if let Some(boolean) = parse_bool(&self.text) {
+            return boolean.into();
+        }
+        if let Some(number) = parse_number_without_loss(&self.text) {
+            return number.into();
         }
         self.text.clone().into()
     }
+}
+
+/// Reads a whole number only if it is written the same way again: `10`, but not `010` or `+10`.
+fn parse_number_without_loss(text: &str) -> Option<u64> {
+    let number: u64 = text.parse().ok()?;
+    (number.to_string() == text).then_some(number)
 }
 
 /// A boolean of YAML 1.2.
@@ -165,13 +169,18 @@ impl YamlNode {
     pub(crate) fn to_json(&self, omitted_keys: &[&str]) -> serde_json::Value {
         match &self.value {
             YamlValue::Scalar(scalar) => scalar.to_json(),
-            YamlValue::List(items) => items.iter().map(|item| item.to_json(&[])).collect(),
+            YamlValue::List(items) => items.iter().map(Self::to_complete_json).collect(),
             YamlValue::Map(entries) => entries
                 .iter()
                 .filter(|entry| !omitted_keys.contains(&entry.key.as_str()))
-                .map(|entry| (entry.key.clone(), entry.node.to_json(&[])))
+                .map(|entry| (entry.key.clone(), entry.node.to_complete_json()))
                 .collect(),
         }
+    }
+
+    fn to_complete_json(&self) -> serde_json::Value {
+        let no_omitted_keys = &[];
+        self.to_json(no_omitted_keys)
     }
 
     /// The position of the value at a path or, if it does not exist, of its closest existing parent.
@@ -197,28 +206,24 @@ impl YamlNode {
 
     /// Measures this node and everything below it: the number of values, including keys, and the bytes of their texts.
     pub(crate) fn size(&self) -> TreeSize {
-        let mut total = TreeSize {
-            values: 1,
-            bytes: 0,
-        };
         match &self.value {
-            YamlValue::Scalar(scalar) => total.bytes = scalar.text.len(),
+            YamlValue::Scalar(scalar) => TreeSize::of_text(&scalar.text),
             YamlValue::List(items) => {
+                let mut total = TreeSize::EMPTY_COLLECTION;
                 for item in items {
                     total.add(item.size());
                 }
+                total
             }
             YamlValue::Map(entries) => {
+                let mut total = TreeSize::EMPTY_COLLECTION;
                 for entry in entries {
-                    total.add(TreeSize {
-                        values: 1,
-                        bytes: entry.key.len(),
-                    });
+                    total.add(TreeSize::of_text(&entry.key));
                     total.add(entry.node.size());
                 }
+                total
             }
         }
-        total
     }
 
     fn entry(&self, key: &str) -> Option<&MapEntry> {
@@ -241,6 +246,18 @@ pub(crate) struct TreeSize {
 }
 
 impl TreeSize {
+    const EMPTY_COLLECTION: Self = Self {
+        values: 1,
+        bytes: 0,
+    };
+
+    fn of_text(text: &str) -> Self {
+        Self {
+            values: 1,
+            bytes: text.len(),
+        }
+    }
+
     pub(super) fn add(&mut self, other: Self) {
         self.values += other.values;
         self.bytes += other.bytes;

@@ -29,33 +29,37 @@ pub(crate) fn classify_plain_scalar(text: &str) -> PlainScalar {
 }
 
 fn has_underscores_only_between_digits(text: &str) -> bool {
-    text.match_indices('_').all(|(index, _)| {
-        text[..index].ends_with(|c: char| c.is_ascii_digit())
-            && text[index + 1..].starts_with(|c: char| c.is_ascii_digit())
-    })
+    for (index, _) in text.match_indices('_') {
+        let follows_digit = text[..index].ends_with(|c: char| c.is_ascii_digit());
+        let precedes_digit = text[index + 1..].starts_with(|c: char| c.is_ascii_digit());
+        if !follows_digit || !precedes_digit {
+            return false;
+        }
+    }
+    true
 }
 
 /// Reads a number as Go's YAML library does, or returns `None` if that library takes it for a text. Underscores are ignored, as in
 /// `1_000`. An integer that is too large for 64 bits becomes a float.
 fn parse_number(text: &str) -> Option<PlainScalar> {
     let without_underscores = text.replace('_', "");
-
-    let begins_with_digit_or_sign =
-        text.starts_with(|c: char| c.is_ascii_digit() || c == '+' || c == '-');
-    if begins_with_digit_or_sign {
-        if let Some(integer) = parse_integer(&without_underscores)
-            && fits_64_bits(integer, &without_underscores)
-        {
-            return Some(PlainScalar::Int(integer));
+    match text.chars().next()? {
+        '0'..='9' | '+' | '-' => parse_integer_or_float(&without_underscores),
+        // For a number such as `.5`, the library is stricter about underscores.
+        '.' if has_underscores_only_between_digits(text) => {
+            parse_float(&without_underscores).map(PlainScalar::Float)
         }
-        return parse_float(&without_underscores).map(PlainScalar::Float);
+        _ => None,
     }
+}
 
-    // for a number such as `.5`, the library is stricter about underscores
-    if text.starts_with('.') && has_underscores_only_between_digits(text) {
-        return parse_float(&without_underscores).map(PlainScalar::Float);
+fn parse_integer_or_float(text: &str) -> Option<PlainScalar> {
+    if let Some(integer) = parse_integer(text)
+        && fits_64_bits(integer, text)
+    {
+        return Some(PlainScalar::Int(integer));
     }
-    None
+    parse_float(text).map(PlainScalar::Float)
 }
 
 /// Returns whether Go can read `integer`, which is written as `text`, as an `int64` or a `uint64`. Go does not accept a
@@ -65,35 +69,35 @@ fn fits_64_bits(integer: i128, text: &str) -> bool {
     fits_unsigned || i64::try_from(integer).is_ok()
 }
 
-/// Reads an integer as Go does: with an optional sign, and the prefix `0x` for hexadecimal, `0b` for binary, and `0o` or `0` for octal.
+/// Reads an integer with an optional sign as Go does, such as `-12` or `0xFF`.
 fn parse_integer(text: &str) -> Option<i128> {
-    let unsigned = text
-        .strip_prefix(['-', '+'])
-        .unwrap_or(text)
-        .to_ascii_lowercase();
-    let (radix, digits) = if let Some(digits) = unsigned.strip_prefix("0x") {
-        (16, digits)
-    } else if let Some(digits) = unsigned.strip_prefix("0o") {
-        (8, digits)
-    } else if let Some(digits) = unsigned.strip_prefix("0b") {
-        (2, digits)
-    } else if unsigned.starts_with('0') {
-        (8, unsigned.as_str())
+    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let magnitude = parse_unsigned(&unsigned.to_ascii_lowercase())?;
+    if text.starts_with('-') {
+        Some(-magnitude)
     } else {
-        (10, unsigned.as_str())
-    };
+        Some(magnitude)
+    }
+}
 
-    // `from_str_radix` would accept a second sign, as in `0x-1`
+/// Reads a number with the prefix `0x` as hexadecimal, with `0b` as binary, with `0o` or `0` as octal, and others as
+/// decimal.
+fn parse_unsigned(text: &str) -> Option<i128> {
+    for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] {
+        if let Some(digits) = text.strip_prefix(prefix) {
+            return parse_digits(digits, radix);
+        }
+    }
+    let radix = if text.starts_with('0') { 8 } else { 10 };
+    parse_digits(text, radix)
+}
+
+fn parse_digits(digits: &str, radix: u32) -> Option<i128> {
+    // `from_str_radix` alone would accept a sign, as in `0x-1`.
     if !digits.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
         return None;
     }
-
-    let magnitude = i128::from_str_radix(digits, radix).ok()?;
-    Some(if text.starts_with('-') {
-        -magnitude
-    } else {
-        magnitude
-    })
+    i128::from_str_radix(digits, radix).ok()
 }
 
 /// Parses a finite float. Returns `None` for a number that is too large, and for Rust's `inf` and `nan`, because YAML
@@ -124,26 +128,29 @@ pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
         PlainScalar::Int(value) if value > i128::from(i64::MAX) => None,
         PlainScalar::Null => None,
         PlainScalar::Float(value) if value.is_nan() => Some(".nan".into()),
-        // The library rounds to a 32-bit float, which makes very large numbers infinite too.
-        #[expect(clippy::cast_possible_truncation, reason = "as the library does")]
-        PlainScalar::Float(value) if (value as f32).is_infinite() => {
-            Some(if value > 0.0 { ".inf" } else { "-.inf" }.into())
+        PlainScalar::Float(value) if round_to_f32(value) == f32::INFINITY => Some(".inf".into()),
+        PlainScalar::Float(value) if round_to_f32(value) == f32::NEG_INFINITY => {
+            Some("-.inf".into())
         }
         _ => Some(yaml11_text(scalar)),
     }
 }
 
+/// Go's YAML library rounds floats to 32 bits before it formats them, which makes very large numbers infinite.
+#[expect(clippy::cast_possible_truncation, reason = "as the library does")]
+fn round_to_f32(value: f64) -> f32 {
+    value as f32
+}
+
 /// Formats a number as kinder's Go library does: rounded to a 32-bit float, and with the fewest digits that identify
 /// that float.
-#[expect(clippy::cast_possible_truncation, reason = "as the library does")]
 fn format_as_go_float(value: f64) -> String {
-    if value.is_nan() {
-        return "NaN".into();
+    match round_to_f32(value) {
+        f32::INFINITY => "+Inf".into(),
+        f32::NEG_INFINITY => "-Inf".into(),
+        rounded if rounded.is_nan() => "NaN".into(),
+        rounded => choose_notation(&format!("{rounded:e}")),
     }
-    if value.is_infinite() || (value as f32).is_infinite() {
-        return if value > 0.0 { "+Inf" } else { "-Inf" }.into();
-    }
-    choose_notation(&format!("{:e}", value as f32))
 }
 
 /// Rewrites Rust's scientific notation, such as `1.2345e-5`, in Go's format `%g`. Numbers from 1e-4 to below 1e6 are written without

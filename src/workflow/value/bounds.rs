@@ -54,7 +54,8 @@ impl<T: Comparable> Bounds<T> {
         if self.equals.is_some() && has_range {
             return Some("equals cannot be combined with min or max");
         }
-        if let (Some(min), Some(max)) = (self.min, self.max)
+        if let Some(min) = self.min
+            && let Some(max) = self.max
             && min > max
         {
             return Some("min is larger than max");

@@ -13,6 +13,12 @@ const UNIT_HELP: &str = "write it with its unit, as in 500ms, 20s, 5m or 1h30m";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DurationSpec(pub Duration);
 
+impl DurationSpec {
+    pub fn duration(self) -> Duration {
+        self.0
+    }
+}
+
 impl fmt::Display for DurationSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&human_duration(self.0))
@@ -74,10 +80,12 @@ impl FromStr for DurationSpec {
 /// Returns whether the text has a comma that follows a digit and is followed by three digits, as in `1,500`. Such a
 /// comma separates thousands in some languages, and decimals in others.
 fn has_ambiguous_comma(text: &str) -> bool {
-    text.as_bytes().windows("1,500".len()).any(|window| {
-        window[0].is_ascii_digit()
-            && window[1] == b','
-            && window[2..].iter().all(u8::is_ascii_digit)
+    let mut windows = text.as_bytes().windows("1,500".len());
+    windows.any(|window| {
+        matches!(
+            window,
+            [b'0'..=b'9', b',', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9']
+        )
     })
 }
 

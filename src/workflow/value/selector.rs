@@ -103,6 +103,10 @@ fn number_after(text: &str, prefixes: &[&str]) -> Option<u8> {
     digits.parse().ok().filter(|number| *number > 0)
 }
 
+fn looks_like_container_name(text: &str) -> bool {
+    NODE_NAME_INFIXES.iter().any(|infix| text.contains(infix))
+}
+
 /// A text that selects no nodes in any of the known forms.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}\nhelp: {}", self.message(), self.help())]
@@ -131,10 +135,13 @@ impl FromStr for SelectorTerm {
     /// Reads a keyword such as `workers`, a numbered node such as `cp2`, or the name of a node's container. kinder's forms are accepted
     /// too: `@all`, `@cp*`, `@cp1`, `@cpN` (all but the first), `@w*`, `@w1`.
     fn from_str(text: &str) -> Result<Self, SelectorError> {
-        if let Some(term) = Self::from_keyword(text).or_else(|| Self::from_numbered_node(text)) {
+        if let Some(term) = Self::from_keyword(text) {
             return Ok(term);
         }
-        if NODE_NAME_INFIXES.iter().any(|infix| text.contains(infix)) {
+        if let Some(term) = Self::from_numbered_node(text) {
+            return Ok(term);
+        }
+        if looks_like_container_name(text) {
             return Ok(Self::Name(text.to_owned()));
         }
 

@@ -9,6 +9,12 @@ use super::{Comparable, as_text};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Size(pub u64);
 
+impl Size {
+    pub fn bytes(self) -> u64 {
+        self.0
+    }
+}
+
 /// Prefixes with powers of two, the larger ones first.
 const BINARY_PREFIXES: [(&str, u64); 4] = [
     ("Ti", 1 << 40),
@@ -53,17 +59,19 @@ pub enum SizeError {
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // the largest unit that is not larger than the size
-        let (prefix, factor) = BINARY_PREFIXES
+        let bytes = self.bytes();
+        let largest_unit = BINARY_PREFIXES
             .into_iter()
-            .find(|(_, factor)| self.0 >= *factor)
-            .unwrap_or(("", 1));
-        if self.0.is_multiple_of(factor) {
-            return write!(f, "{}{prefix}B", self.0 / factor);
+            .find(|(_, factor)| bytes >= *factor);
+        let Some((prefix, factor)) = largest_unit else {
+            return write!(f, "{bytes}B");
+        };
+        if bytes.is_multiple_of(factor) {
+            return write!(f, "{}{prefix}B", bytes / factor);
         }
 
-        // one decimal place without floating-point numbers
-        let tenths = u128::from(self.0) * 10 / u128::from(factor);
+        // This gives one decimal place, rounded down.
+        let tenths = u128::from(bytes) * 10 / u128::from(factor);
         write!(f, "{}.{}{prefix}B", tenths / 10, tenths % 10)
     }
 }
@@ -78,10 +86,8 @@ impl FromStr for Size {
             return Err(SizeError::Comma(original));
         }
 
-        let trimmed = text.trim().trim_start_matches('+');
-        let unit = trimmed.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-        let number = &trimmed[..trimmed.len() - unit.len()];
-        let Some((numerator, denominator)) = parse_decimal(number) else {
+        let (number, unit) = split_number_and_unit(text);
+        let Some(amount) = Fraction::parse_decimal(number) else {
             return Err(SizeError::Number(original));
         };
         if unit.is_empty() {
@@ -91,26 +97,45 @@ impl FromStr for Size {
             return Err(SizeError::Unit(original));
         };
 
-        if let Some(product) = numerator.checked_mul(factor.into())
-            && let Ok(bytes) = u64::try_from(product.div_ceil(denominator))
-        {
-            Ok(Self(bytes))
-        } else {
-            Err(SizeError::TooLarge(original))
+        match amount.multiply_rounding_up(factor) {
+            Some(bytes) => Ok(Self(bytes)),
+            None => Err(SizeError::TooLarge(original)),
         }
     }
 }
 
-/// Reads a decimal number exactly, as numerator and denominator: `1.25` gives `(125, 100)`.
-fn parse_decimal(number: &str) -> Option<(u128, u128)> {
-    let (integer, places) = number.split_once('.').unwrap_or((number, ""));
-    if places.len() > MAX_DECIMAL_PLACES {
-        return None;
+/// Splits `+1.5Gi` into `1.5` and `Gi`.
+fn split_number_and_unit(text: &str) -> (&str, &str) {
+    let trimmed = text.trim().trim_start_matches('+');
+    let unit_start = trimmed.find(|c: char| !c.is_ascii_digit() && c != '.');
+    trimmed.split_at(unit_start.unwrap_or(trimmed.len()))
+}
+
+struct Fraction {
+    numerator: u128,
+    denominator: u128,
+}
+
+impl Fraction {
+    /// Reads a decimal number exactly: `1.25` gives 125/100.
+    fn parse_decimal(number: &str) -> Option<Self> {
+        let (integer, places) = number.split_once('.').unwrap_or((number, ""));
+        if places.len() > MAX_DECIMAL_PLACES {
+            return None;
+        }
+
+        let place_count = u32::try_from(places.len()).ok()?;
+        Some(Self {
+            numerator: format!("{integer}{places}").parse().ok()?,
+            denominator: 10_u128.pow(place_count),
+        })
     }
 
-    let numerator = format!("{integer}{places}").parse().ok()?;
-    let denominator = 10_u128.pow(u32::try_from(places.len()).ok()?);
-    Some((numerator, denominator))
+    /// Returns `None` if the result does not fit into 64 bits.
+    fn multiply_rounding_up(&self, factor: u64) -> Option<u64> {
+        let product = self.numerator.checked_mul(factor.into())?;
+        u64::try_from(product.div_ceil(self.denominator)).ok()
+    }
 }
 
 /// The bytes in a unit such as `B`, `Mi`, `MiB` or `GB`; `None` for an unknown one.

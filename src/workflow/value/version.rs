@@ -70,18 +70,18 @@ impl FromStr for VersionConstraint {
             });
         }
 
-        match VersionReq::parse(&text.replace('v', "")) {
-            Ok(requirement) if has_comma_for_dot(&requirement) => {
-                Err(VersionConstraintError::CommaForDot {
-                    text: text.to_owned(),
-                })
-            }
-            Ok(requirement) => Ok(Self(requirement)),
-            Err(cause) => Err(VersionConstraintError::Malformed {
+        let without_v = text.replace('v', "");
+        let requirement =
+            VersionReq::parse(&without_v).map_err(|cause| VersionConstraintError::Malformed {
                 text: text.to_owned(),
                 cause,
-            }),
+            })?;
+        if has_comma_for_dot(&requirement) {
+            return Err(VersionConstraintError::CommaForDot {
+                text: text.to_owned(),
+            });
         }
+        Ok(Self(requirement))
     }
 }
 
