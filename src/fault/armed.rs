@@ -21,7 +21,7 @@ use crate::cluster::{Cluster, member_list};
 use crate::event::{CheckId, Event, Judgement, Server, Verdict};
 use crate::state::Bus;
 use crate::sys::wait::timeout;
-use crate::workflow::{DurationSpec, Selector};
+use crate::workflow::Selector;
 
 /// For all faults of a task, including the restart of killed nodes.
 const HEAL_TIMEOUT: Duration = Duration::from_mins(4);
@@ -70,6 +70,21 @@ pub struct ArmedFaults {
     step_end: CancellationToken,
     run_end: CancellationToken,
     lasts_until_run_end: bool,
+}
+
+struct PreparedTrigger {
+    trigger: PendingTrigger,
+    /// The proxies that have got a rule for the trigger. Empty unless it is a call.
+    proxies: Vec<Arc<Proxy>>,
+}
+
+impl PreparedTrigger {
+    fn after(delay: Duration) -> Self {
+        Self {
+            trigger: PendingTrigger::Delay(delay),
+            proxies: Vec::new(),
+        }
+    }
 }
 
 /// The result of [`FaultManager::heal_remaining`].
@@ -178,23 +193,30 @@ impl FaultManager {
                 LastingFaults::OwnTask {
                     armed, task_name, ..
                 } => {
-                    let task_index = armed.context.task_index;
-                    for judgement in armed.heal(self).await {
-                        healing.verdicts.push(TaskVerdict {
-                            task_index,
-                            task_name: task_name.clone(),
-                            judgement,
-                        });
-                    }
+                    let verdicts = self.heal_fault_task(armed, &task_name).await;
+                    healing.verdicts.extend(verdicts);
                 }
-                LastingFaults::UntilRunEnd(mut armed) => {
-                    armed.run_end.cancel();
-                    armed.wait_until_healed().await;
-                    healing.leftovers.extend(armed.release_proxies().await);
+                LastingFaults::UntilRunEnd(armed) => {
+                    let leftovers = armed.heal_at_run_end().await;
+                    healing.leftovers.extend(leftovers);
                 }
             }
         }
         healing
+    }
+
+    /// Heals a fault that is a task of its own, and returns its verdicts with that task's index and name.
+    async fn heal_fault_task(&self, armed: ArmedFaults, task_name: &str) -> Vec<TaskVerdict> {
+        let task_index = armed.context.task_index;
+        let judgements = armed.heal(self).await;
+        judgements
+            .into_iter()
+            .map(|judgement| TaskVerdict {
+                task_index,
+                task_name: task_name.to_owned(),
+                judgement,
+            })
+            .collect()
     }
 }
 
@@ -237,19 +259,26 @@ impl ArmedFaults {
         }
 
         if watch_calls {
-            let all_nodes = None;
-            self.start_proxies(Server::Etcd, all_nodes).await?;
-            // Not every kernel can do this, and what is only about etcd must run there too.
-            if let Err(error) = self.start_proxies(Server::ApiServer, all_nodes).await {
-                self.context.events.warn(format!(
-                    "kubeadm's calls to the API server are not recorded: {error}"
-                ));
-                self.context.events.publish(Event::ApiCallsUnwatched {
-                    reason: error.to_string(),
-                });
-            }
+            self.start_all_proxies().await?;
         }
         Ok(lifecycles)
+    }
+
+    /// Starts the proxies that record kubeadm's calls on all nodes. Not every kernel supports the proxy for the API
+    /// server, so a failure to start that proxy is only a warning.
+    async fn start_all_proxies(&mut self) -> Result<(), ArmError> {
+        let nodes = self.context.cluster.nodes.clone();
+        self.start_proxies(Server::Etcd, &nodes).await?;
+
+        if let Err(error) = self.start_proxies(Server::ApiServer, &nodes).await {
+            self.context.events.warn(format!(
+                "kubeadm's calls to the API server are not recorded: {error}"
+            ));
+            self.context.events.publish(Event::ApiCallsUnwatched {
+                reason: error.to_string(),
+            });
+        }
+        Ok(())
     }
 
     /// Sets up the trigger of a fault before the step starts, so that nothing is missed. Returns the fault's life cycle, which waits for that
@@ -261,7 +290,8 @@ impl ArmedFaults {
     ) -> Result<Lifecycle, ArmError> {
         let context = self.context.for_fault(&fault.id);
         let (call_sender, disturbed_calls) = mpsc::unbounded_channel();
-        let (trigger, proxies) = self.prepare_trigger(fault, &context, &call_sender).await?;
+        let PreparedTrigger { trigger, proxies } =
+            self.prepare_trigger(fault, &context, &call_sender).await?;
 
         Ok(Lifecycle {
             fault: fault.clone(),
@@ -275,88 +305,109 @@ impl ArmedFaults {
         })
     }
 
-    /// Sets up what a fault's `on` waits for: a delay, a subscription to events, or a call of kubeadm.
-    ///
-    /// For a call, the proxies get a rule, and report each matching call to `call_sender`. Those proxies are
-    /// returned with the trigger; for other triggers, the list is empty.
+    /// Sets up what a fault's `on` waits for: a delay, an event, or a call of kubeadm. The proxies report each matching
+    /// call to `call_sender`.
     async fn prepare_trigger(
         &mut self,
         fault: &Fault,
         context: &FaultContext,
         call_sender: &mpsc::UnboundedSender<Occurrence>,
-    ) -> Result<(PendingTrigger, Vec<Arc<Proxy>>), ArmError> {
-        // the nodes on which the trigger must occur, and those whose etcd must be called; `None` stands for all nodes
+    ) -> Result<PreparedTrigger, ArmError> {
         let trigger_nodes = select_trigger_nodes(context, fault.on.node.as_ref()).await?;
         let called_nodes = select_trigger_nodes(context, fault.on.endpoint.as_ref()).await?;
 
-        let mut proxies = Vec::new();
-        let trigger = match &fault.on.cause {
-            None => PendingTrigger::Delay(Duration::ZERO),
-            Some(TriggerCause::After(DurationSpec(delay))) => PendingTrigger::Delay(*delay),
-            Some(TriggerCause::Call(call)) => {
+        let Some(cause) = &fault.on.cause else {
+            return Ok(PreparedTrigger::after(Duration::ZERO));
+        };
+        match cause {
+            TriggerCause::After(delay) => Ok(PreparedTrigger::after(delay.duration())),
+            TriggerCause::Call(call) => {
                 let rule = proxy_rule(fault, context, call, &called_nodes.unwrap_or_default());
-                let nodes = trigger_nodes.as_deref();
-                if let Some(since) = &fault.on.since {
-                    self.start_proxies(since.server(), nodes).await?;
-                }
-                proxies = self.start_proxies(call.server(), nodes).await?;
+                let callers = trigger_nodes.unwrap_or_else(|| self.context.cluster.nodes.clone());
+                let proxies = self.start_proxies_for_call(fault, call, &callers).await?;
                 add_rule_to_proxies(&proxies, &rule, call_sender).await?;
-                PendingTrigger::Call
+                Ok(PreparedTrigger {
+                    trigger: PendingTrigger::Call,
+                    proxies,
+                })
             }
-            Some(
-                cause @ (TriggerCause::Event(_) | TriggerCause::Phase(_) | TriggerCause::Line(_)),
-            ) => {
+            TriggerCause::Event(_) | TriggerCause::Phase(_) | TriggerCause::Line(_) => {
                 let names = trigger_nodes.as_deref().map(node_names);
-                PendingTrigger::Event {
+                let trigger = PendingTrigger::Event {
                     queue: self.context.events.subscribe(),
                     counter: EventCounter::new(cause.clone(), names, fault.on.occurrence()),
-                }
+                };
+                Ok(PreparedTrigger {
+                    trigger,
+                    proxies: Vec::new(),
+                })
             }
-        };
-        Ok((trigger, proxies))
+        }
     }
 
-    /// Makes sure that this task has a proxy for `server` on each of `nodes`, or on all nodes for `None`. Returns these proxies.
+    /// Starts and returns the proxies that see `call` on these nodes. If the fault only counts calls `since` another
+    /// call, the proxies that see that other call are started too.
+    async fn start_proxies_for_call(
+        &mut self,
+        fault: &Fault,
+        call: &CallSelector,
+        nodes: &[Arc<Node>],
+    ) -> Result<Vec<Arc<Proxy>>, ArmError> {
+        if let Some(earlier_call) = &fault.on.since {
+            self.start_proxies(earlier_call.server(), nodes).await?;
+        }
+        self.start_proxies(call.server(), nodes).await
+    }
+
+    /// Makes sure that this task has a proxy on each of the `nodes` whose kubeadm may call `server`, and returns these
+    /// proxies.
     async fn start_proxies(
         &mut self,
         server: Server,
-        nodes: Option<&[Arc<Node>]>,
+        nodes: &[Arc<Node>],
     ) -> Result<Vec<Arc<Proxy>>, ArmError> {
-        let cluster = self.context.cluster.clone();
-        let callers: Vec<&Arc<Node>> = nodes
-            .unwrap_or(&cluster.nodes)
-            .iter()
-            .filter(|node| may_call(node.role, server))
-            .collect();
+        let mut callers = nodes.to_vec();
+        callers.retain(|node| may_call(node.role, server));
+        self.start_missing_proxies(server, &callers).await?;
 
-        let starts = callers
+        let proxies = callers
             .iter()
-            .filter(|node| !self.proxies.contains_key(&ProxyId::new(node, server)))
-            .map(|node| {
-                self.all_proxies
-                    .start(node, server, &cluster, &self.context.events)
-            });
-        let results = join_all(starts).await;
+            .filter_map(|node| self.find_proxy(node, server));
+        Ok(proxies.cloned().collect())
+    }
 
-        // The proxies that did start are recorded even if another one failed, so that they are released later.
-        let mut last_error = None;
-        for result in results {
+    /// Starts a proxy for `server` on all `nodes` on which this task has no such proxy yet, at the same time.
+    async fn start_missing_proxies(
+        &mut self,
+        server: Server,
+        nodes: &[Arc<Node>],
+    ) -> Result<(), ArmError> {
+        let SharedContext {
+            cluster, events, ..
+        } = &self.context;
+        let mut starts = Vec::new();
+        for node in nodes {
+            if self.find_proxy(node, server).is_none() {
+                starts.push(self.all_proxies.start(node, server, cluster, events));
+            }
+        }
+
+        // Record each proxy that has started, even if another has failed, so that it is released later.
+        let mut overall_result = Ok(());
+        for result in join_all(starts).await {
             match result {
                 Ok(proxy) => {
                     self.proxies
                         .insert(ProxyId::new(&proxy.node, server), proxy);
                 }
-                Err(error) => last_error = Some(error),
+                Err(error) => overall_result = Err(error.into()),
             }
         }
-        if let Some(error) = last_error {
-            return Err(error.into());
-        }
+        overall_result
+    }
 
-        Ok(callers
-            .iter()
-            .filter_map(|node| self.proxies.get(&ProxyId::new(node, server)).cloned())
-            .collect())
+    fn find_proxy(&self, node: &Node, server: Server) -> Option<&Arc<Proxy>> {
+        self.proxies.get(&ProxyId::new(node, server))
     }
 
     fn control_planes(&self) -> Vec<Arc<Node>> {
@@ -379,10 +430,12 @@ impl ArmedFaults {
     }
 
     async fn wait_for_failure_of(&self, proxy: &Proxy) -> String {
-        match proxy.wait_for_end().await {
-            Err(error) if !self.context.is_stopped_by_fault(&proxy.node.name) => error.to_string(),
-            Ok(()) | Err(_) => std::future::pending().await,
+        if let Err(error) = proxy.wait_for_end().await
+            && !self.context.is_stopped_by_fault(&proxy.node.name)
+        {
+            return error.to_string();
         }
+        std::future::pending().await
     }
 
     /// Tells the faults that their step has ended, so that they heal themselves, and returns their verdicts, sorted by name.
@@ -391,17 +444,19 @@ impl ArmedFaults {
     /// the proxies.
     pub async fn heal(mut self, manager: &FaultManager) -> Vec<Judgement> {
         self.step_end.cancel();
-        let mut judgements = self.collect_verdicts().await;
-        if judgements.len() < self.fault_count {
-            judgements.push(self.judge_missing_verdicts(judgements.len()));
-        }
-        judgements.sort_by_cached_key(|judgement| judgement.name.to_string());
+        let judgements = self.collect_verdicts().await;
 
         if self.lasts_until_run_end {
             manager.keep_until_run_end(self).await;
-            return judgements;
+        } else {
+            self.finish_healing().await;
         }
+        judgements
+    }
 
+    /// Waits until all faults have healed themselves, releases the proxies, and publishes how healthy etcd is
+    /// afterwards.
+    async fn finish_healing(mut self) {
         self.wait_until_healed().await;
         for reason in self.release_proxies().await {
             self.context.events.warn(format!(
@@ -411,11 +466,28 @@ impl ArmedFaults {
         if self.fault_count > 0 {
             self.report_health("after").await;
         }
+    }
+
+    /// Ends faults with `until: run-end`. Returns a message for each proxy that did not stop cleanly.
+    async fn heal_at_run_end(mut self) -> Vec<String> {
+        self.run_end.cancel();
+        self.wait_until_healed().await;
+        self.release_proxies().await
+    }
+
+    /// The verdicts of the faults, sorted by name. If some do not arrive in time, one inconclusive verdict stands for
+    /// those.
+    async fn collect_verdicts(&mut self) -> Vec<Judgement> {
+        let mut judgements = self.receive_verdicts().await;
+        if judgements.len() < self.fault_count {
+            judgements.push(self.judge_missing_verdicts(judgements.len()));
+        }
+        judgements.sort_by_cached_key(|judgement| judgement.name.to_string());
         judgements
     }
 
     /// Receives one verdict from each fault. Returns fewer if [`HEAL_TIMEOUT`] passes or the hard stop fires first.
-    async fn collect_verdicts(&mut self) -> Vec<Judgement> {
+    async fn receive_verdicts(&mut self) -> Vec<Judgement> {
         let mut judgements = Vec::new();
         let receive_all = async {
             while judgements.len() < self.fault_count
@@ -456,12 +528,10 @@ impl ArmedFaults {
     /// unless a fault has stopped its node.
     async fn release_proxies(&mut self) -> Vec<String> {
         let proxies = std::mem::take(&mut self.proxies);
-        let results = join_all(
-            proxies
-                .values()
-                .map(|proxy| self.all_proxies.release(proxy)),
-        )
-        .await;
+        let releases = proxies
+            .values()
+            .map(|proxy| self.all_proxies.release(proxy));
+        let results = join_all(releases).await;
 
         let mut messages = Vec::new();
         for (ProxyId { node, .. }, result) in proxies.keys().zip(results) {
@@ -478,18 +548,7 @@ impl ArmedFaults {
     /// faults. The note begins with the word `before_or_after`.
     async fn report_health(&self, before_or_after: &str) {
         let nodes = self.control_planes();
-        let replies = join_all(
-            nodes
-                .iter()
-                .map(|node| member_list(node, MEMBER_LIST_TIMEOUT)),
-        )
-        .await;
-        let healthy: Vec<&str> = nodes
-            .iter()
-            .zip(replies)
-            .filter(|(_, reply)| reply.is_ok())
-            .map(|(node, _)| node.name.as_str())
-            .collect();
+        let healthy = names_of_nodes_with_quorum(&nodes).await;
 
         let name_list = if healthy.is_empty() {
             String::new()
@@ -501,6 +560,22 @@ impl ArmedFaults {
             healthy.len(), nodes.len()
         ));
     }
+}
+
+/// The nodes whose etcd member returns the member list, which it only does with a quorum.
+async fn names_of_nodes_with_quorum(nodes: &[Arc<Node>]) -> Vec<&str> {
+    let requests = nodes
+        .iter()
+        .map(|node| member_list(node, MEMBER_LIST_TIMEOUT));
+    let replies = join_all(requests).await;
+
+    let mut names = Vec::new();
+    for (node, reply) in nodes.iter().zip(replies) {
+        if reply.is_ok() {
+            names.push(node.name.as_str());
+        }
+    }
+    names
 }
 
 fn may_call(role: Role, server: Server) -> bool {
@@ -536,16 +611,7 @@ fn proxy_rule(
     call: &CallSelector,
     called_nodes: &[Arc<Node>],
 ) -> CallFault {
-    // Some faults disturb the call itself. For any other, the proxy holds that one call until the fault is injected, either before the server
-    // sees the request or after it has answered.
-    let stage = fault.on.at.unwrap_or(CallStage::Request);
-    let hold_one_call = CallDisturbance {
-        action: CallAction::Hold { stage },
-        times: 1,
-    };
-    let own_disturbance = fault.action.implementation().call_disturbance();
-    let disturbance = own_disturbance.unwrap_or(hold_one_call);
-
+    let disturbance = disturbance_of_trigger_call(fault);
     CallFault {
         key: context.key(),
         id: fault.id.clone(),
@@ -558,6 +624,20 @@ fn proxy_rule(
         nth: fault.on.occurrence(),
         times: disturbance.times,
         action: disturbance.action,
+    }
+}
+
+/// What the proxy does with the call that triggers a fault. Unless the fault itself disturbs calls, the proxy holds the
+/// call until the fault is injected.
+fn disturbance_of_trigger_call(fault: &Fault) -> CallDisturbance {
+    if let Some(disturbance) = fault.call_disturbance() {
+        return disturbance;
+    }
+
+    let stage = fault.on.at.unwrap_or(CallStage::Request);
+    CallDisturbance {
+        action: CallAction::Hold { stage },
+        times: 1,
     }
 }
 

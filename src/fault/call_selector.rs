@@ -142,26 +142,37 @@ pub enum ParseCallError {
 impl FromStr for CallSelector {
     type Err = ParseCallError;
 
+    /// Parses a method of etcd, such as `MemberAdd`, or a request to the API server, such as
+    /// `get configmaps/kubeadm-config`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
-        if let Some(request) = ApiRequest::split(text) {
-            if text.split_whitespace().count() > 2 {
-                return Err(ParseCallError::MoreThanResourceAndName);
-            }
-            check_request(&request)?;
-            return Ok(Self::Api(request));
-        }
+        let Some(request) = ApiRequest::split(text) else {
+            return Ok(Self::Etcd(parse_etcd_method(text)?));
+        };
 
-        let mut methods = EtcdMethod::ALL.iter();
-        match methods.find(|method| method.as_str().eq_ignore_ascii_case(text)) {
-            Some(method) if method.as_str() == text => Ok(Self::Etcd(*method)),
-            Some(method) => Err(ParseCallError::MisspelledMethod {
+        let word_count = text.split_whitespace().count();
+        if word_count > 2 {
+            return Err(ParseCallError::MoreThanResourceAndName);
+        }
+        check_request(&request)?;
+        Ok(Self::Api(request))
+    }
+}
+
+fn parse_etcd_method(text: &str) -> Result<EtcdMethod, ParseCallError> {
+    for method in EtcdMethod::ALL {
+        let name = method.as_str();
+        if name == text {
+            return Ok(*method);
+        }
+        if name.eq_ignore_ascii_case(text) {
+            return Err(ParseCallError::MisspelledMethod {
                 written: text.to_owned(),
-                similar: method.as_str(),
-            }),
-            None => Err(ParseCallError::UnknownCall(text.to_owned())),
+                similar: name,
+            });
         }
     }
+    Err(ParseCallError::UnknownCall(text.to_owned()))
 }
 
 fn check_request(request: &ApiRequest) -> Result<(), ParseCallError> {
@@ -174,14 +185,23 @@ fn check_request(request: &ApiRequest) -> Result<(), ParseCallError> {
     }
 
     check_resource(&request.resource)?;
-    match &request.name {
-        Some(_) if matches!(verb, "list" | "deletecollection") => {
-            Err(ParseCallError::NameOfCollection(verb.to_owned()))
-        }
-        Some(name) if has_namespace(name) => Err(ParseCallError::MoreThanResourceAndName),
-        Some(name) if !is_name_or_prefix(name) => Err(ParseCallError::InvalidName(name.clone())),
-        _ => Ok(()),
+    if let Some(name) = &request.name {
+        check_object_name(verb, name)?;
     }
+    Ok(())
+}
+
+fn check_object_name(verb: &str, name: &str) -> Result<(), ParseCallError> {
+    if matches!(verb, "list" | "deletecollection") {
+        return Err(ParseCallError::NameOfCollection(verb.to_owned()));
+    }
+    if has_namespace(name) {
+        return Err(ParseCallError::MoreThanResourceAndName);
+    }
+    if !is_name_or_prefix(name) {
+        return Err(ParseCallError::InvalidName(name.to_owned()));
+    }
+    Ok(())
 }
 
 fn check_url(verb: &str, url: &str) -> Result<(), ParseCallError> {
@@ -194,36 +214,45 @@ fn check_url(verb: &str, url: &str) -> Result<(), ParseCallError> {
     Ok(())
 }
 
+/// Accepts the common resources, and any other that looks like a resource and not like a mistyped common one.
 fn check_resource(resource: &str) -> Result<(), ParseCallError> {
     if COMMON_RESOURCES.contains(&resource) {
         return Ok(());
     }
-
-    let lowercase = resource.to_lowercase();
-    let closest = COMMON_RESOURCES
-        .into_iter()
-        .map(|common| (strsim::levenshtein(&lowercase, common), common))
-        .min();
-    if let Some((distance, similar)) = closest
-        && distance <= MAX_TYPO_DISTANCE
-    {
+    if let Some(similar) = find_similar_common_resource(resource) {
         let written = resource.to_owned();
         return Err(ParseCallError::Misspelled { written, similar });
     }
-
-    // kubectl's short names, such as `ds`, do not occur in URLs
-    let is_plural_word = resource.len() > 3 && resource.ends_with('s');
-    if is_plural_word && resource.bytes().all(|byte| byte.is_ascii_lowercase()) {
-        Ok(())
-    } else {
-        Err(ParseCallError::InvalidResource(resource.to_owned()))
+    if !is_lowercase_plural(resource) {
+        return Err(ParseCallError::InvalidResource(resource.to_owned()));
     }
+    Ok(())
 }
 
-/// Only a subresource may follow the name of an object.
+/// For example `configmaps` for `ConfigMap`.
+fn find_similar_common_resource(resource: &str) -> Option<&'static str> {
+    let lowercase = resource.to_lowercase();
+    let (distance, closest) = COMMON_RESOURCES
+        .into_iter()
+        .map(|common| (strsim::levenshtein(&lowercase, common), common))
+        .min()?;
+    (distance <= MAX_TYPO_DISTANCE).then_some(closest)
+}
+
+/// Whether the word has the form of a resource in a URL. kubectl's short names, such as `ds`, do not occur there.
+fn is_lowercase_plural(word: &str) -> bool {
+    const MAX_SHORT_NAME_LENGTH: usize = 3;
+    word.len() > MAX_SHORT_NAME_LENGTH
+        && word.ends_with('s')
+        && word.bytes().all(|byte| byte.is_ascii_lowercase())
+}
+
+/// True for `kube-system/kubeadm-config`, but false for `cp2/status`, in which a subresource follows the name.
 fn has_namespace(name: &str) -> bool {
-    name.split_once('/')
-        .is_some_and(|(_, rest)| !SUBRESOURCES.contains(&rest))
+    let Some((_, after_slash)) = name.split_once('/') else {
+        return false;
+    };
+    !SUBRESOURCES.contains(&after_slash)
 }
 
 fn is_name_or_prefix(name: &str) -> bool {

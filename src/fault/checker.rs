@@ -80,12 +80,7 @@ impl FaultChecker<'_> {
     ) {
         let Some(activity) = activity else {
             if !faults.is_empty() {
-                let help = "put it into a task with init, join, reset, upgrade, certs, repair, restart, scale, exec, copy, cmd, wait, group, member or advise";
-                findings.report_with_help(
-                    list_path,
-                    format!("no fault can be injected during `{step_key}`"),
-                    help,
-                );
+                report_step_without_faults(step_key, list_path, findings);
             }
             return;
         };
@@ -94,15 +89,7 @@ impl FaultChecker<'_> {
             let path = list_path.index(index);
             let earlier = &faults[..index];
 
-            if earlier.iter().any(|other| other.id == fault.id) {
-                findings.report(
-                    &path.key("id"),
-                    format!(
-                        "an earlier fault of this task has the id {:?} too",
-                        fault.id
-                    ),
-                );
-            }
+            check_id_is_unique(&fault.id, earlier, &path.key("id"), findings);
             if let Some(reason) = self.reason_never_triggered(&fault.on, step_key, activity) {
                 findings.report(
                     &path.key("on"),
@@ -129,18 +116,16 @@ impl FaultChecker<'_> {
                 "remove `until`",
             );
         }
-        // such a fault needs no trigger, but the other keys of `on` mean nothing without one
-        if fault.on.cause.is_none() && fault.on != Trigger::default() {
+        // Such a fault needs no `on`, but keys such as `nth` mean nothing without something to wait for.
+        let has_trigger_keys = fault.on != Trigger::default();
+        if has_trigger_keys && fault.on.cause.is_none() {
             findings.report(
                 &path.key("on"),
                 "`on` has no call, event, phase, line or after",
             );
         }
 
-        let other_faults = self
-            .active_faults
-            .iter()
-            .filter(|other| other.id != fault.id);
+        let other_faults = self.other_active_faults(fault);
         let no_kubeadm = StepActivity::default();
         self.check_fault(fault, &no_kubeadm, other_faults, path, findings);
     }
@@ -175,103 +160,85 @@ impl FaultChecker<'_> {
         self.check_action(fault, activity, &path.key("do"), findings);
     }
 
+    fn other_active_faults(&self, fault: &Fault) -> impl Iterator<Item = &Fault> {
+        self.active_faults
+            .iter()
+            .filter(|other| other.id != fault.id)
+    }
+
     /// Reports a fault on a process or a disk of a node that an earlier task has turned off.
     fn check_nodes_are_on(&self, fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
-        let targets = fault.action.implementation().targets();
-        let mut needed = targets.iter().filter(|target| target.is_inside_node());
-        let cause = needed.find_map(|target| {
-            let mut others = self
-                .active_faults
-                .iter()
-                .filter(|other| other.id != fault.id);
-            others.find(|other| self.keeps_off(other, &target.nodes))
-        });
-
-        if let Some(other) = cause {
-            findings.report_with_help(
-                path,
-                format!("the fault {:?} has turned this node off", other.id),
-                format!("add a task with `heal: {}` before this one", other.id),
-            );
+        for target in fault.action.implementation().targets() {
+            if target.is_inside_node()
+                && let Some(other) = self.find_fault_keeping_off(&target.nodes, fault)
+            {
+                findings.report_with_help(
+                    path,
+                    format!("the fault {:?} has turned this node off", other.id),
+                    format!("add a task with `heal: {}` before this one", other.id),
+                );
+                return;
+            }
         }
     }
 
-    /// Whether the fault of a task `fault` certainly has one of these nodes off until it is healed.
-    fn keeps_off(&self, fault: &Fault, nodes: &Selector) -> bool {
-        let action = fault.action.implementation();
-        let is_in_effect = fault.on.cause.is_none() && fault.until == Until::StepEnd;
-        let is_selected = |target: &Target| {
-            !self
-                .topology
-                .select(&target.nodes)
-                .nodes
-                .is_disjoint(&self.topology.select(nodes).nodes)
-        };
+    /// An active fault, other than `except`, that keeps one of these nodes turned off.
+    fn find_fault_keeping_off(&self, nodes: &Selector, except: &Fault) -> Option<&Fault> {
+        self.other_active_faults(except)
+            .find(|fault| self.keeps_any_off(fault, nodes))
+    }
 
-        action.turns_nodes_off() && is_in_effect && action.targets().iter().any(is_selected)
+    /// Whether a fault that is a task of its own certainly keeps one of these nodes turned off until a later task heals
+    /// it.
+    fn keeps_any_off(&self, fault: &Fault, nodes: &Selector) -> bool {
+        let action = fault.action.implementation();
+        let starts_at_once = fault.on.cause.is_none();
+        let lasts_until_healed = fault.until == Until::StepEnd;
+        if !(action.turns_nodes_off() && starts_at_once && lasts_until_healed) {
+            return false;
+        }
+
+        let targets = action.targets();
+        targets
+            .iter()
+            .any(|target| self.select_common_node(&target.nodes, nodes))
     }
 
     /// Checks a fault's `on`: its selectors must select nodes, and its keys must fit each other and the fault's action.
     fn check_trigger(&self, fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
         let trigger = &fault.on;
-        for (key, selector) in [("node", &trigger.node), ("endpoint", &trigger.endpoint)] {
-            if let Some(selector) = selector {
-                check_selector(
-                    selector,
-                    self.topology,
-                    EmptySelection::Never,
-                    &path.key(key),
-                    findings,
-                );
-            }
+        if let Some(nodes) = &trigger.node {
+            self.check_selects_nodes(nodes, &path.key("node"), findings);
+        }
+        if let Some(nodes) = &trigger.endpoint {
+            self.check_selects_nodes(nodes, &path.key("endpoint"), findings);
         }
 
-        let is_call = matches!(trigger.cause, Some(TriggerCause::Call(_)));
-        if !is_call && (trigger.endpoint.is_some() || trigger.at.is_some()) {
-            findings.report(path, "`endpoint` and `at` need a `call`");
+        check_keys_for_calls(trigger, path, findings);
+        match &trigger.cause {
+            Some(TriggerCause::Line(text)) => check_line(text, &path.key("line"), findings),
+            Some(TriggerCause::Phase(phase)) => check_phase(phase, &path.key("phase"), findings),
+            Some(TriggerCause::After(_)) => check_keys_with_delay(trigger, path, findings),
+            Some(TriggerCause::Call(_) | TriggerCause::Event(_)) | None => {}
         }
+        if fault.call_disturbance().is_some() {
+            check_trigger_of_disturbance(fault, path, findings);
+        }
+    }
 
-        if !is_call && trigger.since.is_some() {
-            findings.report(&path.key("since"), "`since` needs a `call`");
-        }
-        if trigger.called_server() == Some(Server::ApiServer) && trigger.endpoint.is_some() {
-            findings.report_with_help(
-                &path.key("endpoint"),
-                "`endpoint` selects members of etcd, but this call goes to the API server",
-                "remove it; `node` selects the kubeadm that calls",
-            );
-        }
-        if matches!(&trigger.cause, Some(TriggerCause::Line(text)) if text.trim().is_empty() || text.contains('\n'))
-        {
-            findings.report(
-                &path.key("line"),
-                "`line` takes a part of one line: not empty, and without a line break",
-            );
-        }
-
-        if let Some(TriggerCause::Phase(phase)) = &trigger.cause
-            && let Some(intended) = intended_phase(phase)
-        {
-            findings.report_with_help(
-                &path.key("phase"),
-                format!("kubeadm has no phase {phase:?}"),
-                format!("did you mean {intended:?}?"),
-            );
-        }
-
-        let is_delay = matches!(trigger.cause, Some(TriggerCause::After(_)));
-        if is_delay && (trigger.node.is_some() || trigger.nth.is_some()) {
-            findings.report(path, "`node` and `nth` have no effect with `after`");
-        }
-
-        let disturbs_calls = fault.call_disturbance().is_some();
-        if disturbs_calls && (!is_call || trigger.at.is_some()) {
-            let message = format!(
-                "`{}` is triggered by a `call`, without `at`",
-                fault.action.key()
-            );
-            findings.report_with_help(path, message, "write `on: {call: MemberPromote}`");
-        }
+    fn check_selects_nodes(
+        &self,
+        selector: &Selector,
+        path: &KeyPath,
+        findings: &mut Findings<'_>,
+    ) {
+        check_selector(
+            selector,
+            self.topology,
+            EmptySelection::Never,
+            path,
+            findings,
+        );
     }
 
     /// Checks a fault's `do`: the selected nodes must exist and have what the fault affects. Then the action checks its own keys.
@@ -294,23 +261,7 @@ impl FaultChecker<'_> {
 
         let path = do_path.key(fault.action.key());
         for target in action.targets() {
-            let nodes_path = path.key(target.nodes_key);
-            let selected = check_selector(
-                &target.nodes,
-                self.topology,
-                EmptySelection::Never,
-                &nodes_path,
-                findings,
-            );
-            if selected.worker_count() > 0
-                && let Some(resource) = target.control_plane_resource()
-            {
-                findings.report_with_help(
-                    &nodes_path,
-                    format!("workers have no {resource}"),
-                    "select control planes only",
-                );
-            }
+            self.check_target(&target, &path.key(target.nodes_key), findings);
         }
 
         let context = CheckContext {
@@ -322,6 +273,27 @@ impl FaultChecker<'_> {
         action.check(&context, findings);
     }
 
+    /// Reports a target that selects no node, or selects workers although only control planes have the affected process
+    /// or file.
+    fn check_target(&self, target: &Target, path: &KeyPath, findings: &mut Findings<'_>) {
+        let selected = check_selector(
+            &target.nodes,
+            self.topology,
+            EmptySelection::Never,
+            path,
+            findings,
+        );
+        if selected.worker_count() > 0
+            && let Some(resource) = target.control_plane_resource()
+        {
+            findings.report_with_help(
+                path,
+                format!("workers have no {resource}"),
+                "select control planes only",
+            );
+        }
+    }
+
     /// Explains why a fault's trigger cannot occur during a step. Returns `None` if it may occur. `step_key` names the step, such as `join`,
     /// and `activity` says what kubeadm does in it.
     fn reason_never_triggered(
@@ -330,19 +302,47 @@ impl FaultChecker<'_> {
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
-        match &trigger.cause {
-            None => Some("`on` has no call, event, phase, line or after".into()),
-            Some(TriggerCause::After(_)) => None,
-            Some(TriggerCause::Event(_)) => self.reason_no_member(trigger),
-            Some(TriggerCause::Call(call)) => std::iter::once(call)
-                .chain(&trigger.since)
-                .find_map(|call| self.reason_never_called(call, trigger, step_key, activity)),
-            Some(TriggerCause::Line(_)) if !activity.phases && !activity.lines => Some(format!(
-                "kubeadm's output is not recorded during `{step_key}`"
-            )),
-            Some(TriggerCause::Line(_)) => self.reason_no_kubeadm(trigger, step_key, activity),
-            Some(TriggerCause::Phase(_)) => self.reason_no_phase(trigger, step_key, activity),
+        let Some(cause) = &trigger.cause else {
+            return Some("`on` has no call, event, phase, line or after".into());
+        };
+        match cause {
+            TriggerCause::After(_) => None,
+            TriggerCause::Event(_) => self.reason_no_member(trigger),
+            TriggerCause::Call(call) => self.reason_no_call(call, trigger, step_key, activity),
+            TriggerCause::Line(_) => self.reason_no_line(trigger, step_key, activity),
+            TriggerCause::Phase(_) => self.reason_no_phase(trigger, step_key, activity),
         }
+    }
+
+    /// Explains why kubeadm will not make the trigger's `call`, or the earlier call that its `since` names.
+    fn reason_no_call(
+        &self,
+        call: &CallSelector,
+        trigger: &Trigger,
+        step_key: &str,
+        activity: &StepActivity,
+    ) -> Option<String> {
+        if let Some(reason) = self.reason_never_called(call, trigger, step_key, activity) {
+            return Some(reason);
+        }
+        let earlier_call = trigger.since.as_ref()?;
+        self.reason_never_called(earlier_call, trigger, step_key, activity)
+    }
+
+    /// Explains why no line of kubeadm will be seen on the trigger's nodes during a step. Returns `None` if one may be.
+    fn reason_no_line(
+        &self,
+        trigger: &Trigger,
+        step_key: &str,
+        activity: &StepActivity,
+    ) -> Option<String> {
+        let is_output_recorded = activity.phases || activity.lines;
+        if !is_output_recorded {
+            return Some(format!(
+                "kubeadm's output is not recorded during `{step_key}`"
+            ));
+        }
+        self.reason_no_kubeadm(trigger, step_key, activity)
     }
 
     /// Explains why a trigger that needs an etcd member cannot occur, if it is limited to workers.
@@ -429,15 +429,18 @@ impl FaultChecker<'_> {
 
     /// Is it certain that kubeadm runs on no selected node?
     fn never_runs_kubeadm_on(&self, selector: Option<&Selector>, activity: &StepActivity) -> bool {
-        match (self.known_selection(selector), &activity.kubeadm_on) {
-            (Some(selected), Some(kubeadm_on)) => selected.is_disjoint(kubeadm_on),
-            _ => false,
-        }
+        let Some(kubeadm_on) = &activity.kubeadm_on else {
+            return false;
+        };
+        self.known_selection(selector)
+            .is_some_and(|selected| selected.is_disjoint(kubeadm_on))
     }
 
     fn selects_only_workers(&self, selector: Option<&Selector>) -> bool {
-        self.known_selection(selector)
-            .is_some_and(|nodes| nodes.iter().all(|node| node.role == Role::Worker))
+        let Some(nodes) = self.known_selection(selector) else {
+            return false;
+        };
+        nodes.iter().all(|node| node.role == Role::Worker)
     }
 
     /// The selected nodes; `None` without a selector, or with one like `leader` that depends on the run.
@@ -461,12 +464,10 @@ impl FaultChecker<'_> {
     }
 
     fn wait_for_same_calls(&self, a: &Trigger, b: &Trigger) -> bool {
-        let (Some(TriggerCause::Call(call_a)), Some(TriggerCause::Call(call_b))) =
-            (&a.cause, &b.cause)
-        else {
-            return false;
-        };
-        // Of two different selectors, only the first calls are certain to be counted alike.
+        let Some(call_a) = a.call() else { return false };
+        let Some(call_b) = b.call() else { return false };
+        // The third `get nodes` need not be the third `get nodes/cp2`, so different selectors are only compared without
+        // `nth`.
         let count_alike = call_a == call_b || (a.nth.is_none() && b.nth.is_none());
 
         call_a.overlaps(call_b)
@@ -477,29 +478,30 @@ impl FaultChecker<'_> {
     }
 
     /// Whether both faults affect the same process, file or network link on the same node at the same time.
-    ///
-    /// That is the case if they have the same trigger, or if both effects last until they are healed and neither fault is certain to end
-    /// before the other begins.
     fn affect_same_target(&self, a: &Fault, b: &Fault) -> bool {
-        // `on` is a fault's trigger. One without a cause waits for nothing, so it does not count as a shared trigger.
-        let have_same_trigger = a.on == b.on && a.on.cause.is_some();
-        let are_consecutive = ends_before(a, b) || ends_before(b, a);
+        let mut targets_a = a.action.implementation().targets();
+        let mut targets_b = b.action.implementation().targets();
 
-        for target_a in a.action.implementation().targets() {
-            for target_b in b.action.implementation().targets() {
-                let are_both_lasting = target_a.lasts_until_healed && target_b.lasts_until_healed;
-                let are_simultaneous = have_same_trigger || (are_both_lasting && !are_consecutive);
-                if are_simultaneous && self.targets_overlap(&target_a, &target_b) {
-                    return true;
-                }
+        // Faults that begin at different moments can only meet where both effects last.
+        if !have_same_trigger(a, b) {
+            if ends_before(a, b) || ends_before(b, a) {
+                return false;
             }
+            targets_a.retain(|target| target.lasts_until_healed);
+            targets_b.retain(|target| target.lasts_until_healed);
         }
-        false
+
+        targets_a
+            .iter()
+            .any(|target| self.overlaps_any(target, &targets_b))
     }
 
-    /// Whether two targets are the same process, file or network link on at least one common node.
-    fn targets_overlap(&self, a: &Target, b: &Target) -> bool {
-        a.shares_resource_with(b) && self.selectors_overlap(&a.nodes, &b.nodes)
+    /// Whether one of the `others` is the same process, file or network link as `target`, on at least one common node.
+    fn overlaps_any(&self, target: &Target, others: &[Target]) -> bool {
+        others.iter().any(|other| {
+            target.shares_resource_with(other)
+                && self.selectors_overlap(&target.nodes, &other.nodes)
+        })
     }
 
     /// A missing selector stands for all nodes.
@@ -512,9 +514,35 @@ impl FaultChecker<'_> {
 
     /// Whether two selectors certainly select a common node. A selector such as `leader` is only known to overlap with an equal one.
     fn selectors_overlap(&self, a: &Selector, b: &Selector) -> bool {
-        let selected_a = self.topology.select(a);
-        let selected_b = self.topology.select(b);
-        !selected_a.nodes.is_disjoint(&selected_b.nodes) || (selected_a.depends_on_etcd && a == b)
+        let depends_on_etcd = self.topology.select(a).depends_on_etcd;
+        self.select_common_node(a, b) || (depends_on_etcd && a == b)
+    }
+
+    /// Whether two selectors have a node in common, apart from nodes that are only known once etcd runs.
+    fn select_common_node(&self, a: &Selector, b: &Selector) -> bool {
+        let nodes_a = self.topology.select(a).nodes;
+        let nodes_b = self.topology.select(b).nodes;
+        !nodes_a.is_disjoint(&nodes_b)
+    }
+}
+
+fn report_step_without_faults(step_key: &str, path: &KeyPath, findings: &mut Findings<'_>) {
+    let message = format!("no fault can be injected during `{step_key}`");
+    let help = "put it into a task with init, join, reset, upgrade, certs, repair, restart, scale, exec, copy, cmd, wait, group, member or advise";
+    findings.report_with_help(path, message, help);
+}
+
+fn check_id_is_unique(
+    id: &str,
+    earlier_faults: &[Fault],
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) {
+    if earlier_faults.iter().any(|fault| fault.id == id) {
+        findings.report(
+            path,
+            format!("an earlier fault of this task has the id {id:?} too"),
+        );
     }
 }
 
@@ -524,6 +552,64 @@ fn check_id(id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
             path,
             format!("an id has 1 to {MAX_ID_LENGTH} printable characters"),
         );
+    }
+}
+
+/// Reports the keys `endpoint`, `at` and `since` of a trigger that is not the kind of call that they need.
+fn check_keys_for_calls(trigger: &Trigger, path: &KeyPath, findings: &mut Findings<'_>) {
+    let Some(call) = trigger.call() else {
+        if trigger.endpoint.is_some() || trigger.at.is_some() {
+            findings.report(path, "`endpoint` and `at` need a `call`");
+        }
+        if trigger.since.is_some() {
+            findings.report(&path.key("since"), "`since` needs a `call`");
+        }
+        return;
+    };
+
+    if call.server() == Server::ApiServer && trigger.endpoint.is_some() {
+        findings.report_with_help(
+            &path.key("endpoint"),
+            "`endpoint` selects members of etcd, but this call goes to the API server",
+            "remove it; `node` selects the kubeadm that calls",
+        );
+    }
+}
+
+fn check_line(text: &str, path: &KeyPath, findings: &mut Findings<'_>) {
+    if text.trim().is_empty() || text.contains('\n') {
+        findings.report(
+            path,
+            "`line` takes a part of one line: not empty, and without a line break",
+        );
+    }
+}
+
+fn check_phase(phase: &str, path: &KeyPath, findings: &mut Findings<'_>) {
+    if let Some(intended) = intended_phase(phase) {
+        findings.report_with_help(
+            path,
+            format!("kubeadm has no phase {phase:?}"),
+            format!("did you mean {intended:?}?"),
+        );
+    }
+}
+
+fn check_keys_with_delay(trigger: &Trigger, path: &KeyPath, findings: &mut Findings<'_>) {
+    if trigger.node.is_some() || trigger.nth.is_some() {
+        findings.report(path, "`node` and `nth` have no effect with `after`");
+    }
+}
+
+/// A fault that disturbs calls, such as `dropAnswer`, must be triggered by a call. It cannot also hold that call with
+/// `at`.
+fn check_trigger_of_disturbance(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
+    if fault.on.call().is_none() || fault.on.at.is_some() {
+        let message = format!(
+            "`{}` is triggered by a `call`, without `at`",
+            fault.action.key()
+        );
+        findings.report_with_help(path, message, "write `on: {call: MemberPromote}`");
     }
 }
 
@@ -546,6 +632,11 @@ fn disturbed_occurrences(fault: &Fault) -> Option<Range<u32>> {
     let disturbance = fault.call_disturbance()?;
     let first = fault.on.occurrence();
     Some(first..first.saturating_add(disturbance.times))
+}
+
+/// False for faults that are injected immediately, because they wait for no trigger.
+fn have_same_trigger(a: &Fault, b: &Fault) -> bool {
+    a.on == b.on && a.on.cause.is_some()
 }
 
 /// Whether it is certain that `first` has ended when `second` is triggered. That is only known if both start at a fixed time after the

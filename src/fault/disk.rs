@@ -9,11 +9,8 @@ use crate::cluster::node::Node;
 pub(super) async fn etcd_data_dir(context: &FaultContext) -> Result<String, InjectError> {
     let cluster = &context.shared.cluster;
     let running = cluster.running_and_absent_nodes().await.running;
-    let layout = running
-        .first()
-        .unwrap_or(cluster.first_node())
-        .layout()
-        .await?;
+    let node = running.first().unwrap_or(cluster.first_node());
+    let layout = node.layout().await?;
     Ok(layout.etcd_data_dir().to_owned())
 }
 

@@ -49,29 +49,36 @@ impl EventCounter {
     /// Explains what happened instead of the trigger: too few occurrences, or other phases of kubeadm. Returns `None` if there is nothing to add.
     pub(super) fn explain_missing_trigger(&self) -> Option<String> {
         if !self.count_by_node.is_empty() {
-            let counts: Vec<String> = self
-                .count_by_node
-                .iter()
-                .map(|(node, count)| format!("{count} on {node}"))
-                .collect();
-            return Some(format!(
-                "it waited for occurrence {}, but there were only {}",
-                self.nth,
-                counts.join(", ")
-            ));
+            return Some(self.explain_too_few_occurrences());
         }
-
         match &self.cause {
             TriggerCause::Line(_) => Some("no line of kubeadm contained the text".into()),
-            TriggerCause::Phase(_) if self.entered_phases.is_empty() => {
-                Some("no phase of kubeadm was seen".into())
-            }
-            TriggerCause::Phase(phase) => Some(format!(
-                "there was no phase {phase}, but {}",
-                self.entered_phases.join(", ")
-            )),
-            _ => None,
+            TriggerCause::Phase(phase) => Some(self.explain_missing_phase(phase)),
+            TriggerCause::Call(_) | TriggerCause::Event(_) | TriggerCause::After(_) => None,
         }
+    }
+
+    fn explain_too_few_occurrences(&self) -> String {
+        let counts: Vec<String> = self
+            .count_by_node
+            .iter()
+            .map(|(node, count)| format!("{count} on {node}"))
+            .collect();
+        format!(
+            "it waited for occurrence {}, but there were only {}",
+            self.nth,
+            counts.join(", ")
+        )
+    }
+
+    fn explain_missing_phase(&self, phase: &str) -> String {
+        if self.entered_phases.is_empty() {
+            return "no phase of kubeadm was seen".into();
+        }
+        format!(
+            "there was no phase {phase}, but {}",
+            self.entered_phases.join(", ")
+        )
     }
 
     /// Counts an event if it is of the kind that the fault waits for, and on one of its nodes. Returns the occurrence if it is the `nth` on
@@ -81,17 +88,10 @@ impl EventCounter {
         event: &Event,
         cluster: &ClusterState,
     ) -> Option<Occurrence> {
-        // all phases are remembered, to explain a fault that waits for one that never comes
-        if let Event::KubeadmPhase { phase, .. } = event
-            && !self.entered_phases.contains(phase)
-        {
-            self.entered_phases.push(phase.clone());
-        }
+        self.remember_phase(event);
 
         let MatchingEvent { node, description } = self.match_event(event, cluster)?;
-        if let Some(selected_nodes) = &self.nodes
-            && !selected_nodes.contains(&node)
-        {
+        if !self.counts_on(&node) {
             return None;
         }
 
@@ -106,49 +106,45 @@ impl EventCounter {
         })
     }
 
-    /// If the event is of the kind that the fault waits for, returns its node and a description.
-    ///
-    /// A change of the leader has no event of its own. It is detected after each sample of etcd, which also updates the last known leader.
-    fn match_event(&mut self, event: &Event, cluster: &ClusterState) -> Option<MatchingEvent> {
-        match (&self.cause, event) {
-            (TriggerCause::Event(TriggerEvent::LeaderChanged), Event::EtcdSampled { .. }) => {
-                self.detect_leader_change(cluster)
-            }
-            (TriggerCause::Event(awaited), Event::MemberMilestone { id, milestone, .. }) => {
-                let subject = describe_awaited_milestone(*awaited, *milestone)?;
-                let node = node_of_member(cluster, *id);
-                Some(MatchingEvent {
-                    description: format!("{subject} of {node}"),
-                    node,
-                })
-            }
-            // `Output` has the lines of a kubeadm that `exec` runs.
-            (
-                TriggerCause::Line(text),
-                Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. },
-            ) if line.contains(text) => Some(MatchingEvent {
-                node: node.clone(),
-                description: format!("the line {line:?} on {node}"),
-            }),
-            (TriggerCause::Phase(awaited), Event::KubeadmPhase { node, phase, .. })
-                if phase == awaited =>
-            {
-                Some(MatchingEvent {
-                    node: node.clone(),
-                    description: format!("phase {phase} on {node}"),
-                })
-            }
-            _ => None,
+    /// The phases are listed in the explanation if the awaited phase never comes.
+    fn remember_phase(&mut self, event: &Event) {
+        if let Event::KubeadmPhase { phase, .. } = event
+            && !self.entered_phases.contains(phase)
+        {
+            self.entered_phases.push(phase.clone());
         }
     }
 
-    /// Remembers etcd's current leader, and returns an event if it is another member than at the last call. Returns `None` if it is the same,
-    /// if no leader is known, or if it is the first leader that is observed.
-    fn detect_leader_change(&mut self, cluster: &ClusterState) -> Option<MatchingEvent> {
+    fn counts_on(&self, node: &String) -> bool {
+        self.nodes.as_ref().is_none_or(|nodes| nodes.contains(node))
+    }
+
+    /// If the event is of the kind that the fault waits for, returns its node and a description.
+    fn match_event(&mut self, event: &Event, cluster: &ClusterState) -> Option<MatchingEvent> {
+        match &self.cause {
+            TriggerCause::Event(TriggerEvent::LeaderChanged) => {
+                self.match_leader_change(event, cluster)
+            }
+            TriggerCause::Event(awaited) => match_milestone(*awaited, event, cluster),
+            TriggerCause::Line(text) => match_line(text, event),
+            TriggerCause::Phase(awaited) => match_phase(awaited, event),
+            TriggerCause::Call(_) | TriggerCause::After(_) => None,
+        }
+    }
+
+    /// A change of the leader has no event of its own, so after each sample of etcd this compares the leader with the
+    /// previous one. The first leader that is seen is not a change.
+    fn match_leader_change(
+        &mut self,
+        event: &Event,
+        cluster: &ClusterState,
+    ) -> Option<MatchingEvent> {
+        if !matches!(event, Event::EtcdSampled { .. }) {
+            return None;
+        }
         let leader = latest_leader(cluster)?;
-        let previous_leader = self.last_leader.replace(leader);
-        let has_changed = previous_leader.is_some_and(|previous| previous != leader);
-        if !has_changed {
+        let previous_leader = self.last_leader.replace(leader)?;
+        if previous_leader == leader {
             return None;
         }
 
@@ -157,6 +153,47 @@ impl EventCounter {
             description: format!("{node} leads"),
             node,
         })
+    }
+}
+
+fn match_milestone(
+    awaited: TriggerEvent,
+    event: &Event,
+    cluster: &ClusterState,
+) -> Option<MatchingEvent> {
+    let Event::MemberMilestone { id, milestone, .. } = event else {
+        return None;
+    };
+    let subject = describe_awaited_milestone(awaited, *milestone)?;
+
+    let node = node_of_member(cluster, *id);
+    Some(MatchingEvent {
+        description: format!("{subject} of {node}"),
+        node,
+    })
+}
+
+fn match_line(text: &str, event: &Event) -> Option<MatchingEvent> {
+    // `Output` has the lines of a kubeadm that the step `exec` runs.
+    let (Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. }) = event else {
+        return None;
+    };
+    if !line.contains(text) {
+        return None;
+    }
+    Some(MatchingEvent {
+        node: node.clone(),
+        description: format!("the line {line:?} on {node}"),
+    })
+}
+
+fn match_phase(awaited: &str, event: &Event) -> Option<MatchingEvent> {
+    match event {
+        Event::KubeadmPhase { node, phase, .. } if phase == awaited => Some(MatchingEvent {
+            node: node.clone(),
+            description: format!("phase {phase} on {node}"),
+        }),
+        _ => None,
     }
 }
 

@@ -70,7 +70,8 @@ pub(super) async fn join_results<T, E: Error + Send + Sync + 'static>(
 pub(super) async fn join_proofs(
     futures: impl IntoIterator<Item = impl Future<Output = Option<String>>>,
 ) -> Option<String> {
-    let proofs: Vec<String> = join_all(futures).await.into_iter().flatten().collect();
+    let results = join_all(futures).await;
+    let proofs: Vec<String> = results.into_iter().flatten().collect();
     if proofs.is_empty() {
         None
     } else {

@@ -102,12 +102,7 @@ impl Lifecycle {
             return;
         };
 
-        let is_injected_by_proxies = self
-            .fault
-            .action
-            .implementation()
-            .call_disturbance()
-            .is_some();
+        let is_injected_by_proxies = self.fault.call_disturbance().is_some();
         if is_injected_by_proxies {
             self.follow_disturbed_calls(occurrence).await;
         } else {
@@ -118,7 +113,7 @@ impl Lifecycle {
     /// Ends a fault whose trigger did not occur during its step: removes its rules from the proxies, and sends a failed verdict that says what
     /// happened instead, if that is known.
     async fn fail_as_never_triggered(&self) {
-        self.report(FaultStatus::NeverTriggered);
+        self.report_status(FaultStatus::NeverTriggered);
         let proxy_errors = self.remove_proxy_rules().await.err();
 
         let explanation = match &self.trigger {
@@ -132,21 +127,42 @@ impl Lifecycle {
         self.send_verdict(Verdict::Fail, outcome, proxy_errors.as_ref());
     }
 
-    /// Follows a fault that disturbs kubeadm's calls, from the first such call to the fault's end. The proxies
-    /// inject it themselves, so this only collects their reports, and removes their rules at the end, which heals the fault.
-    ///
-    /// Each disturbed call is a proof that the fault took effect, so the verdict is a pass unless the healing fails. It is sent after the
-    /// healing, or at the end of the step if the fault lasts longer than that.
+    /// Follows a fault that the proxies inject, from the first call that they disturb until the fault ends. Each such
+    /// call proves that the fault took effect. Removing the proxies' rules heals the fault.
     async fn follow_disturbed_calls(&mut self, first_call: Occurrence) {
         self.report_first_disturbed_call(&first_call);
-
-        let mut fault_end = pin!(wait_for_fault_end(
-            self.fault.until,
-            self.step_end.clone(),
-            self.run_end.clone(),
-        ));
         let mut proofs = vec![first_call.description];
-        let mut is_verdict_sent = false;
+
+        let step_end = self.step_end.clone();
+        let time_or_step_end = wait_for_time_or_step_end(self.fault.until, &step_end);
+        self.collect_proofs_until(time_or_step_end, &mut proofs)
+            .await;
+
+        let outlasts_step = self.fault.until == Until::RunEnd && !self.run_end.is_cancelled();
+        if outlasts_step {
+            // The step needs its verdict now, long before the healing.
+            let no_heal_errors = None;
+            self.send_verdict(Verdict::Pass, proofs.join("; "), no_heal_errors);
+
+            let run_end = self.run_end.clone();
+            self.collect_proofs_until(run_end.cancelled(), &mut proofs)
+                .await;
+            let heal_errors = self.remove_proxy_rules().await.err();
+            self.report_healing(heal_errors.as_ref());
+        } else {
+            let heal_errors = self.remove_proxy_rules().await.err();
+            self.report_healing(heal_errors.as_ref());
+            self.send_verdict(Verdict::Pass, proofs.join("; "), heal_errors.as_ref());
+        }
+    }
+
+    /// Publishes each call that the proxies disturb, and adds its description to `proofs`, until `end` completes.
+    async fn collect_proofs_until(
+        &mut self,
+        end: impl Future<Output = ()>,
+        proofs: &mut Vec<String>,
+    ) {
+        let mut end = pin!(end);
         loop {
             tokio::select! {
                 biased;
@@ -154,20 +170,8 @@ impl Lifecycle {
                     self.report_proof(call.calling_node.as_deref(), &call.description);
                     proofs.push(call.description);
                 }
-                () = &mut fault_end => break,
-                // With `until: run-end` the fault outlasts its step, which needs the verdict now. This branch runs only once.
-                () = self.step_end.cancelled(), if !is_verdict_sent => {
-                    let no_heal_errors = None;
-                    self.send_verdict(Verdict::Pass, proofs.join("; "), no_heal_errors);
-                    is_verdict_sent = true;
-                }
+                () = &mut end => return,
             }
-        }
-
-        let heal_errors = self.remove_proxy_rules().await.err();
-        self.report_healing(heal_errors.as_ref());
-        if !is_verdict_sent {
-            self.send_verdict(Verdict::Pass, proofs.join("; "), heal_errors.as_ref());
         }
     }
 
@@ -181,24 +185,20 @@ impl Lifecycle {
             lasts_until_healed: false,
             interrupts: false,
         };
-        self.report_on(calling_node, status);
+        self.report_status_on(calling_node, status);
         self.report_proof(calling_node, &call.description);
     }
 
     /// Injects a triggered fault, looks for proof that it took effect, heals it at its end, and sends its verdict: a pass with a proof,
     /// and inconclusive without one.
     async fn inject_prove_and_heal(&self, trigger: &Occurrence) {
-        // If the trigger is a call, this is the node whose kubeadm has made the call.
         let calling_node = trigger.calling_node.as_deref();
+        let action = self.fault.action.implementation();
+
         let began = Stamp::now();
-        // on success, this is a guard that can prove and undo the fault
-        let injection = self
-            .fault
-            .action
-            .implementation()
-            .inject(&self.context)
-            .await;
-        // A rule in the node's proxy has held that call back, so that the fault comes first. Without the rule, the call continues.
+        let injection = action.inject(&self.context).await;
+        // If a call has triggered the fault, a proxy has held the call until now. Removing the rule lets the call
+        // continue.
         let proxy_errors = self.remove_proxy_rules().await.err();
 
         let guard = match injection {
@@ -268,13 +268,14 @@ impl Lifecycle {
     /// ignored if a fault has stopped the proxy's node.
     async fn remove_proxy_rules(&self) -> Result<(), NodeErrors> {
         let key = self.context.key();
-        let results = join_all(self.proxies.iter().map(|proxy| proxy.remove_rule(&key))).await;
+        let requests = self.proxies.iter().map(|proxy| proxy.remove_rule(&key));
+        let results = join_all(requests).await;
 
         let mut errors = NodeErrors::default();
         for (proxy, result) in self.proxies.iter().zip(results) {
-            if let Err(error) = result
-                && !self.context.shared.is_stopped_by_fault(&proxy.node.name)
-            {
+            let Err(error) = result else { continue };
+            let is_expected = self.context.shared.is_stopped_by_fault(&proxy.node.name);
+            if !is_expected {
                 errors.push(error);
             }
         }
@@ -282,7 +283,7 @@ impl Lifecycle {
     }
 
     pub(super) fn report_armed(&self) {
-        self.report(FaultStatus::Armed);
+        self.report_status(FaultStatus::Armed);
     }
 
     /// Publishes that the fault was injected, with the nodes whose etcd members it takes down, and whether it interrupts a process or the
@@ -297,7 +298,7 @@ impl Lifecycle {
             lasts_until_healed: outage.lasts_until_healed,
             interrupts: targets.iter().any(Target::is_process_or_network),
         };
-        self.report_on(trigger.calling_node.as_deref(), status);
+        self.report_status_on(trigger.calling_node.as_deref(), status);
     }
 
     /// Publishes why the fault could not be injected, and sends its verdict: inconclusive if the fault does not apply to this cluster or
@@ -312,18 +313,18 @@ impl Lifecycle {
 
         if let InjectError::NotApplicable(_) = error {
             let outcome = format!("it does not apply here: {reason}");
-            self.report_on(calling_node, FaultStatus::NotApplicable { reason });
+            self.report_status_on(calling_node, FaultStatus::NotApplicable { reason });
             self.send_verdict(Verdict::Inconclusive, outcome, proxy_errors);
         } else {
             let outcome = format!("it could not be injected: {reason}");
-            self.report_on(calling_node, FaultStatus::Failed { reason });
+            self.report_status_on(calling_node, FaultStatus::Failed { reason });
             self.send_verdict(Verdict::Fail, outcome, proxy_errors);
         }
     }
 
     fn report_proof(&self, calling_node: Option<&str>, proof: &str) {
         let proof = proof.to_owned();
-        self.report_on(calling_node, FaultStatus::Confirmed { proof });
+        self.report_status_on(calling_node, FaultStatus::Confirmed { proof });
     }
 
     fn report_healing(&self, heal_errors: Option<&NodeErrors>) {
@@ -333,16 +334,16 @@ impl Lifecycle {
                 reason: format!("it could not be healed: {errors}"),
             },
         };
-        self.report(status);
+        self.report_status(status);
     }
 
     /// Publishes a new status of the fault that concerns no particular node.
-    fn report(&self, status: FaultStatus) {
-        self.report_on(None, status);
+    fn report_status(&self, status: FaultStatus) {
+        self.report_status_on(None, status);
     }
 
     /// Publishes a new status of the fault. `calling_node` is the node whose kubeadm has triggered it by a call, if any.
-    fn report_on(&self, calling_node: Option<&str>, status: FaultStatus) {
+    fn report_status_on(&self, calling_node: Option<&str>, status: FaultStatus) {
         self.context.shared.events.publish(Event::FaultChanged {
             task_index: self.context.shared.task_index,
             id: self.fault.id.clone(),
@@ -375,17 +376,10 @@ impl Lifecycle {
     }
 }
 
-async fn wait_for_fault_end(until: Until, step_end: CancellationToken, run_end: CancellationToken) {
-    match until {
-        Until::RunEnd => run_end.cancelled().await,
-        Until::StepEnd | Until::After(_) => wait_for_time_or_step_end(until, &step_end).await,
-    }
-}
-
 async fn wait_for_time_or_step_end(until: Until, step_end: &CancellationToken) {
     match until {
-        Until::After(duration) => tokio::select! {
-            () = sleep(duration.0) => {}
+        Until::After(time) => tokio::select! {
+            () = sleep(time.duration()) => {}
             () = step_end.cancelled() => {}
         },
         Until::StepEnd | Until::RunEnd => step_end.cancelled().await,

@@ -83,6 +83,16 @@ pub(super) struct ProcessList {
 }
 
 impl ProcessList {
+    /// Parses lines with a PID and a state, such as `12 S`.
+    fn parse(output: &str) -> Self {
+        let state_by_pid = output
+            .lines()
+            .filter_map(|line| line.split_once(' '))
+            .map(|(pid, state)| (pid.to_owned(), state.to_owned()))
+            .collect();
+        Self { state_by_pid }
+    }
+
     pub(super) fn pids(&self) -> Vec<String> {
         self.state_by_pid.keys().cloned().collect()
     }
@@ -136,14 +146,16 @@ impl SignalledProcesses {
 
     /// Describes the effect of the signal on each node that received it. Returns `None` if any of them does not show it yet.
     async fn describe_effects(&self) -> Option<String> {
-        let effects = join_all(
-            self.by_node
-                .iter()
-                .map(|processes| self.describe_effect_on(processes)),
-        )
-        .await;
-        let effects_on_all_nodes: Vec<String> = effects.into_iter().collect::<Option<_>>()?;
-        Some(effects_on_all_nodes.join("; "))
+        let requests = self
+            .by_node
+            .iter()
+            .map(|processes| self.describe_effect_on(processes));
+
+        let mut effects = Vec::new();
+        for effect in join_all(requests).await {
+            effects.push(effect?);
+        }
+        Some(effects.join("; "))
     }
 
     /// Lists the component's processes on one node again, and describes what the signal has done to those that received it. Returns `None`
@@ -218,17 +230,17 @@ async fn signal_when_running(
     component: Component,
     signal: &str,
 ) -> Result<Vec<NodeProcesses>, NodeErrors> {
-    // nothing restarts kubeadm
+    // Nothing restarts kubeadm, so there is no point in waiting for it.
     let may_be_restarting = component != Component::Kubeadm;
     let wait_options = WaitOptions::without_stop(RESTART_TIMEOUT, POLL_INTERVAL);
 
     let wait_result = wait(component.as_str(), &wait_options, || async {
-        match signal_on_nodes(nodes, component, signal).await {
-            Ok(signalled) if signalled.is_empty() && may_be_restarting => {
-                let no_explanation = String::new();
-                Attempt::NotYet(no_explanation)
-            }
-            signal_result => Attempt::Done(signal_result),
+        let signal_result = signal_on_nodes(nodes, component, signal).await;
+        let found_no_process = signal_result.as_ref().is_ok_and(Vec::is_empty);
+        if found_no_process && may_be_restarting {
+            Attempt::NotYet(String::new())
+        } else {
+            Attempt::Done(signal_result)
         }
     })
     .await;
@@ -283,12 +295,7 @@ async fn list_and_signal(
         .run_script(LIST_AND_SIGNAL, &args, COMMAND_TIMEOUT)
         .await?;
 
-    let state_by_pid = output
-        .lines()
-        .filter_map(|line| line.split_once(' '))
-        .map(|(pid, state)| (pid.to_owned(), state.to_owned()))
-        .collect();
-    Ok(ProcessList { state_by_pid })
+    Ok(ProcessList::parse(&output))
 }
 
 #[cfg(test)]

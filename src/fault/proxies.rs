@@ -112,11 +112,14 @@ impl Proxies {
         let slot_mutex = self.slot(ProxyId::new(&proxy.node, proxy.server));
         let mut slot = slot_mutex.lock().await;
 
-        let shared = match slot.as_mut() {
-            Some(shared) if Arc::ptr_eq(&shared.proxy, proxy) => shared,
-            // this proxy has ended early, and a newer one may have taken its slot
-            _ => return Ok(()),
+        // A proxy that has ended early may have lost its slot to a newer proxy, which may be gone again.
+        let Some(shared) = slot.as_mut() else {
+            return Ok(());
         };
+        if !Arc::ptr_eq(&shared.proxy, proxy) {
+            return Ok(());
+        }
+
         shared.users -= 1;
         if shared.users > 0 {
             return Ok(());
@@ -182,34 +185,38 @@ async fn describe_api_servers(cluster: &Cluster) -> ApiServers {
     let mut ports = vec![options.api_port, options.endpoint_port];
     ports.dedup();
 
-    // Any control plane will do, because the first one may be down or reset.
-    let mut authority = None;
+    let authority = find_cluster_authority(cluster).await;
+    ApiServers { ports, authority }
+}
+
+/// Reads the cluster's CA from the first control plane that has it. Others may be down or reset.
+async fn find_cluster_authority(cluster: &Cluster) -> Option<AuthorityFiles> {
     for node in cluster.control_planes() {
-        authority = read_cluster_authority(node).await;
-        if authority.is_some() {
-            break;
+        if let Some(authority) = read_cluster_authority(node).await {
+            return Some(authority);
         }
     }
-    ApiServers { ports, authority }
+    None
 }
 
 /// Returns `None` if the node has no CA with its key, or does not run.
 async fn read_cluster_authority(node: &Node) -> Option<AuthorityFiles> {
-    if node.container_problem().await.ok()?.is_some() {
+    let is_running = matches!(node.container_problem().await, Ok(None));
+    if !is_running {
         return None;
     }
 
     let layout = node.layout().await.ok()?;
-    let read = async |name: &str| {
-        let path = format!("{}/{name}", layout.pki_dir());
-        let bytes = node.read_file(&path).await.ok()?;
-        String::from_utf8(bytes.into()).ok()
-    };
-
+    let pki_dir = layout.pki_dir();
     Some(AuthorityFiles {
-        cert: read("ca.crt").await?,
-        key: read("ca.key").await?,
+        cert: read_text(node, &format!("{pki_dir}/ca.crt")).await?,
+        key: read_text(node, &format!("{pki_dir}/ca.key")).await?,
     })
+}
+
+async fn read_text(node: &Node, path: &str) -> Option<String> {
+    let bytes = node.read_file(path).await.ok()?;
+    String::from_utf8(bytes.into()).ok()
 }
 
 /// Asks the node's agent to start a proxy, and waits for the first reply, which says that the proxy is ready.
@@ -220,16 +227,14 @@ async fn start_in_agent(
 ) -> Result<Replies, AgentError> {
     let ipv6 = node.address.is_ipv6();
     let mut replies = node.agent().call(Call::Proxy { ipv6, api_servers });
-    let first_reply = timeout(START_OR_STOP_TIMEOUT, replies.next()).await;
-
-    match first_reply {
-        Ok(Ok(_ready)) => Ok(replies),
-        Ok(Err(error)) => Err(error),
-        Err(_elapsed) => Err(AgentError::TimedOut {
+    let Ok(first_reply) = timeout(START_OR_STOP_TIMEOUT, replies.next()).await else {
+        return Err(AgentError::TimedOut {
             node: node.name.clone(),
             limit: START_OR_STOP_TIMEOUT,
-        }),
-    }
+        });
+    };
+    first_reply?;
+    Ok(replies)
 }
 
 impl Proxy {
@@ -318,39 +323,45 @@ impl CallReporter {
         }
     }
 
-    /// Passes on one message of the proxy: a call of kubeadm becomes an event, a disturbed call goes to the fault whose rule matched, and a
-    /// failed connection becomes a note, which is published only once.
+    /// Passes on one message of the proxy.
     fn report(&mut self, message: CallResult) {
         match message {
             CallResult::ProxiedCall { call } => {
                 let node = self.node.clone();
-                self.events.publish(match self.server {
+                let event = match self.server {
                     Server::Etcd => Event::EtcdCallProxied { node, call },
                     Server::ApiServer => Event::ApiCallProxied { node, call },
-                });
+                };
+                self.events.publish(event);
             }
             CallResult::FaultApplied {
                 key, description, ..
-            } => {
-                if let Some(listener) = lock(&self.listeners).get(&key) {
-                    // the fault may have ended in the meantime
-                    let _ = listener.send(Occurrence {
-                        calling_node: Some(self.node.clone()),
-                        description,
-                    });
-                }
-            }
+            } => self.notify_fault(&key, description),
             CallResult::ProxyConnectionFailed { endpoint, reason } => {
-                let note = format!(
+                self.publish_note_once(format!(
                     "{}: kubeadm's connection to {endpoint} ended: {reason}",
                     self.node
-                );
-                if !self.published_notes.contains(&note) {
-                    self.events.note(note.clone());
-                    self.published_notes.push(note);
-                }
+                ));
             }
             _ => {}
+        }
+    }
+
+    /// Tells the fault whose rule has this key that the proxy has disturbed a call.
+    fn notify_fault(&self, rule_key: &str, description: String) {
+        if let Some(listener) = lock(&self.listeners).get(rule_key) {
+            // The fault may have ended in the meantime.
+            let _ = listener.send(Occurrence {
+                calling_node: Some(self.node.clone()),
+                description,
+            });
+        }
+    }
+
+    fn publish_note_once(&mut self, note: String) {
+        if !self.published_notes.contains(&note) {
+            self.events.note(note.clone());
+            self.published_notes.push(note);
         }
     }
 }

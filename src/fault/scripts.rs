@@ -49,7 +49,7 @@ impl Scripts {
         };
 
         for node in nodes {
-            // before the script runs, so that the node is healed even if it fails halfway
+            // Remember the node first, so that it is healed even if the script fails halfway.
             guard.nodes.push(node.clone());
             if let Err(error) = guard.run_script(&node, self.inject).await {
                 return Err(heal_after_failure(&guard, self.classify_error(error)).await);
@@ -121,11 +121,7 @@ impl Guard for ScriptGuard {
 ///
 /// Standard error is ignored, because a pipeline succeeds even if its first command only prints an error.
 pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Option<String> {
-    // the word after the script becomes its `$0`
-    let argv = [&["sh", "-c", script, "joinder"], args].concat();
-    let mut process = node
-        .agent()
-        .run(argv.into_iter().map(str::to_owned).collect());
+    let mut process = node.agent().run(shell_argv(script, args));
     let Ok(Some(stdout)) = timeout(COMMAND_TIMEOUT, read_stdout(&mut process)).await else {
         return None;
     };
@@ -134,6 +130,12 @@ pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Optio
         "" => None,
         proof => Some(format!("{}: {proof}", node.name)),
     }
+}
+
+fn shell_argv(script: &str, args: &[&str]) -> Vec<String> {
+    // The word after the script becomes its `$0`.
+    let argv = [&["sh", "-c", script, "joinder"], args].concat();
+    argv.into_iter().map(str::to_owned).collect()
 }
 
 /// Collects the standard output of a process until it exits. Returns `None` unless its exit code is 0.

@@ -91,12 +91,17 @@ pub enum TriggerCause {
 }
 
 impl Trigger {
-    /// The server whose call triggers the fault, if any.
-    pub(crate) fn called_server(&self) -> Option<Server> {
+    /// The call that triggers the fault, if any.
+    pub(super) fn call(&self) -> Option<&CallSelector> {
         match &self.cause {
-            Some(TriggerCause::Call(call)) => Some(call.server()),
+            Some(TriggerCause::Call(call)) => Some(call),
             _ => None,
         }
+    }
+
+    /// The server whose call triggers the fault, if any.
+    pub(crate) fn called_server(&self) -> Option<Server> {
+        self.call().map(CallSelector::server)
     }
 
     /// Which occurrence on a node triggers the fault, counted from 1.
@@ -107,6 +112,25 @@ impl Trigger {
     /// Describes the trigger as the end of a sentence about the fault, such as ` when kubeadm on cp2 calls MemberAdd, occurrence 2`. It begins
     /// with a space, and is empty for a fault that is injected immediately.
     fn describe(&self) -> String {
+        let cause = self.describe_cause();
+        let occurrence = match self.nth {
+            Some(nth) => format!(", occurrence {nth}"),
+            None => String::new(),
+        };
+        let since = match &self.since {
+            Some(call) => format!(" after {call}"),
+            None => String::new(),
+        };
+        let stage = self.describe_stage();
+
+        format!("{cause}{occurrence}{since}{stage}")
+    }
+
+    /// For example ` when kubeadm on cp2 calls MemberAdd`. Empty for a fault that is injected immediately.
+    fn describe_cause(&self) -> String {
+        let Some(cause) = &self.cause else {
+            return String::new();
+        };
         let on_nodes = match &self.node {
             Some(nodes) => format!(" on {nodes}"),
             None => String::new(),
@@ -116,33 +140,25 @@ impl Trigger {
             None => String::new(),
         };
 
-        let cause = match &self.cause {
-            None => String::new(),
-            Some(TriggerCause::After(delay)) => format!(" {delay} after the step's start"),
-            Some(TriggerCause::Call(call)) => {
-                format!(" when kubeadm{on_nodes} calls {call}{to_members}")
-            }
-            Some(TriggerCause::Line(text)) => format!(" when kubeadm{on_nodes} prints {text:?}"),
-            Some(TriggerCause::Event(event)) => format!(" when {}{on_nodes}", event.description()),
-            Some(TriggerCause::Phase(phase)) => {
-                format!(" when kubeadm{on_nodes} enters phase {phase}")
-            }
-        };
-        let occurrence = match self.nth {
-            Some(nth) => format!(", occurrence {nth}"),
-            None => String::new(),
-        };
-        let since = match &self.since {
-            Some(call) => format!(" after {call}"),
-            None => String::new(),
-        };
-        let stage = match (self.at, self.called_server()) {
-            (Some(CallStage::Request), Some(server)) => format!(", before {server} sees the call"),
-            (Some(CallStage::Answer), Some(server)) => format!(", when {server} has answered"),
-            _ => String::new(),
-        };
+        match cause {
+            TriggerCause::After(delay) => format!(" {delay} after the step's start"),
+            TriggerCause::Call(call) => format!(" when kubeadm{on_nodes} calls {call}{to_members}"),
+            TriggerCause::Line(text) => format!(" when kubeadm{on_nodes} prints {text:?}"),
+            TriggerCause::Event(event) => format!(" when {}{on_nodes}", event.description()),
+            TriggerCause::Phase(phase) => format!(" when kubeadm{on_nodes} enters phase {phase}"),
+        }
+    }
 
-        format!("{cause}{occurrence}{since}{stage}")
+    /// Where the triggering call is held, if the trigger says so with `at`.
+    fn describe_stage(&self) -> String {
+        let Some(server) = self.called_server() else {
+            return String::new();
+        };
+        match self.at {
+            Some(CallStage::Request) => format!(", before {server} sees the call"),
+            Some(CallStage::Answer) => format!(", when {server} has answered"),
+            None => String::new(),
+        }
     }
 }
 

@@ -66,7 +66,7 @@ impl FaultAction for Bandwidth {
     }
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        let bits_per_second = self.rate.0.saturating_mul(8);
+        let bits_per_second = self.rate.bytes().saturating_mul(8);
         let nodes = context.select_nodes(&self.nodes).await?;
 
         let guard = SCRIPTS

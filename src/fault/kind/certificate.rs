@@ -212,22 +212,28 @@ impl ReplacedCertificates {
             key: read_required_file(&node, &self.certificate.key_path(&self.layout)).await?,
         };
 
-        let ca_cert = read_required_file(&node, &self.layout.locate(path::ETCD_CA)).await?;
-        let ca_key = read_required_file(&node, &self.layout.locate(path::ETCD_CA_KEY)).await?;
-        let flawed = Authority::from_pem(&String::from_utf8_lossy(&ca_cert), &ca_key)
-            .and_then(|authority| self.issue_flawed_certificate(&node, &authority))
-            .map_err(|source| InjectError::Certificate {
-                node: node.name.clone(),
-                source,
-            })?;
+        let flawed = self.issue_with_ca_of(&node).await?;
 
         node.run_script(LOCK, &[&self.certificate.lock_path()], COMMAND_TIMEOUT)
             .await?;
-        // before the write, so that the files are restored even if it fails halfway
+        // Remember the originals first, so that they are restored even if the write fails halfway.
         self.originals.push(original);
         self.write_files(&node, flawed.cert.as_bytes(), flawed.key.as_bytes())
             .await?;
         Ok(())
+    }
+
+    /// Reads etcd's CA from the node, and issues the node's flawed certificate.
+    async fn issue_with_ca_of(&self, node: &Node) -> Result<IssuedCertificate, InjectError> {
+        let ca_cert = read_required_file(node, &self.layout.locate(path::ETCD_CA)).await?;
+        let ca_key = read_required_file(node, &self.layout.locate(path::ETCD_CA_KEY)).await?;
+
+        Authority::from_pem(&String::from_utf8_lossy(&ca_cert), &ca_key)
+            .and_then(|authority| self.issue_flawed_certificate(node, &authority))
+            .map_err(|source| InjectError::Certificate {
+                node: node.name.clone(),
+                source,
+            })
     }
 
     /// Issues a certificate for the node that is valid except for this fault's flaw. `authority` is the cluster's etcd CA.

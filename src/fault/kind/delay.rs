@@ -36,13 +36,13 @@ impl FaultAction for Delay {
     }
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
-        if self.by.0.is_zero() {
+        if self.by.duration().is_zero() {
             findings.report(&context.path.key("by"), "this delays nothing");
         }
     }
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
-        let millis = u64::try_from(self.by.0.as_millis()).unwrap_or(u64::MAX);
+        let millis = u64::try_from(self.by.duration().as_millis()).unwrap_or(u64::MAX);
         Some(CallDisturbance {
             action: CallAction::Delay { millis },
             times: self.times(),

@@ -93,6 +93,7 @@ impl FaultAction for DiskFull {
         true
     }
 
+    /// Fills the disk on each selected node.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let now = Timestamp::now().to_string();
         let nodes = context.select_nodes(&self.nodes).await?;
@@ -103,8 +104,10 @@ impl FaultAction for DiskFull {
 
         let disks = try_join_all(nodes.iter().map(|node| require_disk(node, &folder))).await;
         let guard = match disks {
-            // all nodes mount it at the same place
+            // The scripts only use their first argument, which is enough because all nodes mount the disk at the same
+            // place.
             Ok(mount_points) => FILL_DISK.inject_on(nodes, mount_points).await?,
+            // A node has no disk of its own, so etcd gets a disk that is too small instead.
             Err(InjectError::NotApplicable(_)) if self.disk() == Disk::Etcd => {
                 MOUNT_SMALL_DISK.inject_on(nodes, vec![now, folder]).await?
             }

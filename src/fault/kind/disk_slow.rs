@@ -18,6 +18,8 @@ use crate::workflow::{Selector, Size};
 
 /// The lowest limit that the kernel accepts, in bytes per second. One block takes half an hour.
 const STALLED_RATE: u64 = 2;
+/// A script that runs its arguments as a command.
+const RUN_ARGUMENTS: &str = r#"exec "$@""#;
 
 /// Limits how fast etcd can write to its disk, until the fault ends.
 ///
@@ -62,15 +64,12 @@ impl FaultAction for DiskSlow {
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
         let data_dir = etcd_data_dir(context).await?;
-        let mut disk = String::new();
-        for node in &nodes {
-            disk = require_disk(node, &data_dir).await?;
-        }
+        let disk = require_disk_on_each(&nodes, &data_dir).await?;
 
         let guard = LimitedDisks {
             nodes,
             disk,
-            rate: self.rate.0.max(STALLED_RATE),
+            rate: self.rate.bytes().max(STALLED_RATE),
             is_stalled: self.stalls(),
         };
         for node in &guard.nodes {
@@ -86,6 +85,16 @@ impl DiskSlow {
     fn stalls(&self) -> bool {
         self.rate == Size(0)
     }
+}
+
+/// Checks that each node has a disk of its own with this folder. Returns its mount point, which is the same in all
+/// nodes.
+async fn require_disk_on_each(nodes: &[Arc<Node>], folder: &str) -> Result<String, InjectError> {
+    let mut mount_point = String::new();
+    for node in nodes {
+        mount_point = require_disk(node, folder).await?;
+    }
+    Ok(mount_point)
 }
 
 struct LimitedDisks {
@@ -114,7 +123,7 @@ impl Guard for LimitedDisks {
         let proofs = self
             .nodes
             .iter()
-            .map(|node| run_proof(node, r#"exec "$@""#, &command));
+            .map(|node| run_proof(node, RUN_ARGUMENTS, &command));
         join_proofs(proofs).await
     }
 

@@ -98,9 +98,9 @@ string_enum! {
 #[async_trait]
 impl FaultAction for Manifest {
     fn describe(&self) -> String {
-        let change = match (&self.image, &self.flag) {
-            (Some(image), _) => format!("image {image}"),
-            (None, flag) => format!("flag {}", flag.as_deref().unwrap_or_default()),
+        let change = match &self.image {
+            Some(image) => format!("image {image}"),
+            None => format!("flag {}", self.flag.as_deref().unwrap_or_default()),
         };
         format!(
             "change the manifest of {} on {} to {change}",

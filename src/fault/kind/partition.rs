@@ -9,8 +9,8 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::cluster::Host;
 use crate::cluster::node::{Node, path};
+use crate::cluster::{Cluster, Host};
 use crate::fault::fault_context::node_names;
 use crate::fault::{
     CheckContext, FaultAction, FaultContext, Guard, InjectError, Outage, ScriptFailure, Scripts,
@@ -85,7 +85,8 @@ impl FaultAction for Partition {
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         let from = context.topology.select(&self.from);
         let to = context.topology.select(&self.to);
-        if from == to && from.nodes.len() == 1 && !from.depends_on_etcd {
+        let is_from_single_node = from.nodes.len() == 1 && !from.depends_on_etcd;
+        if is_from_single_node && from == to {
             findings.report(&context.path, InjectError::PartitionOfOneNode.to_string());
         }
     }
@@ -94,37 +95,91 @@ impl FaultAction for Partition {
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let sources = context.select_nodes(&self.from).await?;
         let destinations = context.select_nodes(&self.to).await?;
-        let cuts_members_off = self.ports.is_empty()
-            || self
-                .ports
-                .iter()
-                .any(|port| port.get() == path::ETCD_PEER_PORT);
-        let outage = if cuts_members_off {
+        let outage = if self.blocks_etcd_peers() {
             outage_of_smaller_side(&sources, &destinations)
         } else {
             Outage::default()
         };
 
-        // a node is never cut off from itself, so it only needs rules if another node is a destination
-        let nodes_with_rules: Vec<Arc<Node>> = sources
-            .into_iter()
-            .filter(|source| destinations.iter().any(|other| other.name != source.name))
-            .collect();
+        // A node is never cut off from itself, so it only needs rules if another node is a destination.
+        let mut nodes_with_rules = sources;
+        nodes_with_rules.retain(|source| has_other_node(&destinations, source));
         if nodes_with_rules.is_empty() {
             return Err(InjectError::PartitionOfOneNode);
         }
 
-        let network = &context.shared.cluster.network;
-        let addresses: Vec<IpAddr> = destinations
-            .iter()
-            .flat_map(|node| network.interface_addresses(Host::node(node.index)))
-            .collect();
-        let rules = self.nft_rules(&addresses);
         let table_name = context.name_in_nodes();
+        let rules = self.nft_rules(&all_addresses(&destinations, &context.shared.cluster));
         let guard = SCRIPTS
             .inject_on(nodes_with_rules, vec![table_name, rules])
             .await?;
         Ok(Box::new(guard.with_outage(outage)))
+    }
+}
+
+fn has_other_node(nodes: &[Arc<Node>], node: &Node) -> bool {
+    nodes.iter().any(|other| other.name != node.name)
+}
+
+/// The addresses of all network interfaces of these nodes.
+fn all_addresses(nodes: &[Arc<Node>], cluster: &Cluster) -> Vec<IpAddr> {
+    nodes
+        .iter()
+        .flat_map(|node| cluster.network.interface_addresses(Host::node(node.index)))
+        .collect()
+}
+
+/// A place in the kernel where `nft` filters packets.
+struct Hook {
+    name: &'static str,
+    /// How a rule refers to the interface that a packet passes.
+    interface_key: &'static str,
+    /// How a rule refers to the address of the other node.
+    address_key: &'static str,
+}
+
+/// Packets that the node sends.
+const OUTPUT: Hook = Hook {
+    name: "output",
+    interface_key: "oifname",
+    address_key: "daddr",
+};
+/// Packets that the node forwards for its pods.
+const FORWARD: Hook = Hook {
+    name: "forward",
+    interface_key: "oifname",
+    address_key: "daddr",
+};
+/// Packets that the node receives.
+const INPUT: Hook = Hook {
+    name: "input",
+    interface_key: "iifname",
+    address_key: "saddr",
+};
+
+impl Hook {
+    /// The conditions that match packets to or from these addresses, one for each IP family among them:
+    /// `oifname != "lo" ip daddr { 10.0.0.3 }`. They spare `lo`, which carries the packets from a node to its own
+    /// address.
+    fn address_conditions(&self, addresses: &[IpAddr]) -> Vec<String> {
+        let Self {
+            interface_key,
+            address_key,
+            ..
+        } = self;
+        let (ipv4, ipv6): (Vec<IpAddr>, Vec<IpAddr>) =
+            addresses.iter().partition(|address| address.is_ipv4());
+
+        let mut conditions = Vec::new();
+        for (family, addresses) in [("ip", ipv4), ("ip6", ipv6)] {
+            if !addresses.is_empty() {
+                let list = join_with_commas(&addresses);
+                conditions.push(format!(
+                    "{interface_key} != \"lo\" {family} {address_key} {{ {list} }}"
+                ));
+            }
+        }
+        conditions
     }
 }
 
@@ -143,39 +198,33 @@ fn outage_of_smaller_side(first: &[Arc<Node>], second: &[Arc<Node>]) -> Outage {
 }
 
 impl Partition {
+    fn blocks_etcd_peers(&self) -> bool {
+        let blocks_all_ports = self.ports.is_empty();
+        blocks_all_ports
+            || self
+                .ports
+                .iter()
+                .any(|port| port.get() == path::ETCD_PEER_PORT)
+    }
+
     /// The rules that stop packets to these addresses, and unless `one_way` also those from them.
     fn nft_rules(&self, addresses: &[IpAddr]) -> String {
-        let mut rules = self.chain("output", "oifname", "daddr", addresses);
-        // the packets of pods are forwarded by their node
-        rules += &self.chain("forward", "oifname", "daddr", addresses);
+        let mut rules = self.chain(&OUTPUT, addresses);
+        rules += &self.chain(&FORWARD, addresses);
         if !self.one_way {
-            rules += &self.chain("input", "iifname", "saddr", addresses);
+            rules += &self.chain(&INPUT, addresses);
         }
         rules
     }
 
-    /// A chain with the highest priority. It spares `lo`, which carries the packets from a node to its own address.
-    fn chain(
-        &self,
-        hook: &str,
-        interface_key: &str,
-        address_key: &str,
-        addresses: &[IpAddr],
-    ) -> String {
-        let (ipv4, ipv6): (Vec<IpAddr>, Vec<IpAddr>) =
-            addresses.iter().partition(|address| address.is_ipv4());
-
-        let mut chain = format!("chain {hook} {{\n type filter hook {hook} priority -300\n");
-        for (family, addresses) in [("ip", ipv4), ("ip6", ipv6)] {
-            if addresses.is_empty() {
-                continue;
-            }
-            let peers = format!(
-                "{interface_key} != \"lo\" {family} {address_key} {{ {} }}",
-                join_with_commas(&addresses)
-            );
+    /// An `nft` chain that stops the packets to or from these addresses at one hook. Its priority puts it before the
+    /// usual filters.
+    fn chain(&self, hook: &Hook, addresses: &[IpAddr]) -> String {
+        let name = hook.name;
+        let mut chain = format!("chain {name} {{\n type filter hook {name} priority -300\n");
+        for condition in hook.address_conditions(addresses) {
             for ending in self.rule_endings() {
-                let _ = writeln!(chain, " {peers} {ending}");
+                let _ = writeln!(chain, " {condition} {ending}");
             }
         }
         chain + "}\n"

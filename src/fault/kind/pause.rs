@@ -57,14 +57,15 @@ pub struct Pause {
 impl Pause {
     /// Whether it is certain that this fault pauses the step's kubeadm: the process itself, or a node on which it runs.
     fn pauses_kubeadm(&self, context: &CheckContext<'_>) -> bool {
-        match (self.what, &context.activity.kubeadm_on) {
-            (Component::Kubeadm, _) => true,
-            (Component::Node, Some(kubeadm_on)) => {
-                let paused = context.topology.select(&self.nodes);
-                !paused.nodes.is_disjoint(kubeadm_on)
-            }
-            _ => false,
+        if self.what != Component::Node {
+            return self.what == Component::Kubeadm;
         }
+        let Some(kubeadm_on) = &context.activity.kubeadm_on else {
+            return false;
+        };
+
+        let paused = context.topology.select(&self.nodes);
+        !paused.nodes.is_disjoint(kubeadm_on)
     }
 }
 
@@ -122,9 +123,13 @@ impl Guard for PausedNodes {
 
     /// Returns `None` unless the engine reports every one of the containers as paused.
     async fn proof(&self) -> Option<String> {
-        let proofs = join_all(self.nodes.iter().map(|node| prove_paused(node))).await;
-        let proofs_of_all_nodes: Vec<String> = proofs.into_iter().collect::<Option<_>>()?;
-        Some(proofs_of_all_nodes.join(", "))
+        let requests = self.nodes.iter().map(|node| prove_paused(node));
+
+        let mut proofs = Vec::new();
+        for proof in join_all(requests).await {
+            proofs.push(proof?);
+        }
+        Some(proofs.join(", "))
     }
 
     async fn heal(&self) -> Result<(), NodeErrors> {

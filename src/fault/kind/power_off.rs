@@ -63,20 +63,19 @@ impl FaultAction for PowerOff {
         true
     }
 
+    /// Discards what the selected control planes have not synced to their disks, and then kills all selected nodes.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.selector()).await?;
         let mut control_planes = nodes.clone();
         control_planes.retain(|node| node.role == Role::ControlPlane);
 
         let data_dir = etcd_data_dir(context).await?;
-        try_join_all(
-            control_planes
-                .iter()
-                .map(|node| require_disk(node, &data_dir)),
-        )
-        .await?;
+        let disk_checks = control_planes
+            .iter()
+            .map(|node| require_disk(node, &data_dir));
+        try_join_all(disk_checks).await?;
 
-        // The nodes are killed even if this fails, because their processes are stopped by then.
+        // Discarding stops the nodes' processes, so the nodes must be killed even if it fails.
         let discards = control_planes
             .iter()
             .map(|node| node.discard_unsynced_writes());

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use crate::agent::CallAction;
 use crate::event::Server;
 use crate::fault::{CallDisturbance, CheckContext, FaultAction, describe_calls};
-use crate::workflow::Findings;
+use crate::workflow::{Findings, KeyPath};
 
 const GRPC_ERRORS: RangeInclusive<u16> = 1..=16;
 const HTTP_ERRORS: RangeInclusive<u16> = 400..=599;
@@ -41,9 +41,12 @@ pub struct Refuse {
 
 impl FaultAction for Refuse {
     fn describe(&self) -> String {
+        if self.connection {
+            return "refuse connections".to_owned();
+        }
+
         let calls = describe_calls(self.times());
         match self.status {
-            _ if self.connection => "refuse connections".to_owned(),
             Some(status) => format!("refuse {calls} with {status}"),
             None => format!("refuse {calls}"),
         }
@@ -51,38 +54,28 @@ impl FaultAction for Refuse {
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.connection && (self.times.is_some() || self.status.is_some()) {
-            return findings.report_with_help(
+            findings.report_with_help(
                 &context.path.key("connection"),
                 "refused connections have no `status` and no `times`",
                 "remove them; the fault's `until` says for how long connections are refused",
             );
+            return;
         }
 
-        let (Some(status), Some(server)) = (self.status, context.fault.on.called_server()) else {
-            return;
-        };
-        let (errors, protocol) = match server {
-            Server::Etcd => (GRPC_ERRORS, "gRPC"),
-            Server::ApiServer => (HTTP_ERRORS, "HTTP"),
-        };
-        if !errors.contains(&status) {
-            findings.report_with_help(
-                &context.path.key("status"),
-                format!("{status} is not an error of {server}"),
-                format!(
-                    "use a code of {protocol}, from {} to {}",
-                    errors.start(),
-                    errors.end()
-                ),
-            );
+        if let Some(status) = self.status
+            && let Some(server) = context.fault.on.called_server()
+        {
+            check_is_error_of(server, status, &context.path.key("status"), findings);
         }
     }
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
-        let action = match self.status {
-            _ if self.connection => CallAction::RefuseConnections,
-            Some(status) => CallAction::RefuseWith { status },
-            None => CallAction::Refuse,
+        let action = if self.connection {
+            CallAction::RefuseConnections
+        } else if let Some(status) = self.status {
+            CallAction::RefuseWith { status }
+        } else {
+            CallAction::Refuse
         };
         Some(CallDisturbance {
             action,
@@ -94,5 +87,24 @@ impl FaultAction for Refuse {
 impl Refuse {
     fn times(&self) -> u32 {
         self.times.map_or(1, NonZeroU32::get)
+    }
+}
+
+/// Reports a `status` that is not an error code in the protocol of `server`.
+fn check_is_error_of(server: Server, status: u16, path: &KeyPath, findings: &mut Findings<'_>) {
+    let (error_codes, protocol) = match server {
+        Server::Etcd => (GRPC_ERRORS, "gRPC"),
+        Server::ApiServer => (HTTP_ERRORS, "HTTP"),
+    };
+    if !error_codes.contains(&status) {
+        findings.report_with_help(
+            path,
+            format!("{status} is not an error of {server}"),
+            format!(
+                "use a code of {protocol}, from {} to {}",
+                error_codes.start(),
+                error_codes.end()
+            ),
+        );
     }
 }
