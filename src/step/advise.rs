@@ -79,7 +79,7 @@ impl RunStep for Advise {
         let condition = format!("advice that is {}", self.describe_expected_advice());
         let wait_options = WaitOptions {
             // However short `within` is, there must be time for one sample.
-            limit: self.within.0.max(SAMPLE_INTERVAL),
+            limit: self.within.duration().max(SAMPLE_INTERVAL),
             interval: SAMPLE_INTERVAL,
             stop: task.stop.soft.clone(),
         };

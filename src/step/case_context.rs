@@ -15,6 +15,7 @@ use crate::event::{Event, NodeChange};
 use crate::fault::FaultManager;
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::state::Bus;
+use crate::sys::clock::Stamp;
 use crate::sys::secret::Redactor;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{WaitOptions, wait};
@@ -140,6 +141,20 @@ impl CaseContext {
             node: node.name.clone(),
             change,
         });
+    }
+
+    /// Awaits `work`, which stops the node's etcd for a while. Events before and after it tell the invariants that the
+    /// outage is intended.
+    pub(super) async fn with_intended_etcd_outage<T>(
+        &self,
+        node: &Node,
+        work: impl Future<Output = T>,
+    ) -> T {
+        let began = Stamp::now();
+        self.publish_node_change(node, NodeChange::EtcdStopped { began });
+        let result = work.await;
+        self.publish_node_change(node, NodeChange::EtcdStarted);
+        result
     }
 
     /// Starts watching the nodes, once.

@@ -1,5 +1,6 @@
 //! `certs`: renews certificates with kubeadm, and checks that the processes use them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -7,13 +8,11 @@ use serde::Deserialize;
 
 use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
-    for_each_node, select_at_least_one_node, with_prefix,
+    contains_node, for_each_node, select_at_least_one_node, with_prefix,
 };
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, Topology, url_host};
-use crate::event::NodeChange;
 use crate::fault::StepActivity;
-use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath, Selector};
 
@@ -64,12 +63,13 @@ impl RunStep for Certs {
     }
 
     fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
+        let kubeadm_on = match &self.nodes {
+            Some(selector) => topology.select(selector).certain_nodes(),
+            None => None,
+        };
         Some(StepActivity {
             api_calls: true,
-            kubeadm_on: self
-                .nodes
-                .as_ref()
-                .and_then(|nodes| topology.select(nodes).certain_nodes()),
+            kubeadm_on,
             ..StepActivity::default()
         })
     }
@@ -102,18 +102,22 @@ impl RunStep for Certs {
         )
         .await?;
 
-        let not_renewed: Vec<&str> = joined
-            .iter()
-            .map(|node| node.name.as_str())
-            .filter(|name| !selected.iter().any(|node| node.name == *name))
-            .collect();
-        if !not_renewed.is_empty() {
-            context.events.warn(format!(
-                "the certificates were not renewed on {}",
-                not_renewed.join(", ")
-            ));
-        }
+        warn_of_nodes_left_out(context, &joined, &selected);
         Ok(())
+    }
+}
+
+fn warn_of_nodes_left_out(context: &CaseContext, joined: &[Arc<Node>], renewed: &[Arc<Node>]) {
+    let left_out: Vec<&str> = joined
+        .iter()
+        .map(|node| node.name.as_str())
+        .filter(|name| !contains_node(renewed, name))
+        .collect();
+    if !left_out.is_empty() {
+        context.events.warn(format!(
+            "the certificates were not renewed on {}",
+            left_out.join(", ")
+        ));
     }
 }
 
@@ -127,15 +131,21 @@ async fn renew_certificates(
 ) -> Result<()> {
     node.run_script(RENEW, &[], COMMAND_TIMEOUT).await?;
 
-    // The two events tell the invariants that this outage of etcd is intended.
-    let began = Stamp::now();
-    context.publish_node_change(node, NodeChange::EtcdStopped { began });
-    let stop_result = node
-        .run_script(STOP_STATIC_PODS, &[], COMMAND_TIMEOUT)
-        .await;
-    context.publish_node_change(node, NodeChange::EtcdStarted);
-    stop_result?;
+    let stop_static_pods = node.run_script(STOP_STATIC_PODS, &[], COMMAND_TIMEOUT);
+    context
+        .with_intended_etcd_outage(node, stop_static_pods)
+        .await?;
 
+    wait_for_new_certificates(context, cluster, node, stop).await
+}
+
+/// Waits until the node's API server and etcd present the certificates that are in its files, and the node is Ready.
+async fn wait_for_new_certificates(
+    context: &CaseContext,
+    cluster: &Cluster,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
     let condition = format!("{} uses its new certificates", node.name);
     let address = url_host(node.address);
     let layout = node.layout().await?;

@@ -142,28 +142,41 @@ fn set_artifacts_dir(command: &mut Program, artifacts_dir: &str) {
         .insert(0, ("ARTIFACTS".to_owned(), artifacts_dir.to_owned()));
 }
 
-/// Turns the way in which the program has ended into the step's result. The step passes if the exit code is 0, and all processes
-/// that the program left in the background could be killed (`survivors` are those that could not).
+/// The step passes if the program's exit code is 0, and no process that it left in the background has survived being
+/// killed.
 fn check_exit(program: &Program, result: ProcessResult, redactor: &Redactor) -> Result<()> {
-    let mut argv = program.args.clone();
-    argv.insert(0, program.program.clone());
-    let command = redactor.apply(&argv.join(" "));
+    let command = redactor.apply(&command_line(program));
 
     match result.exit {
+        ProcessExit::Exited(0) => check_no_survivors(&command, &result.survivors, redactor),
+        ProcessExit::Exited(_) | ProcessExit::Signalled(_) => {
+            Err(StepError::failed(command, result.exit))
+        }
+        ProcessExit::Stopped => {
+            check_no_survivors(&command, &result.survivors, redactor)?;
+            Err(StepError::Stopped)
+        }
         ProcessExit::NotStarted(reason) => Err(StepError::NotStarted {
             command,
             reason: redactor.apply(&reason),
         }),
-        ProcessExit::Stopped if result.survivors.is_empty() => Err(StepError::Stopped),
-        ProcessExit::Exited(0) if result.survivors.is_empty() => Ok(()),
-        ProcessExit::Exited(0) | ProcessExit::Stopped => Err(StepError::Failed(format!(
-            "{command} has ended, but these processes of it could not be killed: {}",
-            redactor.apply(&result.survivors.join(", "))
-        ))),
-        exit @ (ProcessExit::Exited(_) | ProcessExit::Signalled(_)) => {
-            Err(StepError::failed(command, exit))
-        }
     }
+}
+
+fn command_line(program: &Program) -> String {
+    let mut argv = vec![program.program.clone()];
+    argv.extend_from_slice(&program.args);
+    argv.join(" ")
+}
+
+fn check_no_survivors(command: &str, survivors: &[String], redactor: &Redactor) -> Result<()> {
+    if survivors.is_empty() {
+        return Ok(());
+    }
+    Err(StepError::Failed(format!(
+        "{command} has ended, but these processes of it could not be killed: {}",
+        redactor.apply(&survivors.join(", "))
+    )))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! `copy`: copies files into nodes, out of them, and from node to node.
 
+use std::ffi::OsStr;
 use std::fmt;
 use std::path::{self, PathBuf};
 
@@ -13,7 +14,9 @@ use super::{
     for_each_node,
 };
 use crate::cluster::node::Node;
-use crate::cluster::{Cluster, EmptySelection, check_selector, select_nodes, select_one_node};
+use crate::cluster::{
+    Cluster, EmptySelection, Topology, check_selector, select_nodes, select_one_node,
+};
 use crate::workflow::{Findings, KeyPath, Selector, SelectorError, SelectorTerm};
 
 /// Copies a file or folder into nodes, out of one node, or from one node to others, like `docker cp`.
@@ -64,9 +67,6 @@ impl TryFrom<String> for Location {
     type Error = LocationError;
 
     /// Parses `NODES:/PATH`, such as `cp2:/etc/hosts`, as a path in nodes, and other texts as paths on this machine.
-    ///
-    /// A text that almost has the first form is refused as a probable mistake: valid nodes with a relative path (`cp2:hosts`), and
-    /// invalid nodes with an absolute path (`pc2:/etc/hosts`).
     fn try_from(text: String) -> Result<Self, LocationError> {
         let Some((nodes, path)) = text.split_once(':') else {
             return Ok(Self::Local(text.into()));
@@ -76,15 +76,30 @@ impl TryFrom<String> for Location {
             return Ok(Self::Local(text.into()));
         }
 
-        let terms: Result<Vec<SelectorTerm>, _> =
-            nodes.split(',').map(|term| term.trim().parse()).collect();
-        let is_absolute = path.starts_with('/');
-        match terms {
-            Ok(terms) if is_absolute => Ok(Self::Nodes(Selector(terms), path.to_owned())),
-            Ok(_) => Err(LocationError::RelativePath(path.to_owned())),
-            Err(error) if is_absolute => Err(LocationError::InvalidSelector(error)),
-            Err(_) => Ok(Self::Local(text.into())),
+        if path.starts_with('/') {
+            let selector = parse_nodes(nodes).map_err(LocationError::InvalidSelector)?;
+            return Ok(Self::Nodes(selector, path.to_owned()));
         }
+        // `cp2:hosts` is more likely a mistake than the name of a local file.
+        if parse_nodes(nodes).is_ok() {
+            return Err(LocationError::RelativePath(path.to_owned()));
+        }
+        Ok(Self::Local(text.into()))
+    }
+}
+
+/// Parses a list such as `cp2,workers`.
+fn parse_nodes(list: &str) -> Result<Selector, SelectorError> {
+    let mut terms: Vec<SelectorTerm> = Vec::new();
+    for term in list.split(',') {
+        terms.push(term.trim().parse()?);
+    }
+    Ok(Selector(terms))
+}
+
+impl Location {
+    fn is_local(&self) -> bool {
+        matches!(self, Self::Local(_))
     }
 }
 
@@ -104,39 +119,21 @@ impl RunStep for Copy {
 
     /// Reports invalid selectors, a source in several nodes, and a copy in which no node takes part.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        if let Location::Nodes(selector, _) = &self.from {
-            let from_path = path.key("from");
-            let selected = check_selector(
-                selector,
+        if self.from.is_local() && self.to.is_local() {
+            let help = "write the path in nodes as NODES:/PATH, as in cp2:/etc/hosts";
+            findings.report_with_help(path, "both sides of the copy are on this machine", help);
+        }
+        if let Location::Nodes(source_nodes, _) = &self.from {
+            check_single_source(source_nodes, &cluster.topology, &path.key("from"), findings);
+        }
+        if let Location::Nodes(target_nodes, _) = &self.to {
+            check_selector(
+                target_nodes,
                 &cluster.topology,
-                EmptySelection::Never,
-                &from_path,
+                EmptySelection::AllowedIf(self.allow_empty),
+                &path.key("to"),
                 findings,
             );
-            let count = selected.nodes.len();
-            if count > 1 {
-                let message = format!(
-                    "{selector} selects {count} nodes, and their files would replace each other"
-                );
-                findings.report_with_help(&from_path, message, "copy from one node in each task");
-            }
-        }
-
-        match (&self.from, &self.to) {
-            (_, Location::Nodes(selector, _)) => {
-                check_selector(
-                    selector,
-                    &cluster.topology,
-                    EmptySelection::AllowedIf(self.allow_empty),
-                    &path.key("to"),
-                    findings,
-                );
-            }
-            (Location::Local(_), Location::Local(_)) => {
-                let help = "write the path in nodes as NODES:/PATH, as in cp2:/etc/hosts";
-                findings.report_with_help(path, "both sides of the copy are on this machine", help);
-            }
-            (Location::Nodes(..), Location::Local(_)) => {}
         }
     }
 
@@ -176,33 +173,39 @@ impl RunStep for Copy {
 }
 
 impl Copy {
-    /// Makes the source available on this machine, and returns where it is. A local source stays in place. A source in a node is
-    /// copied out: straight to the target if that is local, and otherwise into `staging_dir`.
+    /// Makes the source available on this machine, and returns where it is.
     async fn fetch_source(
         &self,
         context: &CaseContext,
         cluster: &Cluster,
         staging_dir: &path::Path,
     ) -> Result<LocalSource> {
-        let (selector, path_in_node) = match &self.from {
-            Location::Local(path) => {
-                return Ok(LocalSource {
-                    path: path.clone(),
-                    label: path.display().to_string(),
-                });
+        match &self.from {
+            Location::Local(path) => Ok(LocalSource {
+                path: path.clone(),
+                label: path.display().to_string(),
+            }),
+            Location::Nodes(selector, path_in_node) => {
+                let node = select_one_node(cluster, selector).await?;
+                self.download(context, &node, path_in_node, staging_dir)
+                    .await
             }
-            Location::Nodes(selector, path) => (selector, path),
-        };
+        }
+    }
 
-        let node = select_one_node(cluster, selector).await?;
+    /// Copies the source out of a node: straight to the target if that is on this machine, and otherwise into
+    /// `staging_dir`.
+    async fn download(
+        &self,
+        context: &CaseContext,
+        node: &Node,
+        path_in_node: &str,
+        staging_dir: &path::Path,
+    ) -> Result<LocalSource> {
         let label = format!("{}:{path_in_node}", node.name);
         let path = match &self.to {
             Location::Local(target) => target.clone(),
-            Location::Nodes(..) => {
-                let file_name = path::Path::new(path_in_node).file_name();
-                // The path `/` has no file name.
-                staging_dir.join(file_name.unwrap_or_else(|| "root".as_ref()))
-            }
+            Location::Nodes(..) => staging_dir.join(staged_file_name(path_in_node)),
         };
 
         let skipped = node
@@ -212,6 +215,28 @@ impl Copy {
         warn_of_skipped_files(context, &label, &skipped);
         Ok(LocalSource { path, label })
     }
+}
+
+/// Reports a source whose selector does not select exactly one node.
+fn check_single_source(
+    selector: &Selector,
+    topology: &Topology,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) {
+    let selected = check_selector(selector, topology, EmptySelection::Never, path, findings);
+    let count = selected.nodes.len();
+    if count > 1 {
+        let message =
+            format!("{selector} selects {count} nodes, and their files would replace each other");
+        findings.report_with_help(path, message, "copy from one node in each task");
+    }
+}
+
+/// The last part of the path, or `root` for `/`.
+fn staged_file_name(path_in_node: &str) -> &OsStr {
+    let file_name = path::Path::new(path_in_node).file_name();
+    file_name.unwrap_or(OsStr::new("root"))
 }
 
 /// The source of a copy, once it is on this machine.

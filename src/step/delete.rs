@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CaseContext, PlannedCluster, Result, RunStep, StepError, TaskContext};
-use crate::cluster;
+use crate::cluster::{self, Cluster};
 use crate::engine::label;
 use crate::event::{Event, Operation};
 use crate::sys::clock::Stamp;
@@ -50,10 +50,7 @@ pub(crate) async fn delete_cluster(context: &mut CaseContext, stop: &Stop) -> Re
         observer.stop().await;
     }
     if let Some(cluster) = context.cluster.take() {
-        for node in &cluster.nodes {
-            // A process that waits for its disk cannot be killed. An error means that the node is down already.
-            let _ = node.lift_disk_limit().await;
-        }
+        lift_disk_limits(&cluster).await;
     }
     context.management = None;
 
@@ -80,5 +77,13 @@ pub(crate) async fn delete_cluster(context: &mut CaseContext, stop: &Stop) -> Re
             "could not remove {}",
             report.left.join("; ")
         )))
+    }
+}
+
+/// Undoes the fault that slows disks down, because a process that waits for its disk cannot be killed.
+async fn lift_disk_limits(cluster: &Cluster) {
+    for node in &cluster.nodes {
+        // An error means that the node is down already.
+        let _ = node.lift_disk_limit().await;
     }
 }

@@ -11,17 +11,18 @@ use serde_json::Value;
 use super::condition::check_knows_leader;
 use super::etcd_image_tag::set_etcd_image_tag;
 use super::etcdctl::run_etcdctl;
-use super::member::{first_answering_voter, replace_etcd_binary, start_etcd_again, stop_etcd};
+use super::member::{
+    first_answering_voter, has_started_member, replace_etcd_binary, start_etcd_again, stop_etcd,
+};
 use super::versions::check_etcd_version;
 use super::{
     CaseContext, Ending, ImageNeed, NotYet, PlannedCluster, Prerequisite, Result, RunStep,
-    StepError, TaskContext, list_members, select_at_least_one_node, with_prefix,
+    StepError, TaskContext, contains_node, list_members, select_at_least_one_node, with_prefix,
 };
 use crate::cluster::node::{Node, Role};
 use crate::cluster::{Cluster, EmptySelection, Topology, check_selector, etcd_tag, member_status};
-use crate::event::{Member, MemberStatus, NodeChange};
+use crate::event::{Member, MemberStatus};
 use crate::fault::StepActivity;
-use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath, Selector};
 
@@ -120,58 +121,89 @@ impl RunStep for Downgrade {
         }
     }
 
-    /// Downgrades etcd: enables the downgrade, waits until all members have converted their data, and restarts the selected ones in
-    /// the target version.
-    ///
-    /// With `cancel`, it instead cancels an earlier downgrade, and restarts the selected members in the version from before it.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let version = self.version();
         let voters = find_voters(&cluster).await?;
         // Requests about the downgrade go to the member with the highest version, because etcd 3.5 does not answer them.
         let via = &voter_with_highest_version(&voters)?.node;
+
         if self.cancel {
-            run_etcdctl(via, &["downgrade", "cancel"]).await?;
+            self.cancel_downgrade(context, &cluster, &voters, via, task.stop)
+                .await
+        } else {
+            self.downgrade(context, &cluster, &voters, via, task.stop)
+                .await
         }
-
-        let not_at_target: Vec<&Voter> = voters
-            .iter()
-            .filter(|voter| voter.status.version != version)
-            .collect();
-        if not_at_target.is_empty() {
-            context
-                .events
-                .note(format!("all members run {version} already"));
-            return Ok(());
-        }
-        let mut to_restart = self.select_among(&not_at_target, &cluster).await?;
-        if !cluster.is_etcd_only() {
-            self.check_nodes_have_image(&to_restart).await?;
-        }
-
-        if !self.cancel {
-            self.enable_downgrade(via).await?;
-            self.wait_for_conversion(context, &voters, task.stop)
-                .await?;
-        }
-        self.record_version(context, &cluster).await?;
-
-        // The leader is sorted last, so that leadership changes only once.
-        to_restart.sort_by_key(|voter| voter.is_leader());
-        self.restart_members(context, &to_restart, task.stop)
-            .await?;
-
-        // Once all members run the newer version again, they convert their data back. etcd refuses another downgrade until then.
-        let all_are_at_target = to_restart.len() == not_at_target.len();
-        if self.cancel && all_are_at_target {
-            self.wait_for_conversion(context, &voters, task.stop)
-                .await?;
-        }
-        Ok(())
     }
 }
 
 impl Downgrade {
+    /// Lets all members convert their data, and restarts the selected members in the older version. `via` gets the
+    /// requests.
+    async fn downgrade(
+        &self,
+        context: &mut CaseContext,
+        cluster: &Cluster,
+        voters: &[Voter],
+        via: &Node,
+        stop: &Stop,
+    ) -> Result<()> {
+        let candidates = self.voters_with_other_version(voters);
+        if candidates.is_empty() {
+            self.note_nothing_to_restart(context);
+            return Ok(());
+        }
+        let to_restart = self.plan_restarts(&candidates, cluster).await?;
+
+        self.enable_downgrade(via).await?;
+        self.wait_for_conversion(context, voters, stop).await?;
+        self.record_version(context, cluster).await?;
+        self.restart_members(context, &to_restart, stop).await
+    }
+
+    /// Cancels an earlier downgrade by a request to `via`, and restarts the selected members in the version from before
+    /// it.
+    async fn cancel_downgrade(
+        &self,
+        context: &mut CaseContext,
+        cluster: &Cluster,
+        voters: &[Voter],
+        via: &Node,
+        stop: &Stop,
+    ) -> Result<()> {
+        run_etcdctl(via, &["downgrade", "cancel"]).await?;
+
+        let candidates = self.voters_with_other_version(voters);
+        if candidates.is_empty() {
+            self.note_nothing_to_restart(context);
+            return Ok(());
+        }
+        let to_restart = self.plan_restarts(&candidates, cluster).await?;
+
+        self.record_version(context, cluster).await?;
+        self.restart_members(context, &to_restart, stop).await?;
+
+        // Once all members run the newer version again, they convert their data back. etcd refuses another downgrade until then.
+        let all_run_newer_version = to_restart.len() == candidates.len();
+        if all_run_newer_version {
+            self.wait_for_conversion(context, voters, stop).await?;
+        }
+        Ok(())
+    }
+
+    fn voters_with_other_version<'a>(&self, voters: &'a [Voter]) -> Vec<&'a Voter> {
+        voters
+            .iter()
+            .filter(|voter| voter.status.version != self.version())
+            .collect()
+    }
+
+    fn note_nothing_to_restart(&self, context: &CaseContext) {
+        context
+            .events
+            .note(format!("all members run {} already", self.version()));
+    }
+
     /// The version without a leading `v`.
     fn version(&self) -> &str {
         self.to.trim_start_matches('v')
@@ -200,26 +232,36 @@ impl Downgrade {
             return None;
         }
 
-        let is_reachable = match cluster.running_etcd_version() {
-            // The workflow does not name the running version, so there is nothing to compare with.
-            None => true,
-            Some(running) if self.cancel => check_can_cancel(&running, &target, path, findings),
-            Some(running) => check_can_downgrade(&running, &target, path, findings),
+        // If the workflow does not name the running version, there is nothing to compare with.
+        let Some(running) = cluster.running_etcd_version() else {
+            return Some(target);
         };
-        if is_reachable { Some(target) } else { None }
+        let is_reachable = if self.cancel {
+            check_can_cancel(&running, &target, path, findings)
+        } else {
+            check_can_downgrade(&running, &target, path, findings)
+        };
+        is_reachable.then_some(target)
     }
 
-    /// Those of `voters` that the step's key `nodes` selects; all of them if it is not set.
-    async fn select_among<'a>(
+    /// Returns those of the `candidates` that the step selects, in the order of their restarts. Fails if a control
+    /// plane among them lacks the image of the target version.
+    async fn plan_restarts<'a>(
         &self,
-        voters: &[&'a Voter],
+        candidates: &[&'a Voter],
         cluster: &Cluster,
     ) -> Result<Vec<&'a Voter>> {
-        let mut voters = voters.to_vec();
+        let mut voters = candidates.to_vec();
         if let Some(selector) = &self.nodes {
             let selected = select_at_least_one_node(cluster, selector).await?;
-            voters.retain(|voter| selected.iter().any(|node| node.name == voter.node.name));
+            voters.retain(|voter| contains_node(&selected, &voter.node.name));
         }
+        if !cluster.is_etcd_only() {
+            self.check_nodes_have_image(&voters).await?;
+        }
+
+        // The leader is sorted last, so that leadership changes only once.
+        voters.sort_by_key(|voter| voter.is_leader());
         Ok(voters)
     }
 
@@ -246,11 +288,7 @@ impl Downgrade {
     async fn enable_downgrade(&self, via: &Node) -> Result<()> {
         let minor = self.minor_version();
         let status = endpoint_status(via).await?;
-        let downgrade = &status["downgradeInfo"];
-        let has_same_target = downgrade["targetVersion"]
-            .as_str()
-            .is_some_and(|target| target.starts_with(minor));
-        if downgrade["enabled"] == true && has_same_target {
+        if is_downgrade_enabled(&status, minor) {
             return Ok(());
         }
 
@@ -294,8 +332,7 @@ impl Downgrade {
         Ok(())
     }
 
-    /// Restarts one member after the other in the target version. Events before and after each restart tell joinder's checks that this
-    /// outage of etcd is intended.
+    /// Restarts one member after the other in the target version.
     async fn restart_members(
         &self,
         context: &CaseContext,
@@ -303,11 +340,8 @@ impl Downgrade {
         stop: &Stop,
     ) -> Result<()> {
         for Voter { node, .. } in voters {
-            let began = Stamp::now();
-            context.publish_node_change(node, NodeChange::EtcdStopped { began });
-            let result = self.restart_member(context, node, stop).await;
-            context.publish_node_change(node, NodeChange::EtcdStarted);
-            result?;
+            let restart = self.restart_member(context, node, stop);
+            context.with_intended_etcd_outage(node, restart).await?;
         }
         Ok(())
     }
@@ -327,12 +361,8 @@ impl Downgrade {
 
         let condition = format!("etcd of {} runs {version}", node.name);
         context
-            .wait_until(&condition, RESTART_TIMEOUT, stop, async || {
-                let status = member_status(node).await?;
-                if status.version != version {
-                    return Err(format!("it runs {}", status.version).into());
-                }
-                check_knows_leader(&status)
+            .wait_until(&condition, RESTART_TIMEOUT, stop, || {
+                check_serves_in_version(node, version)
             })
             .await
     }
@@ -428,6 +458,19 @@ struct Voter {
 }
 
 impl Voter {
+    async fn ask_for_status(node: &Arc<Node>) -> Result<Self> {
+        match member_status(node).await {
+            Ok(status) => Ok(Self {
+                node: node.clone(),
+                status,
+            }),
+            Err(error) => Err(StepError::Failed(format!(
+                "a downgrade needs all members, but etcd of {}: {error}",
+                node.name
+            ))),
+        }
+    }
+
     fn is_leader(&self) -> bool {
         self.status.leader == Some(self.status.id)
     }
@@ -437,31 +480,25 @@ impl Voter {
 async fn find_voters(cluster: &Cluster) -> Result<Vec<Voter>> {
     let via = first_answering_voter(cluster).await?;
     let members = list_members(&via).await?;
-    if let Some(learner) = members.iter().find(|member| member.is_learner) {
-        return Err(StepError::Failed(format!(
-            "member {} is a learner; promote or remove it before a downgrade",
-            learner.id
-        )));
-    }
+    check_no_learner(&members)?;
 
     let mut voters = Vec::new();
     for node in cluster.member_nodes() {
-        let member = Member::find_for_node(&members, &node.name, node.address);
-        if !member.is_some_and(Member::has_started) {
-            continue;
+        if has_started_member(&members, node) {
+            voters.push(Voter::ask_for_status(node).await?);
         }
-        let status = member_status(node).await.map_err(|error| {
-            StepError::Failed(format!(
-                "a downgrade needs all members, but etcd of {}: {error}",
-                node.name
-            ))
-        })?;
-        voters.push(Voter {
-            node: node.clone(),
-            status,
-        });
     }
     Ok(voters)
+}
+
+fn check_no_learner(members: &[Member]) -> Result<()> {
+    match members.iter().find(|member| member.is_learner) {
+        None => Ok(()),
+        Some(learner) => Err(StepError::Failed(format!(
+            "member {} is a learner; promote or remove it before a downgrade",
+            learner.id
+        ))),
+    }
 }
 
 fn voter_with_highest_version(voters: &[Voter]) -> Result<&Voter> {
@@ -471,16 +508,34 @@ fn voter_with_highest_version(voters: &[Voter]) -> Result<&Voter> {
         .ok_or_else(|| StepError::Failed("there is no member".into()))
 }
 
+/// Checks that the node's member runs this version, and knows a leader.
+async fn check_serves_in_version(node: &Node, version: &str) -> Result<(), NotYet> {
+    let status = member_status(node).await?;
+    if status.version != version {
+        return Err(format!("it runs {}", status.version).into());
+    }
+    check_knows_leader(&status)
+}
+
+/// Whether a member's `status` shows a downgrade to this minor version, such as `3.6`.
+fn is_downgrade_enabled(status: &Value, minor: &str) -> bool {
+    let downgrade = &status["downgradeInfo"];
+    let Some(target) = downgrade["targetVersion"].as_str() else {
+        return false;
+    };
+    downgrade["enabled"] == true && target.starts_with(minor)
+}
+
 /// Checks that the node's member stores its data in the format of this minor version, such as `3.6`.
 async fn check_storage_version(node: &Node, minor: &str) -> Result<(), NotYet> {
     let status = endpoint_status(node).await?;
     let storage_version = &status["storageVersion"];
 
-    // etcd 3.5 does not report a storage version. A member without one passes.
-    if storage_version
-        .as_str()
-        .is_some_and(|version| !version.starts_with(minor))
-    {
+    // etcd 3.5 does not report a storage version.
+    let Some(version) = storage_version.as_str() else {
+        return Ok(());
+    };
+    if !version.starts_with(minor) {
         return Err(format!("{} has the format of {storage_version}", node.name).into());
     }
     Ok(())

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Result, StepError};
+use crate::agent::AgentError;
 use crate::cluster::node::{Node, Role};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
@@ -11,42 +12,41 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 const FIND_AND_RUN_ETCDCTL: &str = r#"if command -v etcdctl >/dev/null; then exec etcdctl "$@" 2>&1; fi
 exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl "$@" 2>&1"#;
 
-/// Runs etcdctl in a node against the node's own member, and returns its output. A node with only etcd has the program itself; on
-/// other nodes a script also looks for it in etcd's container.
+/// Runs etcdctl in a node against the node's own member, and returns its output.
 pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
     let access = node.etcd_access().with_layout(&node.layout().await?);
     let endpoint = format!("https://{}", access.address);
     let cert = access.cert.unwrap_or_default();
-    let connection_flags = [
-        "--endpoints",
-        &endpoint,
-        "--cacert",
-        &access.ca,
-        "--cert",
-        &cert,
-        "--key",
-        &access.key,
-    ];
-    let all_args = [args, &connection_flags].concat();
 
-    let result = match node.role {
+    let mut all_args = args.to_vec();
+    all_args.extend(["--endpoints", &endpoint]);
+    all_args.extend(["--cacert", &access.ca]);
+    all_args.extend(["--cert", &cert]);
+    all_args.extend(["--key", &access.key]);
+
+    find_and_run_etcdctl(node, &all_args)
+        .await
+        .map_err(|error| {
+            let command = format!("etcdctl {} on {}", args.join(" "), node.name);
+            StepError::failed(command, extract_error(&error.to_string()))
+        })
+}
+
+/// A node with only etcd has the program itself. On other nodes, a script also looks for it in etcd's container.
+async fn find_and_run_etcdctl(node: &Node, args: &[&str]) -> Result<String, AgentError> {
+    match node.role {
         Role::Etcd => {
-            let argv = [&["etcdctl"], all_args.as_slice()].concat();
-            // The error is to be the bare output, so that `extract_error` finds the line that begins with `Error: `.
+            let argv = [&["etcdctl"], args].concat();
+            // Without a prefix, `extract_error` can find the line that begins with `Error: `.
             let error_prefix = "";
             node.run_with_error_prefix(&argv, error_prefix, COMMAND_TIMEOUT)
                 .await
         }
         Role::ControlPlane | Role::Worker => {
-            node.run_script(FIND_AND_RUN_ETCDCTL, &all_args, COMMAND_TIMEOUT)
+            node.run_script(FIND_AND_RUN_ETCDCTL, args, COMMAND_TIMEOUT)
                 .await
         }
-    };
-
-    result.map_err(|error| {
-        let command = format!("etcdctl {} on {}", args.join(" "), node.name);
-        StepError::failed(command, extract_error(&error.to_string()))
-    })
+    }
 }
 
 /// Picks the text after `Error: ` out of the output of etcdctl or etcdutl, which also contains log lines. Returns the whole

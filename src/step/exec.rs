@@ -177,13 +177,7 @@ impl Exec {
                 // The command has only ended because the step was stopped, so its exit code means nothing.
                 Ok(ProcessEvent::Exited { .. }) if process.is_stopped() => break,
                 Ok(ProcessEvent::Exited { code, signal }) => {
-                    let mut problems = Vec::new();
-                    problems.extend(self.describe_wrong_exit(code, signal));
-                    problems.extend(search.unmet_requirements());
-                    if problems.is_empty() {
-                        return Ok(());
-                    }
-                    return Err(StepError::failed(label, problems.join("; ")));
+                    return self.check_exit_and_output(&label, code, signal, &search);
                 }
                 Err(error) => return Err(self.to_step_error(&error, label)),
             }
@@ -191,26 +185,45 @@ impl Exec {
         Err(StepError::Stopped)
     }
 
+    /// Fails with all ways in which a command that has ended differs from what the step expects. `label` names the
+    /// command.
+    fn check_exit_and_output(
+        &self,
+        label: &str,
+        code: Option<i32>,
+        signal: Option<i32>,
+        search: &OutputSearch<'_>,
+    ) -> Result<()> {
+        let mut problems = Vec::new();
+        if code != Some(self.exit_code.into()) {
+            problems.push(self.describe_wrong_exit(code, signal));
+        }
+        problems.extend(search.unmet_requirements());
+
+        if problems.is_empty() {
+            return Ok(());
+        }
+        Err(StepError::failed(label, problems.join("; ")))
+    }
+
     fn env_vars(&self) -> BTreeMap<String, String> {
-        self.env
-            .0
+        let OrderedMap(variables) = &self.env;
+        variables
             .iter()
-            .map(|(name, value)| (name.clone(), value.0.clone()))
+            .map(|(name, Scalar(value))| (name.clone(), value.clone()))
             .collect()
     }
 
-    /// Describes how the command has ended, if that is not with the expected exit code; otherwise `None`. A command that a signal
-    /// has killed has no `code`.
-    fn describe_wrong_exit(&self, code: Option<i32>, signal: Option<i32>) -> Option<String> {
+    /// For example "exit code 2, expected 1" or "killed by signal 9".
+    fn describe_wrong_exit(&self, code: Option<i32>, signal: Option<i32>) -> String {
         let actual = match code {
-            Some(code) if code == i32::from(self.exit_code) => return None,
             Some(code) => format!("exit code {code}"),
             None => format!("killed by signal {}", signal.unwrap_or(0)),
         };
 
         match self.exit_code {
-            0 => Some(actual),
-            expected => Some(format!("{actual}, expected {expected}")),
+            0 => actual,
+            expected => format!("{actual}, expected {expected}"),
         }
     }
 
@@ -280,16 +293,26 @@ impl<'a> OutputSearch<'a> {
             self.recent_output.push('\n');
         }
 
-        let mut longest_text_length = 0;
         for searched in self.required.iter_mut().chain(&mut self.forbidden) {
-            searched.is_found |= self.recent_output.contains(searched.text);
-            longest_text_length = longest_text_length.max(searched.text.len());
+            if self.recent_output.contains(searched.text) {
+                searched.is_found = true;
+            }
         }
+        self.forget_old_output();
+    }
 
-        // A text may begin in this line and end in a later one. So keep the end of the output, but no more than the longest text.
-        let excess = self.recent_output.len().saturating_sub(longest_text_length);
-        self.recent_output
-            .drain(..self.recent_output.floor_char_boundary(excess));
+    /// Keeps only as much output as the longest text needs, because that text may have begun already and end in a later
+    /// line.
+    fn forget_old_output(&mut self) {
+        let all_texts = self.required.iter().chain(&self.forbidden);
+        let longest_length = all_texts
+            .map(|searched| searched.text.len())
+            .max()
+            .unwrap_or(0);
+
+        let excess = self.recent_output.len().saturating_sub(longest_length);
+        let keep_from = self.recent_output.floor_char_boundary(excess);
+        self.recent_output.drain(..keep_from);
     }
 
     /// A message for each required text that was not found, and for each forbidden text that was.

@@ -47,8 +47,10 @@ impl UpgradeTarget<'_> {
     /// Checks that the target is at most one minor version away from the Kubernetes version `running`, as kubeadm requires.
     /// Versions that cannot be parsed pass.
     pub fn check_reachable_from(self, running: &str) -> Result<(), VersionGapError> {
-        let (Some(from), Some(to)) = (kubernetes_minor(running), kubernetes_minor(self.kubernetes))
-        else {
+        let Some(from) = kubernetes_minor(running) else {
+            return Ok(());
+        };
+        let Some(to) = kubernetes_minor(self.kubernetes) else {
             return Ok(());
         };
         if from.abs_diff(to) <= 1 {

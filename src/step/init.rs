@@ -71,7 +71,9 @@ impl RunStep for Init {
     }
 
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
-        if context.cluster.is_none() && context.topology.kubeadm_settings.is_fast {
+        // A fast cluster saves time by creating its other nodes while kubeadm runs on the first.
+        let needs_nodes = context.cluster.is_none();
+        if needs_nodes && context.topology.kubeadm_settings.is_fast {
             let cluster = create_nodes_during_init(context, task.stop).await?;
             return finish_init(context, &cluster, task.stop).await;
         }
@@ -99,15 +101,19 @@ async fn create_nodes_during_init(context: &mut CaseContext, stop: &Stop) -> Res
     let options = context.create_options(&context.topology, stop);
     let create_other_nodes = async {
         let result = partial.complete(&options).await;
-        result.inspect_err(|_| init_stop.soft.cancel())
+        if result.is_err() {
+            init_stop.soft.cancel();
+        }
+        result
     };
     let init = init_first_control_plane(context, &first_node_only, &init_stop);
     let (creation_result, init_result) = tokio::join!(create_other_nodes, init);
 
-    // If a node has failed, kubeadm was only stopped because of it.
+    // An error of the creation is returned first: it has stopped kubeadm, whose error is then only a consequence.
     let cluster = remember_cluster(context, creation_result?);
     if let Some(observer) = &mut context.observer {
-        for node in &cluster.nodes[1..] {
+        let other_nodes = &cluster.nodes[1..];
+        for node in other_nodes {
             observer.add_node(node);
         }
     }
@@ -168,17 +174,23 @@ async fn run_init_behind_load_balancer(
     };
     let (init_result, load_balancer_result) = tokio::join!(run_init, add_to_load_balancer);
 
-    match (init_result, load_balancer_result) {
-        // kubeadm was only stopped because the load balancer had failed, so that is the error to report.
-        (Err(StepError::Kubeadm(KubeadmError::Stopped { .. })), Err(load_balancer_error))
-            if !step_stop.soft.is_cancelled() =>
-        {
-            Err(load_balancer_error.into())
-        }
-        (Err(init_error), _) => Err(init_error),
-        (Ok(()), Err(load_balancer_error)) => Err(load_balancer_error.into()),
-        (Ok(()), Ok(())) => Ok(()),
+    // Report the error that came first, because it has caused the other.
+    let load_balancer_failed_first =
+        was_kubeadm_stopped(&init_result) && !step_stop.soft.is_cancelled();
+    if load_balancer_failed_first {
+        load_balancer_result?;
+        init_result
+    } else {
+        init_result?;
+        Ok(load_balancer_result?)
     }
+}
+
+fn was_kubeadm_stopped(result: &Result<()>) -> bool {
+    matches!(
+        result,
+        Err(StepError::Kubeadm(KubeadmError::Stopped { .. }))
+    )
 }
 
 /// Runs `kubeadm init`, at once or phase by phase.
@@ -239,7 +251,7 @@ async fn start_client_load(
         observer.start_clients(LoadSettings {
             writes_per_second: load.write_rate(),
             reads_per_second: load.read_rate(),
-            value_size: usize::try_from(load.effective_value_size().0).unwrap_or(usize::MAX),
+            value_size: usize::try_from(load.effective_value_size().bytes()).unwrap_or(usize::MAX),
             run_id: context.run_id.clone(),
         });
     }
@@ -259,7 +271,7 @@ async fn write_preload(
     let request = Call::Preload {
         etcd: LoadSettings::etcd_access(first),
         prefix: format!("{}preload/", LoadSettings::key_prefix(&context.run_id)),
-        bytes: size.0,
+        bytes: size.bytes(),
     };
 
     let result = tokio::select! {

@@ -33,16 +33,12 @@ impl KubeadmContext {
     /// looked up once for the cluster, and once for each node with another version (`cluster.skew`).
     pub(super) fn new(context: &CaseContext, cluster: &Cluster, stop: &Stop) -> Result<Self> {
         let overrides = &context.kubeadm_overrides;
-        let cluster_rules = overrides
-            .version_rules(&cluster.kubernetes)
-            .map_err(|reason| config_error(&cluster.first_node().name, reason))?;
+        let cluster_rules =
+            look_up_rules(overrides, &cluster.kubernetes, &cluster.first_node().name)?;
 
         let mut rules_by_node = BTreeMap::new();
         for (node, version) in &cluster.skew {
-            let rules = overrides
-                .version_rules(version)
-                .map_err(|reason| config_error(node, reason))?;
-            rules_by_node.insert(node.clone(), rules);
+            rules_by_node.insert(node.clone(), look_up_rules(overrides, version, node)?);
         }
 
         Ok(Self {
@@ -120,6 +116,17 @@ impl KubeadmContext {
             stop: self.runner.stop.soft.clone(),
         }
     }
+}
+
+/// The rules for this version of kubeadm. `node` is named in the error.
+fn look_up_rules(
+    overrides: &KubeadmOverrides,
+    version: &str,
+    node: &str,
+) -> Result<VersionRules, KubeadmError> {
+    overrides
+        .version_rules(version)
+        .map_err(|reason| config_error(node, reason))
 }
 
 /// The values from which kubeadm's configuration files for this cluster are made. `overrides` are the user's changes to them.

@@ -105,4 +105,4 @@ pub use wait::{State, Wait, WaitFor};
 use condition::NotYet;
 use describe::with_prefix;
 use kubeadm_context::KubeadmContext;
-use selected_nodes::{Concurrency, for_each_node, select_at_least_one_node};
+use selected_nodes::{Concurrency, contains_node, for_each_node, select_at_least_one_node};

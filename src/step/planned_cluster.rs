@@ -60,25 +60,12 @@ impl PlannedCluster {
     pub(crate) fn new(topology: &Topology, spec: &ClusterSpec) -> Self {
         let mut cluster = Self {
             topology: topology.clone(),
+            kubernetes_versions: named_control_plane_versions(topology, spec),
             ..Self::default()
         };
 
-        for node in &topology.nodes {
-            if node.role == Role::ControlPlane
-                && let Some(version) = node.version.as_ref().or(spec.kubernetes.as_ref())
-            {
-                cluster
-                    .kubernetes_versions
-                    .insert(node.numbered(), version.clone());
-            }
-        }
-
         // With Kubernetes, the default version of etcd is that of the node image, which is not known before the run.
-        let default_etcd = if topology.is_etcd_only() {
-            Some(default_versions::ETCD)
-        } else {
-            None
-        };
+        let default_etcd = topology.is_etcd_only().then_some(default_versions::ETCD);
         cluster.record_etcd_version(spec.etcd.version.as_deref().or(default_etcd));
         cluster
     }
@@ -175,6 +162,24 @@ impl PlannedCluster {
         }
     }
 
+    /// Reports nodes that have joined in an earlier task.
+    pub(super) fn check_not_joined(
+        &self,
+        nodes: &BTreeSet<NumberedNode>,
+        path: &KeyPath,
+        findings: &mut Findings<'_>,
+    ) {
+        let already_joined: Vec<String> = nodes
+            .intersection(&self.joined)
+            .map(ToString::to_string)
+            .collect();
+        if !already_joined.is_empty() {
+            let message = format!("{} joined in an earlier task", already_joined.join(", "));
+            let help = "select nodes that have not joined, or `reset` these before";
+            findings.report_with_help(path, message, help);
+        }
+    }
+
     /// Reports it if the cluster at this point lacks what a step needs. `key` is the step's name in the workflow.
     ///
     /// Returns false if the step can never run on this kind of cluster, so that its other checks are pointless. Returns true
@@ -186,10 +191,21 @@ impl PlannedCluster {
         path: &KeyPath,
         findings: &mut Findings<'_>,
     ) -> bool {
-        if !self.check_kind_of_cluster(prerequisite, key, path, findings) {
-            return false;
+        let is_right_kind = self.check_kind_of_cluster(prerequisite, key, path, findings);
+        if is_right_kind {
+            self.check_stage(prerequisite, key, path, findings);
         }
+        is_right_kind
+    }
 
+    /// Reports a missing `create` or `init` before the step named `key`.
+    fn check_stage(
+        &self,
+        prerequisite: Prerequisite,
+        key: &str,
+        path: &KeyPath,
+        findings: &mut Findings<'_>,
+    ) {
         match prerequisite {
             Prerequisite::Nothing => {}
             Prerequisite::Nodes => {
@@ -214,7 +230,6 @@ impl PlannedCluster {
                 }
             }
         }
-        true
     }
 
     /// Checks that the cluster is of the kind that the step named `key` needs: with Kubernetes, with Kubernetes but not managed by Cluster
@@ -249,4 +264,22 @@ impl PlannedCluster {
         findings.report_with_help(path, message, help);
         false
     }
+}
+
+/// The version of Kubernetes of each control plane for which the workflow names one, for that node or for the whole
+/// cluster.
+fn named_control_plane_versions(
+    topology: &Topology,
+    spec: &ClusterSpec,
+) -> BTreeMap<NumberedNode, String> {
+    let mut versions = BTreeMap::new();
+    for node in &topology.nodes {
+        if node.role != Role::ControlPlane {
+            continue;
+        }
+        if let Some(version) = node.version.as_ref().or(spec.kubernetes.as_ref()) {
+            versions.insert(node.numbered(), version.clone());
+        }
+    }
+    versions
 }

@@ -4,6 +4,7 @@
 //! 1.36.3). The next join from the same address would reuse that member, but a member that had started must not return without its data.
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -73,8 +74,8 @@ impl RunStep for Repair {
     /// stays, because it never joined.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let selected = match &self.nodes {
-            Some(nodes) => check_selector(
-                nodes,
+            Some(selector) => check_selector(
+                selector,
                 &cluster.topology,
                 EmptySelection::AllowedIf(self.allow_empty),
                 &path.key("nodes"),
@@ -88,87 +89,125 @@ impl RunStep for Repair {
             .retain(|node| *node == FIRST_CONTROL_PLANE || !selected.nodes.contains(node));
     }
 
-    /// Repairs each selected node whose last join failed. Without a selector, also removes learners whose nodes no longer exist.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        let candidates = match &self.nodes {
-            Some(selector) => select_nodes(&cluster, selector, self.allow_empty).await?,
-            None => cluster.nodes.clone(),
-        };
+        match &self.nodes {
+            Some(selector) => {
+                self.repair_selected(context, &cluster, selector, task.stop)
+                    .await
+            }
+            None => self.repair_all(context, &cluster, task.stop).await,
+        }
+    }
+}
 
+impl Repair {
+    /// Repairs each selected node whose last join failed.
+    async fn repair_selected(
+        &self,
+        context: &CaseContext,
+        cluster: &Cluster,
+        selector: &Selector,
+        stop: &Stop,
+    ) -> Result<()> {
         let mut failed_nodes = Vec::new();
-        for node in candidates {
+        for node in select_nodes(cluster, selector, self.allow_empty).await? {
             if has_failed_join(context, &node) {
                 failed_nodes.push(node);
-            } else if self.nodes.is_some() {
+            } else {
                 context.events.note(format!(
                     "nothing to repair on {}: its last join did not fail",
                     node.name
                 ));
             }
         }
-
-        for_each_node(
-            "repair",
-            &failed_nodes,
-            Concurrency::Sequential,
-            task.stop,
-            async |node| self.repair(context, &cluster, node, task.stop).await,
-        )
-        .await?;
-
-        if self.nodes.is_none() {
-            let orphan_count = remove_orphaned_learners(context, &cluster, task.stop).await?;
-            if failed_nodes.is_empty() && orphan_count == 0 {
-                context
-                    .events
-                    .note("nothing to repair: no failed joins and no orphaned learners");
-            }
-        }
-        Ok(())
+        self.repair_each(context, cluster, &failed_nodes, stop)
+            .await
     }
-}
 
-impl Repair {
-    async fn repair(
+    /// Repairs all nodes whose last join failed, and removes learners whose nodes no longer exist.
+    async fn repair_all(
         &self,
         context: &CaseContext,
         cluster: &Cluster,
-        node: &Node,
         stop: &Stop,
     ) -> Result<()> {
-        if !self.keep_unused_learner || !has_unused_learner(cluster, node).await {
-            return repair_node(context, cluster, node, stop).await;
-        }
+        let mut failed_nodes = cluster.nodes.clone();
+        failed_nodes.retain(|node| has_failed_join(context, node));
+        self.repair_each(context, cluster, &failed_nodes, stop)
+            .await?;
 
-        remove_backend_and_reset(context, cluster, node, stop).await?;
-        delete_node_object(context, cluster, node).await?;
-        context.events.note(format!(
-            "repaired {}: kubeadm reset; its unused learner is left to kubeadm",
-            node.name
-        ));
+        let orphan_count = remove_orphaned_learners(context, cluster, stop).await?;
+        if failed_nodes.is_empty() && orphan_count == 0 {
+            context
+                .events
+                .note("nothing to repair: no failed joins and no orphaned learners");
+        }
         Ok(())
+    }
+
+    async fn repair_each(
+        &self,
+        context: &CaseContext,
+        cluster: &Cluster,
+        nodes: &[Arc<Node>],
+        stop: &Stop,
+    ) -> Result<()> {
+        for_each_node(
+            "repair",
+            nodes,
+            Concurrency::Sequential,
+            stop,
+            async |node| {
+                if self.keep_unused_learner && has_unused_learner(cluster, node).await {
+                    reset_but_keep_learner(context, cluster, node, stop).await
+                } else {
+                    repair_node(context, cluster, node, stop).await
+                }
+            },
+        )
+        .await
     }
 }
 
-/// Whether etcd lists a learner for the node, and that has certainly never run. An unnamed learner with a manifest may be starting.
+async fn reset_but_keep_learner(
+    context: &CaseContext,
+    cluster: &Cluster,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
+    remove_backend_and_reset(context, cluster, node, stop).await?;
+    delete_node_object(context, cluster, node).await?;
+    context.events.note(format!(
+        "repaired {}: kubeadm reset; its unused learner is left to kubeadm",
+        node.name
+    ));
+    Ok(())
+}
+
+/// Whether the node has a learner in etcd that has certainly never run. False if that cannot be found out.
 async fn has_unused_learner(cluster: &Cluster, node: &Node) -> bool {
     let Ok(via) = voter_to_ask_about(cluster, node).await else {
         return false;
     };
-    let (Ok(members), Ok(layout)) = (list_members(&via).await, node.layout().await) else {
+    let members = list_members(&via).await;
+    let Ok(layout) = node.layout().await else {
+        return false;
+    };
+    let Ok(members) = members else {
         return false;
     };
 
+    // A learner gets its name when it has started. With a manifest, it may be starting right now.
     let residue = find_join_residue(&members, &node.name, Some(node.address));
     residue == Residue::UnnamedLearner && layout.etcd_manifest.is_empty()
 }
 
 fn has_failed_join(context: &CaseContext, node: &Node) -> bool {
-    context
-        .observer
-        .as_ref()
-        .is_some_and(|observer| observer.read_state(|state| state.join_failed(&node.name)))
+    let Some(observer) = &context.observer else {
+        return false;
+    };
+    observer.read_state(|state| state.join_failed(&node.name))
 }
 
 /// Undoes a node's join, so that it can join again. A worker is only reset. A control plane also loses its etcd member and its
@@ -205,35 +244,42 @@ async fn repair_control_plane(
         .map_err(|error| repair_error(node, error))?;
     let member = find_member(&members_before, &node.name, Some(node.address));
 
-    // A voter is removed before the reset. After a failed join, `kubeadm reset` may delete etcd's data but leave the member in the
-    // list, and a dead voter can cost the quorum (workflows/bugs/reset-takes-quorum.yaml). A dead learner cannot.
-    let mut removed_id = None;
+    // Remove a voter before the reset: `kubeadm reset` may delete its data but leave it in the member list, and a dead
+    // voter can cost the quorum (workflows/bugs/reset-takes-quorum.yaml).
+    let mut removed_voter_id = None;
     if let Some(voter) = member
         && !voter.is_learner
     {
         check_quorum_without(node, cluster, &members_before).await?;
         remove_member(&via, voter, &node.name, stop).await?;
-        removed_id = Some(voter.id);
+        removed_voter_id = Some(voter.id);
     }
 
     let reset_report = reset_if_running(context, cluster, node, stop).await?;
-
-    // Remove the member now if it is still listed: the reset may or may not have done that.
-    let members_after = list_members(&via)
-        .await
-        .map_err(|error| repair_error(node, error))?;
-    if let Some(leftover) = find_member(&members_after, &node.name, Some(node.address)) {
-        remove_member(&via, leftover, &node.name, stop).await?;
-        removed_id = Some(leftover.id);
-    }
+    let leftover_id = remove_member_if_listed(&via, node, stop).await?;
     delete_node_object(context, cluster, node).await?;
 
+    let removed_id = leftover_id.or(removed_voter_id);
     let etcd_report = describe_member_removal(member, removed_id, &via);
     context.events.note(format!(
         "repaired {}: {reset_report}; {etcd_report}",
         node.name
     ));
     Ok(())
+}
+
+/// Removes the node's member from etcd by a request to `via`, and returns its ID. Returns `None` if the node has no
+/// member.
+async fn remove_member_if_listed(via: &Node, node: &Node, stop: &Stop) -> Result<Option<MemberId>> {
+    let members = list_members(via)
+        .await
+        .map_err(|error| repair_error(node, error))?;
+    let Some(member) = find_member(&members, &node.name, Some(node.address)) else {
+        return Ok(None);
+    };
+
+    remove_member(via, member, &node.name, stop).await?;
+    Ok(Some(member.id))
 }
 
 /// Says what has become of a node's etcd member in a repair, as words that follow those about `kubeadm reset` in a note.
@@ -264,20 +310,23 @@ async fn reset_if_running(
     node: &Node,
     stop: &Stop,
 ) -> Result<String> {
-    // Completes the sentence "its container …"; `None` if the container runs.
-    let why_not_running = match node.container_problem().await {
-        Ok(problem) => problem.map(|problem| problem.to_string()),
-        Err(_) => Some("is gone".to_owned()),
-    };
-
-    if let Some(why_not_running) = why_not_running {
+    if let Some(problem) = describe_container_problem(node).await {
         cluster.remove_backend(node).await?;
         Ok(format!(
-            "its container {why_not_running}, so nothing could be reset"
+            "its container {problem}, so nothing could be reset"
         ))
     } else {
         remove_backend_and_reset(context, cluster, node, stop).await?;
         Ok("kubeadm reset".to_owned())
+    }
+}
+
+/// Completes the sentence "its container …". Returns `None` if the container runs.
+async fn describe_container_problem(node: &Node) -> Option<String> {
+    match node.container_problem().await {
+        Ok(None) => None,
+        Ok(Some(problem)) => Some(problem.to_string()),
+        Err(_) => Some("is gone".to_owned()),
     }
 }
 
@@ -290,13 +339,7 @@ async fn check_quorum_without(leaving: &Node, cluster: &Cluster, members: &[Memb
         .map(|member| member.id)
         .collect();
 
-    let status_requests = cluster
-        .member_nodes()
-        .filter(|node| member_id(members, node).is_some_and(|id| remaining_voters.contains(&id)))
-        .map(|node| member_status(node));
-    let replies = join_all(status_requests).await;
-    let answering = replies.iter().filter(|reply| reply.is_ok()).count();
-
+    let answering = count_answering(cluster, members, &remaining_voters).await;
     let total = remaining_voters.len();
     if answering < etcd::quorum(total) {
         let reason = format!(
@@ -305,6 +348,21 @@ async fn check_quorum_without(leaving: &Node, cluster: &Cluster, members: &[Memb
         return Err(repair_error(leaving, reason));
     }
     Ok(())
+}
+
+/// Asks the members with these `ids` for their status, all at the same time, and returns how many answer.
+async fn count_answering(cluster: &Cluster, members: &[Member], ids: &[MemberId]) -> usize {
+    let mut requests = Vec::new();
+    for node in cluster.member_nodes() {
+        if let Some(id) = member_id(members, node)
+            && ids.contains(&id)
+        {
+            requests.push(member_status(node));
+        }
+    }
+
+    let replies = join_all(requests).await;
+    replies.iter().filter(|reply| reply.is_ok()).count()
 }
 
 fn member_id(members: &[Member], node: &Node) -> Option<MemberId> {

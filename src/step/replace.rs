@@ -7,7 +7,7 @@ use super::repair::repair_node;
 use super::scale::{add_and_join_nodes, delete_container};
 use super::{
     CaseContext, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
-    select_at_least_one_node,
+    contains_node, select_at_least_one_node,
 };
 use crate::cluster::node::Node;
 use crate::cluster::{EmptySelection, FIRST_CONTROL_PLANE, PlannedNode, Topology, check_selector};
@@ -95,7 +95,7 @@ impl RunStep for Replace {
         // Copy the topology now: `delete_container` removes the nodes from it, and the new nodes take the same places.
         let topology = context.topology.clone();
         let mut replacements: Vec<PlannedNode> = topology.nodes.clone();
-        replacements.retain(|planned| nodes.iter().any(|node| node.name == planned.name));
+        replacements.retain(|planned| contains_node(&nodes, &planned.name));
         for node in &nodes {
             delete_container(context, node).await?;
         }

@@ -107,12 +107,19 @@ impl RunStep for Reset {
         .await?;
 
         if !nodes.is_empty() {
-            let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
-            // kubeadm prints a similar note (`cmd/kubeadm/app/cmd/reset.go`).
-            context.events.note(format!("CNI configuration and network rules are still on {}, because kubeadm does not remove them", names.join(", ")));
+            note_network_leftovers(context, &nodes);
         }
         Ok(())
     }
+}
+
+/// kubeadm prints a similar note (`cmd/kubeadm/app/cmd/reset.go`).
+fn note_network_leftovers(context: &CaseContext, nodes: &[Arc<Node>]) {
+    let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
+    let names = names.join(", ");
+    context.events.note(format!(
+        "CNI configuration and network rules are still on {names}, because kubeadm does not remove them"
+    ));
 }
 
 /// Removes one node from the cluster: load balancer, `kubeadm reset`, etcd member, Node object. kubeadm does not delete that object, and
@@ -162,24 +169,22 @@ fn check_not_listed(
     members: &[Member],
     source: &str,
 ) -> Result<()> {
-    match find_member(members, &node.name, Some(node.address)) {
-        None => Ok(()),
-        // Such a learner never had data, so the next join can reuse it. Until then it blocks etcd's only place for a learner.
-        Some(member) if member.is_learner && !member.has_started() => {
-            context.events.note(format!(
-                "kubeadm reset on {} left its unnamed learner {}, according to {source}; the next join from {} reuses it, and until then no other learner can be added",
-                node.name, member.id, node.address
-            ));
-            Ok(())
-        }
-        Some(_) => {
-            // The error says that the reset has left this behind.
-            let leftover = format!(
-                "its etcd member, according to {source}; remove it with `etcdctl member remove` on {source}"
-            );
-            Err(leftover_error(node, &leftover))
-        }
+    let Some(member) = find_member(members, &node.name, Some(node.address)) else {
+        return Ok(());
+    };
+
+    if member.is_learner && !member.has_started() {
+        context.events.note(format!(
+            "kubeadm reset on {} left its unnamed learner {}, according to {source}; the next join from {} reuses it, and until then no other learner can be added",
+            node.name, member.id, node.address
+        ));
+        return Ok(());
     }
+
+    let leftover = format!(
+        "its etcd member, according to {source}; remove it with `etcdctl member remove` on {source}"
+    );
+    Err(leftover_error(node, &leftover))
 }
 
 /// Decides the result of a reset of `node` when no other control plane (`peers`) has returned a member list.
@@ -214,7 +219,7 @@ async fn may_have_etcd_data(context: &CaseContext, node: &Node) -> bool {
     let Ok(layout) = node.layout().await else {
         return true;
     };
-    // A member that was stopped has no manifest.
+    // The folder in kubeadm's configuration is preferred, because a stopped member has no manifest that names it.
     let configured = context
         .kubeadm_overrides
         .cluster_setting("/etcd/local/dataDir");

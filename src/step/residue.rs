@@ -23,27 +23,32 @@ pub(super) fn residue_of(member: Option<&Member>) -> Residue {
     }
 }
 
-/// Finds the member of the node with this name and address. It first looks for a peer URL with the address or the name as its
-/// host, because a member can have any name, or no name. Then it looks for a member with the node's name.
+/// Finds the member of the node with this name and address. Peer URLs are compared first, because a member can have any
+/// name, or no name.
 pub(super) fn find_member<'a>(
     members: &'a [Member],
     node: &str,
     address: Option<IpAddr>,
 ) -> Option<&'a Member> {
-    let is_at_address =
-        |member: &Member| address.is_some_and(|address| member.has_address(address));
-    members
+    let by_peer_url = members
         .iter()
-        .find(|member| is_at_address(member) || has_peer_host(member, node))
-        .or_else(|| members.iter().find(|member| member.name == node))
+        .find(|member| has_peer_url_of_node(member, node, address));
+    by_peer_url.or_else(|| members.iter().find(|member| member.name == node))
 }
 
-fn has_peer_host(member: &Member, host: &str) -> bool {
-    let host_in_url = format!("//{host}:");
+/// Whether the host in one of the member's peer URLs is the node's address or its name.
+fn has_peer_url_of_node(member: &Member, node: &str, address: Option<IpAddr>) -> bool {
+    if let Some(address) = address
+        && member.has_address(address)
+    {
+        return true;
+    }
+
+    let name_as_host = format!("//{node}:");
     member
         .peer_urls
         .iter()
-        .any(|url| url.contains(&host_in_url))
+        .any(|url| url.contains(&name_as_host))
 }
 
 #[cfg(test)]

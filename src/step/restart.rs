@@ -13,7 +13,6 @@ use super::{
 use crate::agent::AgentError;
 use crate::cluster::node::{Node, Role};
 use crate::cluster::{EmptySelection, check_selector, select_nodes};
-use crate::event::NodeChange;
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
 use crate::sys::string_enum;
@@ -119,7 +118,8 @@ impl RunStep for Restart {
             findings,
         );
 
-        if selected.worker_count() > 0 && !matches!(self.what, Part::Node | Part::Kubelet) {
+        let exists_on_workers = matches!(self.what, Part::Node | Part::Kubelet);
+        if selected.worker_count() > 0 && !exists_on_workers {
             findings.report_with_help(
                 &nodes_path,
                 format!("workers have no {}", self.what.as_str()),
@@ -149,24 +149,23 @@ struct ProcessScripts {
 }
 
 impl Restart {
-    /// Restarts the container or process on one node, and publishes how long it took. If that stops etcd, events before and after
-    /// tell the invariants that the outage is intended.
+    /// Restarts the container or process on one node, and publishes how long it took.
     async fn run_on(&self, node: &Node, context: &CaseContext, stop: &Stop) -> Result<()> {
         let began = Stamp::now();
-        let stops_etcd = matches!(self.what, Part::Node | Part::Etcd);
-
-        if stops_etcd {
-            context.publish_node_change(node, NodeChange::EtcdStopped { began });
-        }
-        let result = match self.what {
-            Part::Node => self.restart_container(node, context, stop).await,
-            _ => self.restart_process(node, context, stop).await,
+        let restart = async {
+            match self.what {
+                Part::Node => self.restart_container(node, context, stop).await,
+                _ => self.restart_process(node, context, stop).await,
+            }
         };
-        if stops_etcd {
-            context.publish_node_change(node, NodeChange::EtcdStarted);
-        }
 
-        let what_was_restarted = result?;
+        let stops_etcd = matches!(self.what, Part::Node | Part::Etcd);
+        let what_was_restarted = if stops_etcd {
+            context.with_intended_etcd_outage(node, restart).await?
+        } else {
+            restart.await?
+        };
+
         let elapsed = human_duration(Stamp::now().since(began));
         context.events.note(format!(
             "{what_was_restarted} is running again after {elapsed}"
@@ -174,10 +173,8 @@ impl Restart {
         Ok(())
     }
 
-    /// Stops or kills the node's container, and starts it again.
-    ///
-    /// Returns the beginning of a note such as "container NODE has exited with code 0, and is running again after 3s", up to the
-    /// word "and".
+    /// Stops or kills the node's container, and starts it again. Returns the beginning of a note, such as
+    /// "container NODE has exited with code 0, and".
     async fn restart_container(
         &self,
         node: &Node,

@@ -13,7 +13,7 @@ use super::etcdctl::extract_error;
 use super::reset::delete_node_object;
 use super::{
     CaseContext, Concurrency, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError,
-    TaskContext, for_each_node, select_at_least_one_node, with_prefix,
+    TaskContext, contains_node, for_each_node, select_at_least_one_node, with_prefix,
 };
 use crate::agent::node_layout::{API_SERVER_MANIFEST_NAME, ETCD_MANIFEST_NAME, NodeLayout};
 use crate::cluster::node::{Node, path};
@@ -171,7 +171,7 @@ impl RunStep for Restore {
 
         let unselected: Vec<&ControlPlane> = control_planes
             .iter()
-            .filter(|other| !nodes.iter().any(|node| node.name == other.node.name))
+            .filter(|other| !contains_node(&nodes, &other.node.name))
             .collect();
         let restores_all_members = !unselected.iter().any(|other| other.has_member);
         if !restores_all_members && !self.r#unsafe {
@@ -186,20 +186,15 @@ impl RunStep for Restore {
             stop: task.stop,
         };
         procedure.unpack_backup(&backup, self.bump_revision).await?;
-
         procedure.stop_etcd_and_api_servers().await?;
+
         if restores_all_members {
             // This tells joinder's checks that the writes since the backup are gone on purpose.
             context.events.publish(Event::Restored {});
-        }
-        procedure.start_with_restored_data().await?;
-
-        if restores_all_members {
-            // The backup may still have Node objects of the other control planes, which would keep them from joining again.
-            for other in unselected {
-                cluster.remove_backend(&other.node).await?;
-                delete_node_object(context, &cluster, &other.node).await?;
-            }
+            procedure.start_with_restored_data().await?;
+            procedure.forget_control_planes(&unselected).await?;
+        } else {
+            procedure.start_with_restored_data().await?;
         }
         procedure.restart_clients().await
     }
@@ -246,36 +241,41 @@ fn members_left_out_error(unselected: &[&ControlPlane]) -> StepError {
     ))
 }
 
-/// Finds out for each control plane whether it has an etcd member, and how old its backup is. A node whose container does not run
-/// causes a warning, and counts as having neither.
 async fn inspect_control_planes(
     context: &CaseContext,
     cluster: &Cluster,
 ) -> Result<Vec<ControlPlane>> {
     let mut control_planes = Vec::new();
     for node in cluster.control_planes() {
-        let mut control_plane = ControlPlane {
+        control_planes.push(inspect_control_plane(context, node).await?);
+    }
+    Ok(control_planes)
+}
+
+/// Finds out whether a control plane has an etcd member, and how old its backup is. If its container does not run, it
+/// counts as having neither.
+async fn inspect_control_plane(context: &CaseContext, node: &Arc<Node>) -> Result<ControlPlane> {
+    if let Some(problem) = node.container_problem().await? {
+        context.events.warn(format!(
+            "{} {problem}; never start it again as it is: it has the old data",
+            node.name
+        ));
+        return Ok(ControlPlane {
             node: node.clone(),
             has_member: false,
             backup_time: None,
-        };
-
-        if let Some(problem) = node.container_problem().await? {
-            context.events.warn(format!(
-                "{} {problem}; never start it again as it is: it has the old data",
-                node.name
-            ));
-        } else {
-            // The script prints the line `member` if there is one, and a line with the backup's time if there is one.
-            let output = node
-                .run_script(INSPECT, &[BACKUP_FILE, HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
-                .await?;
-            control_plane.has_member = output.contains("member");
-            control_plane.backup_time = output.lines().find_map(|line| line.parse().ok());
-        }
-        control_planes.push(control_plane);
+        });
     }
-    Ok(control_planes)
+
+    // A node with a member and a backup prints, for example, "member\n1767225600\n".
+    let output = node
+        .run_script(INSPECT, &[BACKUP_FILE, HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
+        .await?;
+    Ok(ControlPlane {
+        node: node.clone(),
+        has_member: output.contains("member"),
+        backup_time: output.lines().find_map(|line| line.parse().ok()),
+    })
 }
 
 /// Reads the backup file of the control plane that has the most recent one.
@@ -333,6 +333,21 @@ struct UnpackOptions {
     bump_revision: bool,
 }
 
+impl UnpackOptions {
+    fn snapshot_restore_flags<'a>(&'a self, member: &'a RestoredMember) -> Vec<&'a str> {
+        let mut flags = vec!["--name", &member.name];
+        flags.extend(["--initial-cluster", &self.initial_cluster]);
+        flags.extend(["--initial-cluster-token", &self.cluster_token]);
+        flags.extend(["--initial-advertise-peer-urls", &member.peer_url]);
+        if self.bump_revision {
+            // Without this, clients of the API server could take the restored objects for newer ones than those in
+            // their caches.
+            flags.extend(["--bump-revision", REVISION_BUMP, "--mark-compacted"]);
+        }
+        flags
+    }
+}
+
 /// Copies the backup into a node, and runs `etcdutl snapshot restore` there, into a new folder. The running etcd and its data are
 /// not touched.
 async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -> Result<()> {
@@ -341,8 +356,6 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
     let layout = read_layout(node).await?;
     let member = RestoredMember::new(node, &layout);
     let cluster_ca = layout.locate(path::CLUSTER_CA);
-    // The script takes five paths: the backup, the new data folder, where etcd's manifest may have been moved, where to mount etcd's
-    // image, and the CA that the backup must contain. It passes the flags after them on to `snapshot restore`.
     let mut args = vec![
         BACKUP_COPY,
         RESTORED_DATA_DIR,
@@ -350,14 +363,7 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
         IMAGE_ROOT,
         &cluster_ca,
     ];
-    args.extend(["--name", &member.name]);
-    args.extend(["--initial-cluster", &options.initial_cluster]);
-    args.extend(["--initial-cluster-token", &options.cluster_token]);
-    args.extend(["--initial-advertise-peer-urls", &member.peer_url]);
-    if options.bump_revision {
-        // Without this, clients of the API server could take the restored objects for newer ones than those in their caches.
-        args.extend(["--bump-revision", REVISION_BUMP, "--mark-compacted"]);
-    }
+    args.extend(options.snapshot_restore_flags(&member));
 
     match node.run_script(UNPACK_BACKUP, &args, UNPACK_TIMEOUT).await {
         Ok(_) => Ok(()),
@@ -379,6 +385,16 @@ async fn swap_data(node: &Node) -> Result<()> {
     ];
     node.run_script(SWAP_DATA, &args, COMMAND_TIMEOUT).await?;
     Ok(())
+}
+
+async fn check_etcd_and_api_server_ended(node: &Node) -> Result<(), NotYet> {
+    let containers = node
+        .run_script(LIST_ETCD_AND_API_SERVER, &[], COMMAND_TIMEOUT)
+        .await?;
+    match containers.lines().count() {
+        0 => Ok(()),
+        count => Err(format!("{count} containers run").into()),
+    }
 }
 
 struct RestoreProcedure<'a> {
@@ -425,15 +441,10 @@ impl RestoreProcedure<'_> {
 
         self.run_script(self.nodes, STOP_ETCD_AND_API_SERVER, &[HELD_MANIFESTS_DIR])
             .await?;
-        self.wait_on_each_node("no API server and no etcd runs", async |node| {
-            let containers = node
-                .run_script(LIST_ETCD_AND_API_SERVER, &[], COMMAND_TIMEOUT)
-                .await?;
-            match containers.lines().count() {
-                0 => Ok(()),
-                count => Err(format!("{count} containers run").into()),
-            }
-        })
+        self.wait_on_each_node(
+            "no API server and no etcd runs",
+            check_etcd_and_api_server_ended,
+        )
         .await
     }
 
@@ -462,6 +473,16 @@ impl RestoreProcedure<'_> {
             Ok(self.cluster.check_api_server(node).await?)
         })
         .await
+    }
+
+    /// Takes control planes that were not restored out of the load balancer, and deletes their Node objects. The backup
+    /// may still have those objects, which would keep the nodes from joining again.
+    async fn forget_control_planes(&self, control_planes: &[&ControlPlane]) -> Result<()> {
+        for ControlPlane { node, .. } in control_planes {
+            self.cluster.remove_backend(node).await?;
+            delete_node_object(self.context, self.cluster, node).await?;
+        }
+        Ok(())
     }
 
     /// Restarts the kubelets, controller managers and schedulers on all running nodes, because their caches have the state from

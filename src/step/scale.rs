@@ -12,7 +12,7 @@ use super::{
     CaseContext, Join, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
 };
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{PlannedNode, ResizedTopology, Topology, remove_node};
+use crate::cluster::{Cluster, PlannedNode, ResizedTopology, Topology, remove_node};
 use crate::fault::StepActivity;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, KeyPath};
@@ -101,7 +101,8 @@ impl RunStep for Scale {
         let nodes_after = resized.numbered_nodes();
         cluster.topology = resized;
         cluster.joined.retain(|node| nodes_after.contains(node));
-        cluster.record_joins(&nodes_after.difference(&nodes_before).copied().collect());
+        let new_nodes = nodes_after.difference(&nodes_before).copied().collect();
+        cluster.record_joins(&new_nodes);
     }
 
     /// Resets and deletes the nodes that are too many, and then creates and joins the new ones. `context` matches the real
@@ -113,16 +114,7 @@ impl RunStep for Scale {
             new_nodes,
         } = self.resized(&context.topology)?;
 
-        let mut leaving = cluster.nodes.clone();
-        leaving.retain(|node| {
-            !resized
-                .nodes
-                .iter()
-                .any(|planned| planned.name == node.name)
-        });
-        // Workers before control planes, highest number first.
-        leaving.sort_by_key(|node| (node.role == Role::ControlPlane, Reverse(node.index)));
-        for node in leaving {
+        for node in leaving_nodes(&cluster, &resized) {
             if task.stop.soft.is_cancelled() {
                 return Err(StepError::Stopped);
             }
@@ -135,6 +127,21 @@ impl RunStep for Scale {
         renew_secrets_if_unknown(context, task.stop).await?;
         add_and_join_nodes(context, resized, &new_nodes, self.order, task.stop).await
     }
+}
+
+/// The nodes that `resized` lacks, in the order in which they leave: workers before control planes, highest number
+/// first.
+fn leaving_nodes(cluster: &Cluster, resized: &Topology) -> Vec<Arc<Node>> {
+    let mut leaving = cluster.nodes.clone();
+    leaving.retain(|node| !is_among(node, &resized.nodes));
+    leaving.sort_by_key(|node| (node.role == Role::ControlPlane, Reverse(node.index)));
+    leaving
+}
+
+fn is_among(node: &Node, planned_nodes: &[PlannedNode]) -> bool {
+    planned_nodes
+        .iter()
+        .any(|planned| planned.name == node.name)
 }
 
 async fn reset_and_delete_node(context: &mut CaseContext, node: &Node, stop: &Stop) -> Result<()> {
@@ -201,7 +208,7 @@ pub(super) async fn add_nodes(
     let grown = context.cluster()?.add_nodes(&options, new_nodes).await?;
 
     let mut created = grown.nodes.clone();
-    created.retain(|node| new_nodes.iter().any(|planned| planned.name == node.name));
+    created.retain(|node| is_among(node, new_nodes));
     context.cluster = Some(Arc::new(grown));
     context.topology = topology;
 

@@ -19,6 +19,10 @@ pub(super) async fn select_at_least_one_node(
     select_nodes(cluster, selector, allow_empty).await
 }
 
+pub(super) fn contains_node(nodes: &[Arc<Node>], name: &str) -> bool {
+    nodes.iter().any(|node| node.name == name)
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Concurrency {
     /// One node after the other, until the first failure.
@@ -48,37 +52,65 @@ pub(super) async fn for_each_node(
     stop: &Stop,
     work: impl AsyncFn(&Node) -> Result<()>,
 ) -> Result<()> {
-    let mut failures = Vec::new();
-    let mut untried = Vec::new();
-    match concurrency {
-        Concurrency::Parallel => {
-            let results = join_all(nodes.iter().map(|node| work(node))).await;
-            failures.extend(results.into_iter().filter_map(Result::err));
-        }
-        Concurrency::Sequential => {
-            for node in nodes {
-                if stop.soft.is_cancelled() {
-                    return Err(StepError::Stopped);
-                }
-                if !failures.is_empty() {
-                    untried.push(node.name.clone());
-                } else if let Err(error) = work(node).await {
-                    failures.push(error);
-                }
-            }
-        }
-    }
+    let NodeResults {
+        mut failures,
+        untried,
+    } = match concurrency {
+        Concurrency::Parallel => run_in_parallel(nodes, work).await,
+        Concurrency::Sequential => run_until_failure(nodes, stop, work).await?,
+    };
 
     if failures.is_empty() {
-        Ok(())
-    } else if nodes.len() == 1 {
-        Err(failures.remove(0))
-    } else {
-        Err(StepError::Nodes {
-            step,
-            failures,
-            node_count: nodes.len(),
-            untried,
-        })
+        return Ok(());
     }
+    if nodes.len() == 1 {
+        return Err(failures.remove(0));
+    }
+    Err(StepError::Nodes {
+        step,
+        failures,
+        node_count: nodes.len(),
+        untried,
+    })
+}
+
+#[derive(Default)]
+struct NodeResults {
+    failures: Vec<StepError>,
+    /// The names of the nodes that were skipped after a failure.
+    untried: Vec<String>,
+}
+
+async fn run_in_parallel(
+    nodes: &[Arc<Node>],
+    work: impl AsyncFn(&Node) -> Result<()>,
+) -> NodeResults {
+    let results = join_all(nodes.iter().map(|node| work(node))).await;
+    NodeResults {
+        failures: results.into_iter().filter_map(Result::err).collect(),
+        untried: Vec::new(),
+    }
+}
+
+/// Runs `work` on one node after the other. The nodes after the first failure are only listed as untried.
+async fn run_until_failure(
+    nodes: &[Arc<Node>],
+    stop: &Stop,
+    work: impl AsyncFn(&Node) -> Result<()>,
+) -> Result<NodeResults> {
+    let mut results = NodeResults::default();
+    for node in nodes {
+        if stop.soft.is_cancelled() {
+            return Err(StepError::Stopped);
+        }
+        if !results.failures.is_empty() {
+            results.untried.push(node.name.clone());
+            continue;
+        }
+        // The box keeps the nesting of futures below the compiler's depth limit.
+        if let Err(error) = Box::pin(work(node)).await {
+            results.failures.push(error);
+        }
+    }
+    Ok(results)
 }

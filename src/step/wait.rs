@@ -68,6 +68,17 @@ string_enum! {
     }
 }
 
+impl State {
+    fn is_only_for_control_planes(self) -> bool {
+        matches!(self, Self::ApiServer | Self::Voter)
+    }
+
+    /// Whether a node must have joined the cluster to reach this state.
+    fn requires_join(self) -> bool {
+        matches!(self, Self::ApiServer | Self::Voter | Self::Ready)
+    }
+}
+
 impl RunStep for Wait {
     fn prerequisite(&self) -> Prerequisite {
         match self.what {
@@ -93,43 +104,47 @@ impl RunStep for Wait {
 
     fn min_duration(&self, _: &PlannedCluster) -> Duration {
         if let WaitFor::Time(time) = self.what {
-            time.0
+            time.duration()
         } else {
             Duration::ZERO
         }
     }
 
-    /// Reports selected nodes that cannot reach the awaited state: workers that would need an API server or etcd, and nodes that
-    /// have not joined.
+    /// Reports selected nodes that can never reach the state that the step waits for.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        let (WaitFor::Until(state), Some(nodes)) = (self.what, &self.nodes) else {
+        let WaitFor::Until(state) = self.what else {
+            return;
+        };
+        let Some(selector) = &self.nodes else {
             return;
         };
 
         let nodes_path = path.key("nodes");
         let selected = check_selector(
-            nodes,
+            selector,
             &cluster.topology,
             EmptySelection::AllowedIf(self.allow_empty),
             &nodes_path,
             findings,
         );
 
-        if selected.worker_count() > 0 && matches!(state, State::ApiServer | State::Voter) {
+        if state.is_only_for_control_planes() && selected.worker_count() > 0 {
             findings.report_with_help(
                 &nodes_path,
                 format!("a worker is never {:?}", state.as_str()),
                 "select control planes only",
             );
-        } else if state != State::Running {
+            return;
+        }
+        if state.requires_join() {
             cluster.check_joined(&selected.nodes, &nodes_path, findings);
         }
     }
 
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         match self.what {
-            WaitFor::Time(duration) => {
-                pause(format!("wait of {duration}"), duration.0, &task.stop.soft).await?;
+            WaitFor::Time(time) => {
+                pause(format!("wait of {time}"), time.duration(), &task.stop.soft).await?;
                 Ok(())
             }
             WaitFor::Until(state) => self.wait_for_state(state, context, task).await,
@@ -155,9 +170,9 @@ impl Wait {
             return Ok(());
         }
 
-        // The runner enforces the task's timeout a moment later than this wait, so the error here can still show the last sample.
+        // This wait times out a moment before the task does, so that the error can show what was seen last.
         let wait_options = WaitOptions {
-            limit: self.within.map_or(task.timeout, |within| within.0),
+            limit: self.within.map_or(task.timeout, DurationSpec::duration),
             interval: POLL_INTERVAL,
             stop: task.stop.soft.clone(),
         };
@@ -178,62 +193,84 @@ fn nodes_that_can_reach(state: State, cluster: &Cluster) -> Selector {
     }
 }
 
-/// Checks once whether all nodes are in `state`. If not, the answer says how many are, and what was observed on the others.
+/// Checks once whether all nodes are in `state`.
 async fn sample_nodes(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> Attempt<()> {
     let results = match state {
-        State::Running => join_all(nodes.iter().map(|node| check_running(node))).await,
-        State::ApiServer => {
-            join_all(nodes.iter().map(|node| check_api_server(cluster, node))).await
-        }
-        State::Voter => join_all(nodes.iter().map(|node| check_voter(node))).await,
-        State::Ready => match cluster.node_readiness().await {
-            Ok(readiness) => nodes
-                .iter()
-                .map(|node| check_ready(node, &readiness.ready))
-                .collect(),
-            Err(error) => return Attempt::NotYet(error.to_string()),
-        },
+        State::Running => check_each(nodes, check_running).await,
+        State::ApiServer => check_each(nodes, |node| check_api_server(cluster, node)).await,
+        State::Voter => check_each(nodes, check_voter).await,
+        State::Ready => return sample_readiness(cluster, nodes).await,
+    };
+    summarize_checks(nodes, results)
+}
+
+/// Runs `check` on all nodes at the same time, and returns the results in the order of the nodes.
+async fn check_each<'a, F: Future>(
+    nodes: &'a [Arc<Node>],
+    check: impl Fn(&'a Node) -> F,
+) -> Vec<F::Output> {
+    let checks: Vec<F> = nodes.iter().map(|node| check(node)).collect();
+    join_all(checks).await
+}
+
+/// Checks once whether all nodes are Ready, with a single request to the API server.
+async fn sample_readiness(cluster: &Cluster, nodes: &[Arc<Node>]) -> Attempt<()> {
+    let readiness = match cluster.node_readiness().await {
+        Ok(readiness) => readiness,
+        Err(error) => return Attempt::NotYet(error.to_string()),
     };
 
+    let results = nodes
+        .iter()
+        .map(|node| check_ready(node, &readiness.ready))
+        .collect();
+    summarize_checks(nodes, results)
+}
+
+/// Combines the result of each node: `Done` if all have passed, and otherwise a text such as "2 of 3, cp3: not Ready".
+fn summarize_checks(nodes: &[Arc<Node>], results: Vec<Result<(), NotYet>>) -> Attempt<()> {
     let mut pending = Vec::new();
     for (node, result) in nodes.iter().zip(results) {
         if let Err(not_yet) = result {
             pending.push(format!("{}: {}", node.name, not_yet.observation));
         }
     }
-
     if pending.is_empty() {
         return Attempt::Done(());
     }
+
     let total = nodes.len();
-    let in_state = total - pending.len();
-    Attempt::NotYet(format!("{in_state} of {total}, {}", pending.join(", ")))
+    let passed = total - pending.len();
+    Attempt::NotYet(format!("{passed} of {total}, {}", pending.join(", ")))
 }
 
-/// Checks that the node's container runs and answers. With Kubernetes, containerd must answer in it; on a node with only etcd,
-/// joinder's agent is enough.
+/// Checks that the node's container runs and answers.
 async fn check_running(node: &Node) -> Result<(), NotYet> {
     if let Some(problem) = node.container_problem().await? {
         return Err(format!("the container {problem}").into());
     }
 
-    let reply = match node.role {
-        Role::Etcd => node
-            .agent()
-            .request(Call::Hello, QUERY_TIMEOUT)
-            .await
-            .map(drop),
-        Role::ControlPlane | Role::Worker => node.check_containerd(QUERY_TIMEOUT).await,
-    };
-    match reply {
+    match ping(node).await {
         Ok(()) => Ok(()),
-        // The node was restarted, which ended its agent. Connect to a new one for the next check.
+        // A restart of the node ends joinder's agent process in it. The next check needs a new agent.
         Err(AgentError::Lost { .. }) => {
             node.reconnect(QUERY_TIMEOUT).await?;
             Err("its agent was lost".into())
         }
         Err(error @ (AgentError::Refused { .. } | AgentError::TimedOut { .. })) => {
             Err(error.into())
+        }
+    }
+}
+
+/// Asks for an answer of containerd. A node with only etcd has no containerd, so there an answer of joinder's agent is
+/// enough.
+async fn ping(node: &Node) -> Result<(), AgentError> {
+    match node.role {
+        Role::ControlPlane | Role::Worker => node.check_containerd(QUERY_TIMEOUT).await,
+        Role::Etcd => {
+            node.agent().request(Call::Hello, QUERY_TIMEOUT).await?;
+            Ok(())
         }
     }
 }

@@ -126,6 +126,7 @@ impl RunStep for Capi {
             );
             return;
         }
+        check_network_is_supported(path, &cluster.topology, findings);
         self.check_settings(path, cluster, findings);
         self.check_version(&path.key("version"), cluster, findings);
 
@@ -168,14 +169,11 @@ impl RunStep for Capi {
         let progress = reconcile_until_finished(&mut provider, limit, task.stop).await;
         management.save_logs(context).await;
 
-        match progress? {
-            Progress::Finished if self.delete => Ok(()),
-            Progress::Finished => check_cluster_object_exists(&management, &cluster.name).await,
-            Progress::Pending { .. } if task.stop.soft.is_cancelled() => Err(StepError::Stopped),
-            Progress::Pending { reason } => Err(StepError::Failed(format!(
-                "Cluster API did not finish in time; last seen: {reason}"
-            ))),
+        check_finished(progress?, task.stop)?;
+        if !self.delete {
+            check_cluster_object_exists(&management, &cluster.name).await?;
         }
+        Ok(())
     }
 }
 
@@ -190,30 +188,16 @@ impl Capi {
     }
 
     fn provisioning_delay(&self) -> Duration {
-        self.delay.map_or(Duration::ZERO, |delay| delay.0)
+        self.delay.map_or(Duration::ZERO, DurationSpec::duration)
     }
 
-    /// Reports a cluster that Cluster API cannot manage, and invalid uses of `parallel` and `maxSurge`.
+    /// Reports a cluster that `init` has set up without Cluster API, and invalid uses of `parallel` and `maxSurge`.
     fn check_settings(
         &self,
         path: &KeyPath,
         cluster: &PlannedCluster,
         findings: &mut Findings<'_>,
     ) {
-        if !cluster.topology.has_load_balancer() {
-            findings.report_with_help(
-                path,
-                "Cluster API needs an address that no control plane owns",
-                "set `loadBalancer: true` in `cluster`",
-            );
-        } else if !cluster.topology.network.is_plain() {
-            findings.report_with_help(
-                path,
-                "joinder's provider for Cluster API only knows the default network",
-                "remove `endpoint`, `ports`, `ipFamily` and `secondInterface` from `cluster`",
-            );
-        }
-
         let is_managed = cluster.is_managed_by_cluster_api();
         if cluster.is_initialized() && !is_managed {
             findings.report_with_help(
@@ -222,7 +206,9 @@ impl Capi {
                 "remove `init`: Cluster API does it",
             );
         }
-        if self.parallel && (!is_managed || self.replicas.is_none()) {
+
+        let can_add_machines = is_managed && self.replicas.is_some();
+        if self.parallel && !can_add_machines {
             findings.report_with_help(
                 &path.key("parallel"),
                 "joinder can only add Machines to one that Cluster API has created",
@@ -258,7 +244,7 @@ impl Capi {
             );
         }
 
-        if version != "dev" && Version::parse(version.trim_start_matches('v')).is_err() {
+        if !is_cluster_api_version(version) {
             findings.report_with_help(
                 path,
                 format!("{version:?} is not a version of Cluster API"),
@@ -294,10 +280,13 @@ impl Capi {
     /// The number of control planes after this step: `replicas`, else the number of Machines so far, else the size of the cluster
     /// in the workflow.
     fn planned_replicas(&self, cluster: &PlannedCluster) -> u8 {
-        match self.replicas {
-            Some(replicas) => replicas,
-            None if cluster.joined.is_empty() => cluster.topology.count_nodes(Role::ControlPlane),
-            None => machine_count(cluster),
+        if let Some(replicas) = self.replicas {
+            return replicas;
+        }
+        if cluster.joined.is_empty() {
+            cluster.topology.count_nodes(Role::ControlPlane)
+        } else {
+            machine_count(cluster)
         }
     }
 
@@ -337,16 +326,8 @@ impl Capi {
         let joining_count = replicas - staying_count;
         let leaving_count = existing_count - staying_count;
 
-        // New Machines first get the nodes that have not joined. The topology only grows if those are too few.
         let needed_count = existing_count.saturating_add(joining_count);
-        let control_plane_count =
-            needed_count.max(cluster.topology.count_nodes(Role::ControlPlane));
-        let worker_count = cluster.topology.count_nodes(Role::Worker);
-        let resized = cluster
-            .topology
-            .resized(control_plane_count, worker_count)?;
-        cluster.topology = resized.topology;
-
+        grow_control_planes(&mut cluster.topology, needed_count)?;
         exchange_control_planes(cluster, leaving_count, joining_count);
         Ok(())
     }
@@ -377,7 +358,7 @@ impl Capi {
             replicas,
             max_surge: self.max_surge(),
             rollout: self.rollout,
-            remediate_after: self.remediate_after.map(|timeout| timeout.0),
+            remediate_after: self.remediate_after.map(DurationSpec::duration),
         };
         let objects = cluster_objects(context, cluster, &settings, stop)?;
         management.apply(&objects).await?;
@@ -397,6 +378,37 @@ impl Capi {
         let current_replicas = management.replicas().await;
         current_replicas.unwrap_or(context.topology.count_nodes(Role::ControlPlane))
     }
+}
+
+fn check_network_is_supported(path: &KeyPath, topology: &Topology, findings: &mut Findings<'_>) {
+    if !topology.has_load_balancer() {
+        findings.report_with_help(
+            path,
+            "Cluster API needs an address that no control plane owns",
+            "set `loadBalancer: true` in `cluster`",
+        );
+    } else if !topology.network.is_plain() {
+        findings.report_with_help(
+            path,
+            "joinder's provider for Cluster API only knows the default network",
+            "remove `endpoint`, `ports`, `ipFamily` and `secondInterface` from `cluster`",
+        );
+    }
+}
+
+/// Accepts a version such as `v1.12.0`, and `dev`, which stands for a build from a folder.
+fn is_cluster_api_version(text: &str) -> bool {
+    text == "dev" || Version::parse(text.trim_start_matches('v')).is_ok()
+}
+
+/// Adds control planes to the planned `topology` until it has at least `needed_count`.
+fn grow_control_planes(topology: &mut Topology, needed_count: u8) -> Result<(), TopologyError> {
+    let control_plane_count = needed_count.max(topology.count_nodes(Role::ControlPlane));
+    let worker_count = topology.count_nodes(Role::Worker);
+    *topology = topology
+        .resized(control_plane_count, worker_count)?
+        .topology;
+    Ok(())
 }
 
 fn machine_count(cluster: &PlannedCluster) -> u8 {
@@ -448,6 +460,19 @@ async fn reconcile_until_finished(
         |result| matches!(result, Ok(Progress::Finished) | Err(_)),
     )
     .await
+}
+
+/// Fails if Cluster API still had work to do when the step was stopped or its time was up.
+fn check_finished(progress: Progress, stop: &Stop) -> Result<()> {
+    let Progress::Pending { reason } = progress else {
+        return Ok(());
+    };
+    if stop.soft.is_cancelled() {
+        return Err(StepError::Stopped);
+    }
+    Err(StepError::Failed(format!(
+        "Cluster API did not finish in time; last seen: {reason}"
+    )))
 }
 
 /// Fails if somebody has deleted the Cluster object. Cluster API then has nothing left to do, which would otherwise look like success.

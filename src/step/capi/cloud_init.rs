@@ -23,6 +23,8 @@ const NAME_TEMPLATES: [&str; 2] = [
     "{{ ds.meta_data.local_hostname }}",
     "{{ ds.meta_data.instance_id }}",
 ];
+/// The shell command that does nothing.
+const DO_NOTHING: &str = "true";
 /// Writes a file: path, mode, and contents in base64.
 const WRITE_FILE: &str =
     r#"mkdir -p "$(dirname "$1")" && printf %s "$3" | base64 -d >"$1" && chmod "$2" "$1""#;
@@ -112,48 +114,54 @@ async fn write_file(node: &Node, file: &CloudConfigFile) -> Result<()> {
 /// so that their output becomes events. Each other line is run by a shell.
 async fn run_commands(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Result<()> {
     for command in commands {
-        let Some(call) = KubeadmCall::parse(command) else {
+        if let Some(call) = KubeadmCall::parse(command) {
+            call.run(node, kubeadm).await?;
+        } else {
             node.run_script(command, &[], COMMAND_TIMEOUT).await?;
-            continue;
-        };
-
-        let began = Stamp::now();
-        kubeadm
-            .run_without_config(node, call.subcommand, &call.args)
-            .await?;
-        kubeadm
-            .events
-            .publish_operation(call.operation, &node.name, began);
-        node.run_script(call.on_success, &[], COMMAND_TIMEOUT)
-            .await?;
+        }
     }
     Ok(())
 }
 
 /// A line of the form `kubeadm SUBCOMMAND ARGS && ON_SUCCESS`.
 struct KubeadmCall<'a> {
-    subcommand: &'static str,
+    subcommand: &'a str,
     operation: Operation,
     args: Vec<&'a str>,
     on_success: &'a str,
 }
 
 impl<'a> KubeadmCall<'a> {
-    /// Parses `kubeadm init …` or `kubeadm join …`; `None` for any other command.
+    /// Parses a line such as `kubeadm join --config FILE && echo success`. Returns `None` for any command but
+    /// `kubeadm init` and `kubeadm join`.
     fn parse(command: &'a str) -> Option<Self> {
-        /// The shell command that does nothing, for a line without `&&`.
-        const DO_NOTHING: &str = "true";
-        for (subcommand, operation) in [("init", Operation::Init), ("join", Operation::Join)] {
-            if let Some(rest) = command.strip_prefix(&format!("kubeadm {subcommand} ")) {
-                let (args, on_success) = rest.split_once("&&").unwrap_or((rest, DO_NOTHING));
-                return Some(Self {
-                    subcommand,
-                    operation,
-                    args: args.split_whitespace().collect(),
-                    on_success,
-                });
-            }
-        }
-        None
+        let (subcommand, rest) = command.strip_prefix("kubeadm ")?.split_once(' ')?;
+        let operation = match subcommand {
+            "init" => Operation::Init,
+            "join" => Operation::Join,
+            _ => return None,
+        };
+
+        let (args, on_success) = rest.split_once("&&").unwrap_or((rest, DO_NOTHING));
+        Some(Self {
+            subcommand,
+            operation,
+            args: args.split_whitespace().collect(),
+            on_success,
+        })
+    }
+
+    async fn run(self, node: &Node, kubeadm: &Kubeadm) -> Result<()> {
+        let began = Stamp::now();
+        kubeadm
+            .run_without_config(node, self.subcommand, &self.args)
+            .await?;
+        kubeadm
+            .events
+            .publish_operation(self.operation, &node.name, began);
+
+        node.run_script(self.on_success, &[], COMMAND_TIMEOUT)
+            .await?;
+        Ok(())
     }
 }

@@ -121,18 +121,21 @@ impl ManagementCluster {
             management.node().name
         ));
         if let Some(file) = &kubeconfig {
-            management
-                .cluster
-                .write_kubeconfig(&context.run_id, file)
-                .await?;
-            context.events.note(format!(
-                "its objects: kubectl --kubeconfig {} get cluster-api",
-                file.display()
-            ));
+            management.save_kubeconfig(context, file).await?;
         }
 
         context.management = Some(management.cluster.clone());
         Ok(management)
+    }
+
+    /// Writes the administrator's kubeconfig to `file`, and tells the user how to list Cluster API's objects with it.
+    async fn save_kubeconfig(&self, context: &CaseContext, file: &Path) -> Result<()> {
+        self.cluster.write_kubeconfig(&context.run_id, file).await?;
+        context.events.note(format!(
+            "its objects: kubectl --kubeconfig {} get cluster-api",
+            file.display()
+        ));
+        Ok(())
     }
 
     /// Creates the management cluster: a single node in the network of the tested cluster, which does not count as one of its
@@ -285,13 +288,12 @@ impl ManagementCluster {
 
         let control_planes = self.list(ObjectKind::KubeadmControlPlane).await?;
         let machines = self.list(ObjectKind::Machine).await?;
-        let (Some(control_plane), Some(original)) = (control_planes.first(), machines.first())
-        else {
-            return Err(StepError::Failed("there is no Machine yet".into()));
-        };
+        let control_plane = control_planes.first().ok_or_else(no_machine_error)?;
+        let original = machines.first().ok_or_else(no_machine_error)?;
 
-        let new_names: Vec<String> = (machines.len()..usize::from(replicas))
-            .map(|index| format!("{cluster_name}-parallel-{}", index + 1))
+        let first_new_number = machines.len() + 1;
+        let new_names: Vec<String> = (first_new_number..=usize::from(replicas))
+            .map(|number| format!("{cluster_name}-parallel-{number}"))
             .collect();
         self.apply(&copy_machine(control_plane, original, &new_names))
             .await
@@ -363,4 +365,8 @@ fn decode_secret_value(secret: &str, encoded: &str) -> Result<String> {
         .decode(encoded.trim())
         .map_err(|error| StepError::Failed(format!("the secret {secret}: {error}")))?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+fn no_machine_error() -> StepError {
+    StepError::Failed("there is no Machine yet".into())
 }

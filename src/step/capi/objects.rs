@@ -14,6 +14,7 @@ pub(super) const INFRASTRUCTURE_API: &str = "infrastructure.cluster.x-k8s.io/v1a
 pub(super) const CORE_API: &str = "cluster.x-k8s.io/v1beta2";
 const BOOTSTRAP_API: &str = "bootstrap.cluster.x-k8s.io/v1beta2";
 pub(super) const CONTROL_PLANE_API: &str = "controlplane.cluster.x-k8s.io/v1beta2";
+const DEFAULT_API_SERVER_PORT: u16 = 6443;
 /// Documents that Cluster API's kubeadm configuration has no place for. They are added to the file for `kubeadm init`.
 const EXTRA_DOCUMENTS_FILE: &str = "/etc/joinder/kubeadm.yaml";
 const APPEND_EXTRA_DOCUMENTS: &str = "[ ! -e /run/kubeadm/kubeadm.yaml ] || cat /etc/joinder/kubeadm.yaml >>/run/kubeadm/kubeadm.yaml";
@@ -99,9 +100,12 @@ fn reference(api_version: &str, kind: &str, name: &str) -> Value {
     json!({"apiGroup": group, "kind": kind, "name": name})
 }
 
+/// `endpoint` is `HOST:PORT`, or only a host.
 fn joinder_cluster_spec(endpoint: &str) -> Value {
-    let (host, port) = endpoint.rsplit_once(':').unwrap_or((endpoint, "6443"));
-    let port: u16 = port.parse().unwrap_or(6443);
+    let (host, port) = match endpoint.rsplit_once(':') {
+        Some((host, port)) => (host, port.parse().unwrap_or(DEFAULT_API_SERVER_PORT)),
+        None => (endpoint, DEFAULT_API_SERVER_PORT),
+    };
     json!({"controlPlaneEndpoint": {"host": host, "port": port}})
 }
 
@@ -160,15 +164,8 @@ fn health_check_spec(cluster_name: &str, timeout: Duration) -> Value {
 
 /// Returns a `List` with three objects for each name: a Machine like `original`, its `JoinderMachine` (the infrastructure), and
 /// its `KubeadmConfig` (which makes it join as a control plane).
-///
-/// `original` is a Machine that the `KubeadmControlPlane` `control_plane` has created. The copies get its labels and owner, so
-/// that the `KubeadmControlPlane` treats them as its own.
 pub(super) fn copy_machine(control_plane: &Value, original: &Value, names: &[String]) -> Value {
-    let mut join_config = without_key(
-        &control_plane["spec"]["kubeadmConfigSpec"],
-        "initConfiguration",
-    );
-    join_config["joinConfiguration"]["controlPlane"] = json!({});
+    let join_config = join_config_spec(control_plane);
 
     let mut objects = Vec::new();
     for name in names {
@@ -178,19 +175,33 @@ pub(super) fn copy_machine(control_plane: &Value, original: &Value, names: &[Str
         let mut kubeadm_config = object(BOOTSTRAP_API, "KubeadmConfig", name, &join_config);
         copy_metadata(original, &mut kubeadm_config, &["labels"]);
 
-        let mut spec = without_key(&original["spec"], "providerID");
-        spec["bootstrap"] = json!({"configRef": reference(BOOTSTRAP_API, "KubeadmConfig", name)});
-        spec["infrastructureRef"]["name"] = json!(name);
-        let mut machine = object(CORE_API, "Machine", name, &spec);
-        copy_metadata(
-            original,
-            &mut machine,
-            &["labels", "annotations", "ownerReferences"],
-        );
-
-        objects.extend([infrastructure, kubeadm_config, machine]);
+        objects.extend([infrastructure, kubeadm_config, machine_like(original, name)]);
     }
     object_list(&objects)
+}
+
+/// The `spec` of a `KubeadmConfig` with which a Machine joins the `KubeadmControlPlane` `control_plane`.
+fn join_config_spec(control_plane: &Value) -> Value {
+    let template = &control_plane["spec"]["kubeadmConfigSpec"];
+    let mut spec = without_key(template, "initConfiguration");
+    spec["joinConfiguration"]["controlPlane"] = json!({});
+    spec
+}
+
+/// A new Machine that refers to the `KubeadmConfig` and the `JoinderMachine` with the same `name`. It has the labels
+/// and the owner of `original`, so that the `KubeadmControlPlane` treats it as its own.
+fn machine_like(original: &Value, name: &str) -> Value {
+    let mut spec = without_key(&original["spec"], "providerID");
+    spec["bootstrap"] = json!({"configRef": reference(BOOTSTRAP_API, "KubeadmConfig", name)});
+    spec["infrastructureRef"]["name"] = json!(name);
+
+    let mut machine = object(CORE_API, "Machine", name, &spec);
+    copy_metadata(
+        original,
+        &mut machine,
+        &["labels", "annotations", "ownerReferences"],
+    );
+    machine
 }
 
 fn copy_metadata(from: &Value, to: &mut Value, keys: &[&str]) {
@@ -218,29 +229,37 @@ fn kubeadm_config_spec(init_yaml: &str) -> Result<Value> {
     let init_config = find_document(&documents, "InitConfiguration");
 
     // Cluster API's fields are those of kubeadm's API v1beta4, which came with Kubernetes 1.31.
-    let api_version = cluster_config["apiVersion"].as_str();
-    if api_version.is_none_or(|version| version.ends_with("v1beta3")) {
+    if !is_newer_than_v1beta3(cluster_config) {
         return Err(StepError::Failed(
             "`capi` needs Kubernetes 1.31 or newer".into(),
         ));
     }
 
-    let mut cluster_settings = Map::new();
-    for key in COPIED_CLUSTER_KEYS {
-        if let Some(value) = cluster_config.get(key) {
-            cluster_settings.insert(key.to_owned(), value.clone());
-        }
-    }
     let node_settings = node_settings(init_config);
-
     Ok(json!({
         "format": "cloud-config",
         "files": [{"path": EXTRA_DOCUMENTS_FILE, "content": extra_documents(&documents)?}],
         "preKubeadmCommands": [APPEND_EXTRA_DOCUMENTS],
-        "clusterConfiguration": cluster_settings,
+        "clusterConfiguration": cluster_settings(cluster_config),
         "initConfiguration": node_settings,
         "joinConfiguration": node_settings,
     }))
+}
+
+fn is_newer_than_v1beta3(document: &Value) -> bool {
+    let api_version = document["apiVersion"].as_str();
+    api_version.is_some_and(|version| !version.ends_with("v1beta3"))
+}
+
+/// The part of kubeadm's `ClusterConfiguration` that is passed on to Cluster API.
+fn cluster_settings(cluster_config: &Value) -> Map<String, Value> {
+    let mut settings = Map::new();
+    for key in COPIED_CLUSTER_KEYS {
+        if let Some(value) = cluster_config.get(key) {
+            settings.insert(key.to_owned(), value.clone());
+        }
+    }
+    settings
 }
 
 /// The settings of each node in a `KubeadmConfigSpec`, for `kubeadm init` and `kubeadm join` alike. They are taken from kubeadm's
@@ -272,15 +291,18 @@ fn find_document<'a>(documents: &'a [Value], kind: &str) -> &'a Value {
         .unwrap_or(&Value::Null)
 }
 
-/// The documents that a `KubeadmConfigSpec` has no place for, as YAML.
+/// All documents except kubeadm's `ClusterConfiguration` and `InitConfiguration`, as one YAML text.
 fn extra_documents(documents: &[Value]) -> Result<String> {
     let mut texts = Vec::new();
     for document in documents {
-        if document["kind"] != "ClusterConfiguration" && document["kind"] != "InitConfiguration" {
-            let text = serde_saphyr::to_string(document)
-                .map_err(|error| StepError::Failed(error.to_string()))?;
-            texts.push(text);
+        let kind = &document["kind"];
+        if kind == "ClusterConfiguration" || kind == "InitConfiguration" {
+            continue;
         }
+
+        let text = serde_saphyr::to_string(document)
+            .map_err(|error| StepError::Failed(error.to_string()))?;
+        texts.push(text);
     }
     Ok(format!("---\n{}", texts.join("---\n")))
 }

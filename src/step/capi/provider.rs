@@ -90,14 +90,13 @@ impl Objects {
         owner["spec"]["bootstrap"]["dataSecretName"].as_str()
     }
 
-    /// Describes what Cluster API still has to do. `None` if it has finished: either the Cluster object is gone, or there are
-    /// exactly as many Machines as replicas, all available and up to date.
+    /// Describes what Cluster API still has to do; `None` if it has finished.
     fn remaining_work(&self) -> Option<String> {
-        if self.clusters.is_empty() {
-            return None;
-        }
+        // Nothing is left to do once the Cluster object is gone.
+        let cluster = self.clusters.first()?;
+
         let machines = self.machines.len() as u64;
-        if is_being_deleted(&self.clusters[0]) {
+        if is_being_deleted(cluster) {
             return Some(format!(
                 "{machines} Machines of the deleted Cluster are left"
             ));
@@ -106,23 +105,43 @@ impl Objects {
             return Some("there is no KubeadmControlPlane".into());
         };
 
-        let status = &control_plane["status"];
-        let desired = control_plane["spec"]["replicas"].as_u64().unwrap_or(0);
-        let existing = status["replicas"].as_u64().unwrap_or(0);
-        let available = status["availableReplicas"].as_u64().unwrap_or(0);
-        let up_to_date = status["upToDateReplicas"].as_u64().unwrap_or(0);
-
-        let is_status_current =
-            status["observedGeneration"] == control_plane["metadata"]["generation"];
-        let has_desired_counts = [existing, available, up_to_date, machines]
-            .iter()
-            .all(|count| *count == desired);
-        if is_status_current && has_desired_counts {
+        let replicas = Replicas::of_control_plane(control_plane);
+        if is_status_current(control_plane)
+            && replicas.are_as_desired()
+            && machines == replicas.desired
+        {
             return None;
         }
         Some(format!(
-            "{machines} Machines for {desired} replicas, {available} available, {up_to_date} up to date"
+            "{machines} Machines for {} replicas, {} available, {} up to date",
+            replicas.desired, replicas.available, replicas.up_to_date
         ))
+    }
+}
+
+/// The numbers of replicas in a `KubeadmControlPlane`.
+struct Replicas {
+    desired: u64,
+    existing: u64,
+    available: u64,
+    up_to_date: u64,
+}
+
+impl Replicas {
+    fn of_control_plane(control_plane: &Value) -> Self {
+        let status = &control_plane["status"];
+        Self {
+            desired: control_plane["spec"]["replicas"].as_u64().unwrap_or(0),
+            existing: status["replicas"].as_u64().unwrap_or(0),
+            available: status["availableReplicas"].as_u64().unwrap_or(0),
+            up_to_date: status["upToDateReplicas"].as_u64().unwrap_or(0),
+        }
+    }
+
+    fn are_as_desired(&self) -> bool {
+        self.existing == self.desired
+            && self.available == self.desired
+            && self.up_to_date == self.desired
     }
 }
 
@@ -164,22 +183,30 @@ impl<'a> Provider<'a> {
             self.report_changed_conditions(object);
         }
         self.finish_init_if_due(&objects).await?;
+        self.remove_deleted_machines(&objects).await?;
+        self.provision_new_machines(&objects).await?;
 
+        self.collect_bootstrap_failures();
+        self.check_bootstrap_failures(&objects).await?;
+        self.progress(&objects).await
+    }
+
+    async fn remove_deleted_machines(&mut self, objects: &Objects) -> Result<()> {
         for machine in &objects.joinder_machines {
             if is_being_deleted(machine) {
                 self.remove_machine(machine).await?;
             }
         }
+        Ok(())
+    }
+
+    async fn provision_new_machines(&mut self, objects: &Objects) -> Result<()> {
         for machine in &objects.joinder_machines {
-            let needs_node = !is_being_deleted(machine) && assigned_node_name(machine).is_none();
-            if needs_node {
-                self.provision_if_due(object_name(machine), &objects)
-                    .await?;
+            if needs_node(machine) {
+                self.provision_if_due(object_name(machine), objects).await?;
             }
         }
-
-        self.collect_bootstrap_results(&objects).await?;
-        self.progress(&objects).await
+        Ok(())
     }
 
     /// Saves the kubeconfig and starts joinder's clients, if Cluster API has initialized the control plane since the previous
@@ -195,17 +222,23 @@ impl<'a> Provider<'a> {
         Ok(())
     }
 
-    /// Collects the results of the bootstraps (the runs of kubeadm on new nodes) that have ended. Fails if some have failed, no
-    /// other still runs, and no `MachineHealthCheck` exists: without one, Cluster API would wait for the failed Machines for
-    /// ever.
-    async fn collect_bootstrap_results(&mut self, objects: &Objects) -> Result<()> {
+    fn collect_bootstrap_failures(&mut self) {
         while let Some(task_result) = self.running_bootstraps.try_join_next() {
-            // An `Err` of the task itself is no failure: it was aborted because its Machine was deleted.
-            if let Ok(Err(bootstrap_error)) = task_result {
-                self.bootstrap_failures.push(bootstrap_error);
+            // A task has no result if it was aborted because its Machine was deleted.
+            let Ok(bootstrap_result) = task_result else {
+                continue;
+            };
+            if let Err(error) = bootstrap_result {
+                self.bootstrap_failures.push(error);
             }
         }
-        if self.bootstrap_failures.is_empty() || !self.running_bootstraps.is_empty() {
+    }
+
+    /// Fails if kubeadm has failed on some Machines and has ended on all, unless a `MachineHealthCheck` exists. Without
+    /// a health check, Cluster API would wait for the failed Machines for ever.
+    async fn check_bootstrap_failures(&mut self, objects: &Objects) -> Result<()> {
+        let is_bootstrapping = !self.running_bootstraps.is_empty();
+        if is_bootstrapping || self.bootstrap_failures.is_empty() {
             return Ok(());
         }
 
@@ -233,13 +266,14 @@ impl<'a> Provider<'a> {
             });
         }
 
-        // Ask the engine too: for 40 s after a container has stopped, Kubernetes still reports its Node as Ready.
-        if let Some(cluster) = &self.context.cluster {
-            for node in &cluster.nodes {
-                if let Some(problem) = node.container_problem().await? {
-                    let reason = format!("{} {problem}, and its Machine exists", node.name);
-                    return Ok(Progress::Pending { reason });
-                }
+        let Some(cluster) = &self.context.cluster else {
+            return Ok(Progress::Finished);
+        };
+        // Check the containers too: for 40 s after one has stopped, Kubernetes still reports its Node as Ready.
+        for node in &cluster.nodes {
+            if let Some(problem) = node.container_problem().await? {
+                let reason = format!("{} {problem}, and its Machine exists", node.name);
+                return Ok(Progress::Pending { reason });
             }
         }
         Ok(Progress::Finished)
@@ -251,27 +285,16 @@ impl<'a> Provider<'a> {
         let kind = object["kind"].as_str().unwrap_or_default();
         let title = format!("{kind} {}", object_name(object));
         let current = conditions(object);
-        let previous = self
-            .last_conditions
-            .insert(title.clone(), current.clone())
-            .unwrap_or_default();
 
-        let mut changes = Vec::new();
-        for (condition, state) in &current {
-            // A condition that appears for the first time is not reported as a change.
-            if previous
-                .get(condition)
-                .is_some_and(|previous_state| previous_state != state)
-            {
-                changes.push(format!("{condition} {state}"));
+        if let Some(previous) = self.last_conditions.get(&title) {
+            let changes = describe_changes(previous, &current);
+            if !changes.is_empty() {
+                self.context
+                    .events
+                    .note(format!("{title}: {}", changes.join(", ")));
             }
         }
-
-        if !changes.is_empty() {
-            self.context
-                .events
-                .note(format!("{title}: {}", changes.join(", ")));
-        }
+        self.last_conditions.insert(title, current);
     }
 
     /// Gives the `JoinderMachine` with this name a node, and starts kubeadm there. Does nothing while the step's `delay` for new
@@ -353,22 +376,25 @@ impl<'a> Provider<'a> {
     /// Returns a control plane node that no Machine has yet. If all are taken, creates one more container.
     async fn find_or_create_free_node(&mut self, objects: &Objects) -> Result<Arc<Node>> {
         let cluster = self.context.cluster()?;
-        if let Some(node) = cluster
+        let free_node = cluster
             .control_planes()
-            .find(|node| !self.belongs_to_machine(node, objects))
-        {
-            return Ok(node.clone());
+            .find(|node| !self.belongs_to_machine(node, objects));
+        match free_node {
+            Some(node) => Ok(node.clone()),
+            None => self.create_control_plane_node().await,
         }
+    }
 
+    async fn create_control_plane_node(&mut self) -> Result<Arc<Node>> {
         let topology = &self.context.topology;
+        let control_plane_count = topology.count_nodes(Role::ControlPlane) + 1;
+        let worker_count = topology.count_nodes(Role::Worker);
         let grown = topology
-            .resized(
-                topology.count_nodes(Role::ControlPlane) + 1,
-                topology.count_nodes(Role::Worker),
-            )
+            .resized(control_plane_count, worker_count)
             .map_err(|error| StepError::Failed(error.to_string()))?;
-        let nodes = add_nodes(self.context, grown.topology, &grown.new_nodes, self.stop).await?;
-        nodes.into_iter().next().ok_or(StepError::NoCluster)
+
+        let created = add_nodes(self.context, grown.topology, &grown.new_nodes, self.stop).await?;
+        created.into_iter().next().ok_or(StepError::NoCluster)
     }
 
     /// Whether a Machine has this node. `objects` was read before this pass assigned any nodes, so the bootstraps that were
@@ -394,21 +420,31 @@ impl<'a> Provider<'a> {
             bootstrap.task.abort();
         }
 
-        if let Some(cluster) = self.context.cluster.clone()
-            && let Some(name) = assigned_node_name(joinder_machine)
-            && let Some(node) = cluster.nodes.iter().find(|node| node.name == name)
-        {
-            cluster.remove_backend(node).await?;
-            delete_container(self.context, node).await?;
-            self.context
-                .events
-                .note(format!("Machine {machine} was deleted, and {name} removed"));
+        if let Some(node_name) = assigned_node_name(joinder_machine) {
+            self.remove_node_if_exists(machine, node_name).await?;
         }
 
         let remove_finalizers = json!({"metadata": {"finalizers": null}});
         self.management
             .patch(JOINDER_MACHINE, machine, &remove_finalizers)
             .await
+    }
+
+    /// Takes the node of a deleted Machine out of the load balancer, and deletes its container.
+    async fn remove_node_if_exists(&mut self, machine: &str, node_name: &str) -> Result<()> {
+        let Some(cluster) = self.context.cluster.clone() else {
+            return Ok(());
+        };
+        let Some(node) = cluster.nodes.iter().find(|node| node.name == node_name) else {
+            return Ok(());
+        };
+
+        cluster.remove_backend(node).await?;
+        delete_container(self.context, node).await?;
+        self.context.events.note(format!(
+            "Machine {machine} was deleted, and {node_name} removed"
+        ));
+        Ok(())
     }
 }
 
@@ -420,13 +456,22 @@ fn is_being_deleted(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }
 
+/// Whether the object's controller has written its `status` since the last change of its `spec`.
+fn is_status_current(object: &Value) -> bool {
+    object["status"]["observedGeneration"] == object["metadata"]["generation"]
+}
+
+fn needs_node(joinder_machine: &Value) -> bool {
+    !is_being_deleted(joinder_machine) && assigned_node_name(joinder_machine).is_none()
+}
+
 /// The name of the node in a `JoinderMachine`'s `providerID`; `None` until it has got a node.
 fn assigned_node_name(joinder_machine: &Value) -> Option<&str> {
     let provider_id = joinder_machine["spec"]["providerID"].as_str()?;
     provider_id.strip_prefix(PROVIDER_ID_PREFIX)
 }
 
-/// The `status.conditions` of an object by their type, each as `True` or as `STATUS (REASON)`.
+/// The `status.conditions` of an object by their type.
 fn conditions(object: &Value) -> Conditions {
     let mut conditions = Conditions::new();
     let Some(entries) = object["status"]["conditions"].as_array() else {
@@ -435,17 +480,33 @@ fn conditions(object: &Value) -> Conditions {
 
     for condition in entries {
         let condition_type = condition["type"].as_str().unwrap_or_default();
-        let status = condition["status"].as_str().unwrap_or_default();
-        let reason = condition["reason"].as_str().unwrap_or_default();
-
-        let state = if status == "True" {
-            status.to_owned()
-        } else {
-            format!("{status} ({reason})")
-        };
-        conditions.insert(condition_type.to_owned(), state);
+        conditions.insert(condition_type.to_owned(), describe_state(condition));
     }
     conditions
+}
+
+/// `True`, or another status with its reason, such as `False (NotReady)`.
+fn describe_state(condition: &Value) -> String {
+    let status = condition["status"].as_str().unwrap_or_default();
+    if status == "True" {
+        return status.to_owned();
+    }
+    let reason = condition["reason"].as_str().unwrap_or_default();
+    format!("{status} ({reason})")
+}
+
+/// A text such as `Available True` for each condition whose state has changed. A new condition does not count as a
+/// change.
+fn describe_changes(previous: &Conditions, current: &Conditions) -> Vec<String> {
+    let mut changes = Vec::new();
+    for (condition_type, state) in current {
+        if let Some(previous_state) = previous.get(condition_type)
+            && previous_state != state
+        {
+            changes.push(format!("{condition_type} {state}"));
+        }
+    }
+    changes
 }
 
 #[cfg(test)]

@@ -113,36 +113,24 @@ impl RunStep for Join {
         } else {
             ""
         };
-        let changes = self.describe_changes();
+        let changes = self.describe_kubeadm_changes();
 
         format!(
             "kubeadm join of {nodes}, {order}{in_flight}{provision}{jitter}{seed}{calls}{changes}"
         )
     }
 
-    /// How long the step takes at least. With the key `provision`, it simulates machines that need time to arrive, and that time is
-    /// known in advance.
-    ///
-    /// If each machine is only requested when it is its turn, the delay is spent once for each batch of nodes that join together.
+    /// The time that the step waits for machines to arrive, which it simulates if it has the key `provision`.
     fn min_duration(&self, cluster: &PlannedCluster) -> Duration {
-        let selected = cluster.topology.select(&self.selector());
-        let node_count = selected
-            .nodes
-            .iter()
-            .filter(|node| **node != FIRST_CONTROL_PLANE)
-            .count();
-        let batch_size = match self.order {
-            Order::Serial => 1,
-            Order::Parallel | Order::Staged => self.in_flight.unwrap_or(node_count).max(1),
-        };
-        let batch_count = u32::try_from(node_count.div_ceil(batch_size)).unwrap_or(u32::MAX);
+        let mut selected = cluster.topology.select(&self.selector());
+        selected.nodes.remove(&FIRST_CONTROL_PLANE);
+        let batch_count = self.batch_count(selected.nodes.len());
 
         let delays = self.provisioning_delays();
         delays.before_all + delays.before_each.saturating_mul(batch_count)
     }
 
-    /// Describes what happens during this step that can trigger a fault (something that the workflow breaks on purpose): kubeadm's
-    /// phases and its calls to etcd, on the nodes that join. The first control plane never joins.
+    /// kubeadm runs on the selected nodes, except for the first control plane, which never joins.
     fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let mut selected = topology.select(&self.selector());
         selected.nodes.remove(&FIRST_CONTROL_PLANE);
@@ -161,18 +149,10 @@ impl RunStep for Join {
     /// Reports nodes that cannot join, and keys that only have a meaning for parallel joins.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         self.check_nodes(&path.key("nodes"), cluster, findings);
-        self.check_changes(path, findings);
+        self.check_kubeadm_changes(path, findings);
 
         if self.order != Order::Parallel {
-            for (key, is_set) in [
-                ("inFlight", self.in_flight.is_some()),
-                ("jitter", self.jitter.is_some()),
-                ("seed", self.seed.is_some()),
-            ] {
-                if is_set {
-                    findings.report(&path.key(key), format!("`{key}` needs `order: parallel`"));
-                }
-            }
+            self.report_keys_for_parallel_order(path, findings);
         }
     }
 
@@ -216,7 +196,16 @@ impl Join {
         self.nodes.clone().unwrap_or_else(Selector::all)
     }
 
-    fn describe_changes(&self) -> String {
+    /// In how many batches `node_count` nodes join. The nodes of one batch join at the same time.
+    fn batch_count(&self, node_count: usize) -> u32 {
+        let batch_size = match self.order {
+            Order::Serial => 1,
+            Order::Parallel | Order::Staged => self.in_flight.unwrap_or(node_count).max(1),
+        };
+        u32::try_from(node_count.div_ceil(batch_size)).unwrap_or(u32::MAX)
+    }
+
+    fn describe_kubeadm_changes(&self) -> String {
         let mut text = String::new();
         if self.kubeadm.is_some() {
             text += ", with its own configuration";
@@ -228,9 +217,23 @@ impl Join {
         text
     }
 
-    fn check_changes(&self, path: &KeyPath, findings: &mut Findings<'_>) {
-        let patches = KubeadmOverrides::from_documents(self.kubeadm.as_deref());
-        if let Err(error) = patches.and_then(|patches| patches.check_kinds(&[JOIN_CONFIGURATION])) {
+    fn report_keys_for_parallel_order(&self, path: &KeyPath, findings: &mut Findings<'_>) {
+        for (key, is_set) in [
+            ("inFlight", self.in_flight.is_some()),
+            ("jitter", self.jitter.is_some()),
+            ("seed", self.seed.is_some()),
+        ] {
+            if is_set {
+                findings.report(&path.key(key), format!("`{key}` needs `order: parallel`"));
+            }
+        }
+    }
+
+    /// Reports mistakes in the keys that change how kubeadm is run: `kubeadm` and `args`.
+    fn check_kubeadm_changes(&self, path: &KeyPath, findings: &mut Findings<'_>) {
+        let patches_result = KubeadmOverrides::from_documents(self.kubeadm.as_deref())
+            .and_then(|patches| patches.check_kinds(&[JOIN_CONFIGURATION]));
+        if let Err(error) = patches_result {
             findings.report(&path.key("kubeadm"), error.to_string());
         }
 
@@ -245,15 +248,22 @@ impl Join {
 
     /// Decides where the delay of `provision` is waited for: once before all joins, or before each node's join.
     fn provisioning_delays(&self) -> ProvisioningDelays {
-        let mut delays = ProvisioningDelays::default();
-        if let Some(Provision { delay, up_front }) = self.provision {
-            if up_front || self.order == Order::Staged {
-                delays.before_all = delay.0;
-            } else {
-                delays.before_each = delay.0;
+        let Some(Provision { delay, up_front }) = self.provision else {
+            return ProvisioningDelays::default();
+        };
+
+        // In a staged join all nodes start together, so all machines must have arrived by then.
+        if up_front || self.order == Order::Staged {
+            ProvisioningDelays {
+                before_all: delay.duration(),
+                before_each: Duration::ZERO,
+            }
+        } else {
+            ProvisioningDelays {
+                before_all: Duration::ZERO,
+                before_each: delay.duration(),
             }
         }
-        delays
     }
 
     /// Reports selected nodes that cannot join, and records in the planned `cluster` that the others have joined. The first
@@ -274,7 +284,6 @@ impl Join {
             ),
             None => cluster.topology.select(&Selector::all()),
         };
-        // Such a selector names nodes by their role in the running etcd.
         if selected.depends_on_etcd {
             findings.report(
                 path,
@@ -293,17 +302,7 @@ impl Join {
             );
         }
 
-        let already_joined: Vec<String> = selected
-            .nodes
-            .intersection(&cluster.joined)
-            .map(ToString::to_string)
-            .collect();
-        if !already_joined.is_empty() {
-            let message = format!("{} joined in an earlier task", already_joined.join(", "));
-            let help = "select nodes that have not joined, or `reset` these before";
-            findings.report_with_help(path, message, help);
-        }
-
+        cluster.check_not_joined(&selected.nodes, path, findings);
         cluster.record_joins(&selected.nodes);
     }
 
@@ -362,6 +361,6 @@ impl Join {
         let seed = self.seed.unwrap_or(context.seed);
 
         context.events.note(format!("jitter: seed {seed}"));
-        Some(Jitter::new(max.0, seed))
+        Some(Jitter::new(max.duration(), seed))
     }
 }

@@ -38,10 +38,7 @@ pub(super) struct JoinChanges {
 }
 
 impl Joiner {
-    /// Prepares the joins of a step. It collects what `kubeadm join` needs to find and trust the cluster, which kubeadm calls
-    /// discovery: the CA, and for some modes of discovery the administrator's kubeconfig. Both are read from a control plane.
-    ///
-    /// A mode from the command line overrides that of the workflow.
+    /// Prepares the joins of a step. A mode of discovery from the command line overrides that of the workflow.
     pub(in crate::step) async fn prepare(
         cluster: Arc<Cluster>,
         kubeadm: KubeadmContext,
@@ -51,30 +48,8 @@ impl Joiner {
         let mode = overrides
             .discovery
             .unwrap_or(discovery_mode(workflow_discovery));
+        let discovery = read_discovery(&cluster, &kubeadm.settings, mode).await?;
 
-        // Prefer a ready control plane: the first node may have been replaced, and then has no such files yet.
-        let source = cluster
-            .first_ready_control_plane()
-            .await
-            .unwrap_or(cluster.first_node());
-        // A caller may ask for the configuration of a join before the cluster has a CA.
-        let may_be_missing = overrides.allow_no_ca;
-        let ca_path = source.layout().await?.locate(path::CLUSTER_CA);
-        let ca = read_file(source, &ca_path, may_be_missing).await?;
-        let admin_conf = if mode.needs_admin_kubeconfig() {
-            read_file(source, path::ADMIN_CONF, may_be_missing).await?
-        } else {
-            Bytes::new()
-        };
-
-        let input = DiscoveryInput {
-            endpoint: &cluster.endpoint,
-            token: &kubeadm.settings.secrets.token,
-            ca: &ca,
-            admin_kubeconfig: &String::from_utf8_lossy(&admin_conf),
-        };
-        let discovery =
-            Discovery::new(mode, &input).map_err(|reason| config_error(&source.name, reason))?;
         Ok(Self {
             cluster,
             kubeadm,
@@ -107,6 +82,12 @@ impl Joiner {
         let config = self.prepare_node(node).await?;
         self.announce_node(node).await?;
 
+        self.with_kubelet_restart(node, self.run_join_commands(node, &config))
+            .await?;
+        self.finish_join(node, began).await
+    }
+
+    async fn run_join_commands(&self, node: &Node, config: &str) -> Result<()> {
         let settings = &self.kubeadm.settings;
         let is_control_plane = node.role == Role::ControlPlane;
         let has_stacked_etcd = settings.external_etcd.is_none();
@@ -116,15 +97,11 @@ impl Joiner {
             self.kubeadm.version_rules(node),
             has_stacked_etcd,
         );
-        let run_commands = async {
-            for phases::Invocation { command, flags } in commands {
-                self.run_kubeadm(node, command, &config, flags).await?;
-            }
-            Ok(())
-        };
-        self.with_kubelet_restart(node, run_commands).await?;
 
-        self.finish_join(node, began).await
+        for phases::Invocation { command, flags } in commands {
+            self.run_kubeadm(node, command, config, flags).await?;
+        }
+        Ok(())
     }
 
     /// Tells the load balancer of a node that is about to join, if it is of the kind that knows nodes in advance.
@@ -132,21 +109,25 @@ impl Joiner {
         Ok(self.cluster.add_backend_in_advance(node).await?)
     }
 
-    /// Awaits the kubeadm `commands` of a node's join. In a fast cluster, a control plane's kubelet is restarted once meanwhile.
+    /// Awaits the kubeadm `commands` of a node's join. In a cluster with the setting `fast`, a control plane's kubelet
+    /// is restarted meanwhile, which cuts short its pauses between attempts to reach the API server.
     pub(super) async fn with_kubelet_restart(
         &self,
         node: &Node,
         commands: impl Future<Output = Result<()>>,
     ) -> Result<()> {
-        let mut commands = pin!(commands);
-        if self.cluster.kubeadm_settings.is_fast && node.role == Role::ControlPlane {
-            let events = &self.kubeadm.runner.events;
-            tokio::select! {
-                result = &mut commands => return result,
-                () = kubelet_restart::restart_when_api_server_answers(node, events) => {}
-            }
+        let restarts_kubelet =
+            self.cluster.kubeadm_settings.is_fast && node.role == Role::ControlPlane;
+        if !restarts_kubelet {
+            return commands.await;
         }
-        commands.await
+
+        let mut commands = pin!(commands);
+        let events = &self.kubeadm.runner.events;
+        tokio::select! {
+            result = &mut commands => result,
+            () = kubelet_restart::restart_when_api_server_answers(node, events) => commands.await,
+        }
     }
 
     /// Checks that this node's kubeadm supports joining in stages.
@@ -216,6 +197,39 @@ impl Joiner {
         kubeadm.wait_for_pod_cidr(node).await;
         Ok(())
     }
+}
+
+/// Reads from a control plane what `kubeadm join` needs to find and trust the cluster: the CA, and for some modes of
+/// discovery the administrator's kubeconfig.
+async fn read_discovery(
+    cluster: &Cluster,
+    settings: &config::ClusterSettings,
+    mode: DiscoveryMode,
+) -> Result<Discovery> {
+    // Prefer a ready control plane: the first node may have been replaced, and then has no such files yet.
+    let source = cluster
+        .first_ready_control_plane()
+        .await
+        .unwrap_or(cluster.first_node());
+
+    let may_be_missing = settings.kubeadm_overrides.allow_no_ca;
+    let ca_path = source.layout().await?.locate(path::CLUSTER_CA);
+    let ca = read_file(source, &ca_path, may_be_missing).await?;
+    let admin_conf = if mode.needs_admin_kubeconfig() {
+        read_file(source, path::ADMIN_CONF, may_be_missing).await?
+    } else {
+        Bytes::new()
+    };
+
+    let input = DiscoveryInput {
+        endpoint: &cluster.endpoint,
+        token: &settings.secrets.token,
+        ca: &ca,
+        admin_kubeconfig: &String::from_utf8_lossy(&admin_conf),
+    };
+    let discovery =
+        Discovery::new(mode, &input).map_err(|reason| config_error(&source.name, reason))?;
+    Ok(discovery)
 }
 
 fn discovery_mode(discovery: workflow::Discovery) -> DiscoveryMode {

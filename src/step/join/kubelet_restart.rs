@@ -32,6 +32,7 @@ pub(super) async fn restart_when_api_server_answers(node: &Node, events: &Bus) {
     if has_registered_since(node, began, events) {
         return;
     }
+    // A restart could undo a fault, such as a paused kubelet.
     if is_fault_active(events) {
         events.note(format!(
             "fast: the kubelet of {} is not restarted, because a fault is active",
@@ -57,7 +58,6 @@ fn has_registered_since(node: &Node, since: Stamp, events: &Bus) -> bool {
     })
 }
 
-/// A restart could undo a fault, such as a paused kubelet.
 fn is_fault_active(events: &Bus) -> bool {
     events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()))
 }

@@ -102,14 +102,26 @@ pub(super) async fn join_nodes(
         let node = node.clone();
         joins.spawn(async move {
             let _permit = turn.wait().await;
-            (node.index, joiner.join_after(node_delay, &node).await)
+            let result = joiner.join_after(node_delay, &node).await;
+            NodeResult {
+                node_index: node.index,
+                result,
+            }
         });
     }
 
-    let mut results = joins.join_all().await;
-    results.sort_by_key(|(node_index, _)| *node_index);
-    results
+    failures_in_node_order(joins.join_all().await)
+}
+
+struct NodeResult {
+    node_index: u8,
+    result: Result<(), StepError>,
+}
+
+fn failures_in_node_order(mut joins: Vec<NodeResult>) -> Vec<StepError> {
+    joins.sort_by_key(|join| join.node_index);
+    joins
         .into_iter()
-        .filter_map(|(_, result)| result.err())
+        .filter_map(|join| join.result.err())
         .collect()
 }

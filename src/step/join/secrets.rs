@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cluster::node::path;
+use crate::cluster::node::{Node, path};
 use crate::cluster::{Cluster, Secrets};
-use crate::step::{CaseContext, Result, StepError, kubeadm_init_config, run_kubeadm};
+use crate::step::{CaseContext, KubeadmContext, Result, StepError, kubeadm_init_config};
 use crate::sys::stop::Stop;
 
 /// As long as kubeadm keeps uploaded certificates.
@@ -17,19 +17,28 @@ pub(in crate::step) async fn renew_secrets_if_unknown(
     context: &mut CaseContext,
     stop: &Stop,
 ) -> Result<()> {
-    let known = context.cluster()?;
-    if !known.secrets.token.is_empty() {
+    let old_cluster = context.cluster()?;
+    let knows_secrets = !old_cluster.secrets.token.is_empty();
+    if knows_secrets {
         return Ok(());
     }
 
-    let mut cluster = Cluster::clone(&known);
-    cluster.secrets =
-        Secrets::random().map_err(|error| StepError::failed("cannot make a token", error))?;
-    let cluster = Arc::new(cluster);
+    let cluster = Arc::new(with_new_secrets(&old_cluster)?);
     context.cluster = Some(cluster.clone());
 
     let node = cluster.first_ready_control_plane().await?;
-    let token = &cluster.secrets.token;
+    create_token(node, &cluster.secrets.token).await?;
+    upload_certificates(context, &cluster, node, stop).await
+}
+
+fn with_new_secrets(cluster: &Cluster) -> Result<Cluster> {
+    let mut cluster = cluster.clone();
+    cluster.secrets =
+        Secrets::random().map_err(|error| StepError::failed("cannot make a token", error))?;
+    Ok(cluster)
+}
+
+async fn create_token(node: &Node, token: &str) -> Result<()> {
     let argv = [
         "kubeadm",
         "token",
@@ -42,16 +51,25 @@ pub(in crate::step) async fn renew_secrets_if_unknown(
     ];
     node.run_with_error_prefix(&argv, "kubeadm token create: ", TOKEN_TIMEOUT)
         .await?;
+    Ok(())
+}
 
-    // The configuration has the key, and says where the certificates are.
-    let config = kubeadm_init_config(context, &cluster, node, stop)?;
-    run_kubeadm(
-        context,
-        &cluster,
-        node,
-        "init phase upload-certs",
-        (Some(&config), &["--upload-certs"]),
-        stop,
-    )
-    .await
+async fn upload_certificates(
+    context: &CaseContext,
+    cluster: &Cluster,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
+    // The configuration has the key that encrypts the certificates, and says where they are.
+    let config = kubeadm_init_config(context, cluster, node, stop)?;
+    let kubeadm = KubeadmContext::new(context, cluster, stop)?.runner;
+    kubeadm
+        .run_with_config(
+            node,
+            "init phase upload-certs",
+            &config,
+            &["--upload-certs"],
+        )
+        .await?;
+    Ok(())
 }

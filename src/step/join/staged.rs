@@ -10,9 +10,10 @@ use super::Joiner;
 use crate::cluster::node::{Node, Role};
 use crate::cluster::observe::Observer;
 use crate::kubeadm::version_rules::{SKIPPED_AFTER_ETCD, SKIPPED_BEFORE_ETCD};
+use crate::step::member::wait_for_sample_of_promotion;
 use crate::step::{Result, StepError};
 use crate::sys::clock::Stamp;
-use crate::sys::wait::{FOREVER, WaitOptions, sample_until};
+use crate::sys::wait::{FOREVER, WaitOptions};
 
 /// etcd is sampled at the same rate while there is a learner.
 const PROMOTION_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -27,7 +28,8 @@ pub(super) async fn join_nodes(
     nodes: &[Arc<Node>],
     observer: Option<&Observer>,
 ) -> Result<Vec<StepError>> {
-    for node in nodes.iter().filter(|node| node.role == Role::ControlPlane) {
+    let control_planes = nodes.iter().filter(|node| node.role == Role::ControlPlane);
+    for node in control_planes {
         joiner.check_supports_stages(node)?;
     }
 
@@ -104,10 +106,5 @@ async fn wait_for_promotion(observer: Option<&Observer>, node: &str, since: Stam
     };
 
     let wait_options = WaitOptions::without_stop(FOREVER, PROMOTION_POLL_INTERVAL);
-    sample_until(
-        &wait_options,
-        async || observer.was_promoted_since(node, since),
-        |is_promoted| *is_promoted,
-    )
-    .await;
+    wait_for_sample_of_promotion(observer, node, since, &wait_options).await;
 }

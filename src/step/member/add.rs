@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use super::request::{ChangeRequest, list_members, named_or_answering_voter};
 use crate::agent::MemberChange;
+use crate::cluster::node::Node;
 use crate::cluster::{peer_url, select_one_node};
 use crate::event::Member;
 use crate::step::{CaseContext, Result, with_prefix};
@@ -54,11 +55,8 @@ impl AddMember {
         let node = select_one_node(&cluster, &self.node).await?;
         let via = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
 
-        let members_before = match list_members(&via).await {
-            Ok(members) => Some(members),
-            // Try once more: if etcd's answer to the change gets lost, only this list can show that the change was made.
-            Err(_) => list_members(&via).await.ok(),
-        };
+        // If etcd's answer to the change gets lost, only a comparison with this list can show that the change was made.
+        let members_before = list_members_with_retry(&via).await;
 
         let url = peer_url(node.address);
         let addition = format!("{} as a {} via {}", node.name, self.kind.as_str(), via.name);
@@ -69,7 +67,7 @@ impl AddMember {
                 peer_url: url.clone(),
                 learner: self.kind == MemberKind::Learner,
             },
-            retry_for: self.within.map_or(Duration::ZERO, |within| within.0),
+            retry_for: self.within.map_or(Duration::ZERO, DurationSpec::duration),
             members_before: members_before.as_deref(),
         };
         let members_after = request.send(stop).await?;
@@ -83,18 +81,24 @@ impl AddMember {
     }
 }
 
+/// Asks for the member list up to twice; `None` if both requests fail.
+async fn list_members_with_retry(via: &Node) -> Option<Vec<Member>> {
+    if let Ok(members) = list_members(via).await {
+        return Some(members);
+    }
+    list_members(via).await.ok()
+}
+
 /// The `NAME=URL` entries of `--initial-cluster` for a new member. `members` is etcd's list after the addition, in which the new
 /// member has `new_url`, but no name yet.
 fn initial_cluster(members: &[Member], new_name: &str, new_url: &str) -> Vec<String> {
     let mut entries = Vec::new();
     for member in members {
-        let name = if member.peer_urls.iter().any(|url| url == new_url) {
+        let is_new_member = member.peer_urls.iter().any(|url| url == new_url);
+        let name = if is_new_member {
             new_name.to_owned()
-        } else if member.has_started() {
-            member.name.clone()
         } else {
-            // Another member that has not started has no name yet, but must be listed (kubernetes/kubeadm#2005). Its ID stands in.
-            member.id.to_string()
+            name_or_id(member)
         };
 
         for url in &member.peer_urls {
@@ -102,4 +106,13 @@ fn initial_cluster(members: &[Member], new_name: &str, new_url: &str) -> Vec<Str
         }
     }
     entries
+}
+
+/// A member that has not started has no name yet, but must be in `--initial-cluster` too (kubernetes/kubeadm#2005).
+fn name_or_id(member: &Member) -> String {
+    if member.has_started() {
+        member.name.clone()
+    } else {
+        member.id.to_string()
+    }
 }

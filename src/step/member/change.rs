@@ -9,6 +9,7 @@ use serde::Deserialize;
 use super::request::{ChangeRequest, list_members, voter_to_ask_about};
 use crate::agent::MemberChange;
 use crate::cluster::node::Node;
+use crate::cluster::observe::Observer;
 use crate::cluster::select_one_node;
 use crate::event::{Member, MemberId};
 use crate::step::{CaseContext, Result, StepError, with_prefix};
@@ -119,12 +120,7 @@ impl ChangeMember {
                 interval: PROMOTION_POLL_INTERVAL,
                 stop: stop.soft.clone(),
             };
-            sample_until(
-                &wait_options,
-                async || observer.was_promoted_since(&node.name, began),
-                |is_promoted| *is_promoted,
-            )
-            .await;
+            wait_for_sample_of_promotion(observer, &node.name, began, &wait_options).await;
         }
         Ok(())
     }
@@ -163,7 +159,7 @@ impl ChangeMember {
             via: &via,
             description,
             change: operation.for_member(member.id),
-            retry_for: self.within.map_or(Duration::ZERO, |within| within.0),
+            retry_for: self.within.map_or(Duration::ZERO, DurationSpec::duration),
             members_before: Some(&members),
         };
         request.send(stop).await?;
@@ -177,4 +173,20 @@ impl ChangeMember {
         ));
         Ok(node)
     }
+}
+
+/// Waits until a sample of etcd shows that the node's member was promoted after `since`. Reaching the time limit is no
+/// error.
+pub(in crate::step) async fn wait_for_sample_of_promotion(
+    observer: &Observer,
+    node: &str,
+    since: Stamp,
+    wait_options: &WaitOptions,
+) {
+    sample_until(
+        wait_options,
+        async || observer.was_promoted_since(node, since),
+        |is_promoted| *is_promoted,
+    )
+    .await;
 }

@@ -15,6 +15,7 @@ use crate::step::describe::describe_expected_failure;
 use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
 };
+use crate::workflow::DurationSpec;
 
 /// Changes etcd's members, as `etcdctl member` does. `start` and `stop` are for a cluster with only etcd.
 ///
@@ -107,7 +108,7 @@ impl RunStep for Member {
 
     fn min_duration(&self, _: &PlannedCluster) -> Duration {
         match &self.change {
-            Change::Start(start) => start.delay.map_or(Duration::ZERO, |delay| delay.0),
+            Change::Start(start) => start.delay.map_or(Duration::ZERO, DurationSpec::duration),
             _ => Duration::ZERO,
         }
     }
@@ -124,15 +125,20 @@ impl RunStep for Member {
             Change::Put(put) => put.run(context).await,
         };
 
-        let Some(expected_error) = self.fails.as_deref() else {
-            return result;
-        };
-        match result {
-            Err(StepError::EtcdRefused { reason, .. }) if reason.contains(expected_error) => Ok(()),
-            Err(error) => Err(error),
-            Ok(()) => Err(StepError::Failed(format!(
-                "the change succeeded: expected an error with {expected_error:?}"
-            ))),
+        match &self.fails {
+            None => result,
+            Some(expected_error) => expect_refusal(result, expected_error),
         }
+    }
+}
+
+/// Succeeds only if etcd has refused the change with an error that contains `expected_error`.
+fn expect_refusal(result: Result<()>, expected_error: &str) -> Result<()> {
+    match result {
+        Err(StepError::EtcdRefused { reason, .. }) if reason.contains(expected_error) => Ok(()),
+        Err(error) => Err(error),
+        Ok(()) => Err(StepError::Failed(format!(
+            "the change succeeded: expected an error with {expected_error:?}"
+        ))),
     }
 }

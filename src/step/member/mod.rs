@@ -9,12 +9,13 @@ mod request;
 mod start;
 mod stop;
 
+pub(super) use change::wait_for_sample_of_promotion;
 pub(super) use etcd_binary::replace_etcd_binary;
 pub use member_step::Member;
 pub(crate) use request::list_members;
 pub(super) use request::{
     ChangeRequest, first_answering_voter, named_or_answering_voter, voter_to_ask_about,
 };
-pub(super) use start::{start_etcd_again, start_founding_members};
+pub(super) use start::{has_started_member, start_etcd_again, start_founding_members};
 pub use stop::Ending;
 pub(super) use stop::stop_etcd;

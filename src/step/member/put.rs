@@ -43,7 +43,7 @@ impl PutEntries {
         let request = Call::Fill {
             etcd: via.etcd_access(),
             entries: self.entries,
-            size: usize::try_from(self.size.0).unwrap_or(usize::MAX),
+            size: usize::try_from(self.size.bytes()).unwrap_or(usize::MAX),
         };
         send_request(&via, &format!("put {description}"), request, PUT_TIMEOUT)
             .await

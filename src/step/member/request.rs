@@ -8,8 +8,8 @@ use tokio::time::{Instant, sleep};
 use crate::agent::{Call, CallResult, MemberChange};
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, EtcdQueryError, SelectError, member_list, select_one_node};
-use crate::event::Member;
 use crate::event::upstream::etcd::{CallFailure, REQUEST_TIMEOUT};
+use crate::event::{Member, MemberId};
 use crate::step::{Result, StepError};
 use crate::sys::stop::Stop;
 use crate::sys::wait::extend_by_patience;
@@ -42,7 +42,7 @@ pub(in crate::step) async fn voter_to_ask_about(
     changed: &Node,
 ) -> Result<Arc<Node>> {
     let mut candidates: Vec<&Arc<Node>> = cluster.member_nodes().collect();
-    // `false` sorts before `true`.
+    // `false` sorts before `true`, so `changed` moves to the end.
     candidates.sort_by_key(|node| node.name == changed.name);
     first_that_lists_members(candidates).await
 }
@@ -128,32 +128,25 @@ impl ChangeRequest<'_> {
     /// Sends the change to etcd, and returns the member list after it. If etcd refuses for a temporary reason, tries again until
     /// `retry_for` has passed since the first refusal.
     pub(in crate::step) async fn send(&self, stop: &Stop) -> Result<Vec<Member>> {
-        let mut failure = match self.send_once().await {
-            Ok(members) => return Ok(members),
-            Err(failure) => failure,
-        };
-        // The time counts from here, because on a slow machine the first answer alone may take longer than `retry_for`. Like all time
-        // limits, it is multiplied by the factor of the flag `--patience`.
+        let mut result = self.send_once().await;
+        // The time counts from here, because on a slow machine the first answer alone may take longer than `retry_for`.
         let deadline = Instant::now() + extend_by_patience(self.retry_for);
 
         loop {
+            let failure = match result {
+                Ok(members) => return Ok(members),
+                Err(failure) => failure,
+            };
             if let Some(members) = self.members_if_change_was_made().await {
                 return Ok(members);
             }
 
-            let has_time_for_retry = Instant::now() + RETRY_INTERVAL <= deadline;
-            if !failure.is_temporary || !has_time_for_retry {
+            let is_out_of_time = Instant::now() + RETRY_INTERVAL > deadline;
+            if !failure.is_temporary || is_out_of_time {
                 return Err(failure.error);
             }
-            tokio::select! {
-                () = stop.soft.cancelled() => return Err(StepError::Stopped),
-                () = sleep(RETRY_INTERVAL) => {}
-            }
-
-            failure = match self.send_once().await {
-                Ok(members) => return Ok(members),
-                Err(next_failure) => next_failure,
-            };
+            sleep_before_retry(stop).await?;
+            result = self.send_once().await;
         }
     }
 
@@ -175,10 +168,20 @@ impl ChangeRequest<'_> {
     }
 }
 
+async fn sleep_before_retry(stop: &Stop) -> Result<()> {
+    tokio::select! {
+        () = stop.soft.cancelled() => Err(StepError::Stopped),
+        () = sleep(RETRY_INTERVAL) => Ok(()),
+    }
+}
+
 /// Whether the member lists prove that the request has made the change: the list `after` it shows the change, and the list
 /// `before` it does not. Without a list from before, nothing is proven.
 fn was_made(change: &MemberChange, before: Option<&[Member]>, after: &[Member]) -> bool {
-    before.is_some_and(|before| !shows_change(before, change)) && shows_change(after, change)
+    let Some(before) = before else {
+        return false;
+    };
+    !shows_change(before, change) && shows_change(after, change)
 }
 
 /// Whether the member list is as it would be after the change.
@@ -187,14 +190,18 @@ fn shows_change(members: &[Member], change: &MemberChange) -> bool {
         MemberChange::Add { peer_url, .. } => members
             .iter()
             .any(|member| member.peer_urls.contains(peer_url)),
-        MemberChange::Promote { id } => members
-            .iter()
-            .any(|member| member.id == *id && !member.is_learner),
-        MemberChange::Remove { id } => !members.iter().any(|member| member.id == *id),
-        MemberChange::Update { id, peer_url } => members
-            .iter()
-            .any(|member| member.id == *id && member.peer_urls.contains(peer_url)),
+        MemberChange::Promote { id } => {
+            find_by_id(members, *id).is_some_and(|member| !member.is_learner)
+        }
+        MemberChange::Remove { id } => find_by_id(members, *id).is_none(),
+        MemberChange::Update { id, peer_url } => {
+            find_by_id(members, *id).is_some_and(|member| member.peer_urls.contains(peer_url))
+        }
     }
+}
+
+fn find_by_id(members: &[Member], id: MemberId) -> Option<&Member> {
+    members.iter().find(|member| member.id == id)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use super::etcd_binary::replace_etcd_binary;
 use super::request::list_members;
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, path};
-use crate::cluster::{Cluster, member_status, peer_url, select_one_node};
+use crate::cluster::{Cluster, Topology, member_status, peer_url, select_one_node};
 use crate::event::{Member, NodeChange, Operation};
 use crate::step::condition::{check_knows_leader, to_attempt};
 use crate::step::{CaseContext, NotYet, Result, StepError, with_prefix};
@@ -93,14 +93,14 @@ impl StartMember {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
         if let Some(delay) = self.delay {
-            pause(format!("delay of {delay}"), delay.0, &stop.soft).await?;
+            pause(format!("delay of {delay}"), delay.duration(), &stop.soft).await?;
         }
         if let Some(version) = &self.version {
             replace_etcd_binary(context, &node, version).await?;
         }
 
         let began = Stamp::now();
-        let limit = self.within.map_or(task_timeout, |within| within.0);
+        let limit = self.within.map_or(task_timeout, DurationSpec::duration);
         spawn_etcd(context, &cluster, &node).await?;
         wait_for_state(&cluster, &node, self.until, limit, stop).await?;
 
@@ -121,22 +121,8 @@ pub(in crate::step) async fn start_founding_members(
     stop: &Stop,
 ) -> Result<()> {
     let began = Stamp::now();
-    // The first nodes are the founders. Any further ones are there to be added by later tasks.
-    let founder_count = match &context.topology.etcd_only {
-        Some(etcd) => usize::from(etcd.members),
-        None => 0,
-    };
-    let founders: Vec<&Arc<Node>> = cluster.member_nodes().take(founder_count).collect();
-
-    let initial_cluster: Vec<String> = founders
-        .iter()
-        .map(|node| format!("{}={}", node.name, peer_url(node.address)))
-        .collect();
-    // Record the flags with which each etcd will start. A founder gets `--initial-cluster-state=new`.
-    let is_founder = true;
-    for node in &founders {
-        cluster.begin_membership(&node.name, initial_cluster.clone(), is_founder);
-    }
+    let founders = founding_nodes(cluster, &context.topology);
+    record_initial_cluster(cluster, &founders);
 
     let starts = founders
         .iter()
@@ -151,6 +137,28 @@ pub(in crate::step) async fn start_founding_members(
         .events
         .publish_operation(Operation::Init, &cluster.name, began);
     Ok(())
+}
+
+/// The first nodes, as many as the workflow's `members` says. Any further nodes are there to be added by later tasks.
+fn founding_nodes<'a>(cluster: &'a Cluster, topology: &Topology) -> Vec<&'a Arc<Node>> {
+    let Some(etcd) = &topology.etcd_only else {
+        return Vec::new();
+    };
+    cluster.member_nodes().take(etcd.members.into()).collect()
+}
+
+/// Records that the etcd of each founder starts with `--initial-cluster-state=new`, and all founders as
+/// `--initial-cluster`.
+fn record_initial_cluster(cluster: &Cluster, founders: &[&Arc<Node>]) {
+    let initial_cluster: Vec<String> = founders
+        .iter()
+        .map(|node| format!("{}={}", node.name, peer_url(node.address)))
+        .collect();
+
+    let is_founder = true;
+    for node in founders {
+        cluster.begin_membership(&node.name, initial_cluster.clone(), is_founder);
+    }
 }
 
 /// Starts a node's stopped etcd with the same settings, and waits until it serves clients.
@@ -250,21 +258,32 @@ async fn check_started(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
     let mut errors = Vec::new();
     for asked_node in cluster.member_nodes() {
         match list_members(asked_node).await {
-            Ok(members) => {
-                let member = Member::find_for_node(&members, &node.name, node.address);
-                if member.is_some_and(Member::has_started) {
-                    return Ok(());
-                }
-                let observation = format!(
-                    "the member list of {} does not contain its name",
-                    asked_node.name
-                );
-                return Err(observation.into());
-            }
+            Ok(members) => return check_listed_as_started(node, &members, asked_node),
             Err(error) => errors.push(error.to_string()),
         }
     }
     Err(errors.join("; ").into())
+}
+
+/// `members` is the list that `asked_node` has returned.
+fn check_listed_as_started(
+    node: &Node,
+    members: &[Member],
+    asked_node: &Node,
+) -> Result<(), NotYet> {
+    if has_started_member(members, node) {
+        return Ok(());
+    }
+    let observation = format!(
+        "the member list of {} does not contain its name",
+        asked_node.name
+    );
+    Err(observation.into())
+}
+
+pub(in crate::step) fn has_started_member(members: &[Member], node: &Node) -> bool {
+    let member = Member::find_for_node(members, &node.name, node.address);
+    member.is_some_and(Member::has_started)
 }
 
 async fn check_serving(node: &Node) -> Result<(), NotYet> {
@@ -294,15 +313,20 @@ async fn explain_exit(node: &Node) -> String {
 /// does not contain the reason.
 fn find_fatal_line(log: &str) -> Option<&str> {
     for line in log.lines().rev() {
-        // A running etcd logs JSON. A fatal message before such a line belongs to an earlier start.
-        if line.starts_with('{') {
+        // A running etcd logs JSON, so a fatal message before such a line belongs to an earlier start.
+        let is_json = line.starts_with('{');
+        if is_json {
             return None;
         }
-        if FATAL_PREFIXES.iter().any(|prefix| line.starts_with(prefix)) {
+        if is_fatal_message(line) {
             return Some(line.trim());
         }
     }
     None
+}
+
+fn is_fatal_message(line: &str) -> bool {
+    FATAL_PREFIXES.iter().any(|prefix| line.starts_with(prefix))
 }
 
 #[cfg(test)]

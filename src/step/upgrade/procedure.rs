@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::cluster::node::{Node, Role, path};
 use crate::step::kubeadm_config::kubeadm_upgrade_config;
 use crate::step::{
-    CaseContext, Concurrency, NotYet, Result, StepError, for_each_node, run_kubeadm, with_prefix,
+    CaseContext, Concurrency, KubeadmContext, NotYet, Result, StepError, for_each_node, with_prefix,
 };
 use crate::sys::stop::Stop;
 
@@ -149,14 +149,7 @@ impl UpgradeProcedure<'_> {
             self.upgrade_first_control_plane(node, config.as_deref())
                 .await?;
         } else {
-            // `kubeadm upgrade node` reads its configuration from the cluster, and fails if the permission is not in effect yet.
-            let condition = format!("{} may read kubeadm's configuration", node.name);
-            self.wait_for_effect(&condition, || {
-                check_can_read_config(node, self.context.kubeadm_overrides.has_kube_proxy())
-            })
-            .await?;
-            self.run_kubeadm(node, "upgrade node", config.as_deref(), &[])
-                .await?;
+            self.upgrade_other_node(node, config.as_deref()).await?;
         }
 
         if node.role == Role::ControlPlane {
@@ -198,6 +191,17 @@ impl UpgradeProcedure<'_> {
             .await
     }
 
+    async fn upgrade_other_node(&self, node: &Node, config: Option<&str>) -> Result<()> {
+        // `kubeadm upgrade node` reads its configuration from the cluster, and fails if the permission is not in effect
+        // yet.
+        let condition = format!("{} may read kubeadm's configuration", node.name);
+        let has_kube_proxy = self.context.kubeadm_overrides.has_kube_proxy();
+        self.wait_for_effect(&condition, || check_can_read_config(node, has_kube_proxy))
+            .await?;
+
+        self.run_kubeadm(node, "upgrade node", config, &[]).await
+    }
+
     /// Runs a command of `kubeadm upgrade`, either with the configuration file `config`, or, for an older kubeadm that has no
     /// such file, with `args_without_config`.
     async fn run_kubeadm(
@@ -207,19 +211,15 @@ impl UpgradeProcedure<'_> {
         config: Option<&str>,
         args_without_config: &[&str],
     ) -> Result<()> {
-        let config_and_args: (Option<&str>, &[&str]) = match config {
-            Some(file) => (Some(file), &[]),
-            None => (None, args_without_config),
-        };
-        run_kubeadm(
-            self.context,
-            self.cluster,
-            node,
-            command,
-            config_and_args,
-            self.stop,
-        )
-        .await
+        let kubeadm = KubeadmContext::new(self.context, self.cluster, self.stop)?.runner;
+        if let Some(config) = config {
+            kubeadm.run_with_config(node, command, config, &[]).await?;
+        } else {
+            kubeadm
+                .run_without_config(node, command, args_without_config)
+                .await?;
+        }
+        Ok(())
     }
 
     /// Restarts the node's kubelet in the new version, and waits until the node is Ready. With `drain`, the node is drained
@@ -232,21 +232,26 @@ impl UpgradeProcedure<'_> {
         self.install_kubelet_and_kubectl(node).await?;
         self.run_script(node, RESTART_KUBELET, &[], COMMAND_TIMEOUT)
             .await?;
-
-        let runs_new_version = format!("{}: kubelet runs {}", node.name, self.version);
-        self.wait_for_effect(&runs_new_version, || self.check_kubelet_version(node))
-            .await?;
-        // A new kubelet may restart the API server. Wait for that to end, because draining the next node needs the API server.
-        let is_ready = format!("{} is Ready", node.name);
-        self.wait_for_effect(&is_ready, async || {
-            Ok(self.cluster.check_node_settled(node).await?)
-        })
-        .await?;
+        self.wait_for_new_kubelet(node).await?;
 
         if self.drain {
             self.run_kubectl_script_for(node, UNCORDON).await?;
         }
         Ok(())
+    }
+
+    async fn wait_for_new_kubelet(&self, node: &Node) -> Result<()> {
+        let version_condition = format!("{}: kubelet runs {}", node.name, self.version);
+        self.wait_for_effect(&version_condition, || self.check_kubelet_version(node))
+            .await?;
+
+        // A new kubelet may restart the API server. Wait for that to end, because draining the next node needs the API
+        // server.
+        let ready_condition = format!("{} is Ready", node.name);
+        self.wait_for_effect(&ready_condition, async || {
+            Ok(self.cluster.check_node_settled(node).await?)
+        })
+        .await
     }
 
     async fn check_kubelet_version(&self, node: &Node) -> Result<(), NotYet> {

@@ -103,10 +103,7 @@ impl RunStep for Upgrade {
         let Some(target_minor) = self.check_kubernetes_version(&path.key("to"), findings) else {
             return;
         };
-        // `fails` is a text that the error of an upgrade must contain, if the upgrade is expected to fail.
-        if self.fails.as_deref() == Some("") {
-            findings.report(&path.key("fails"), "an empty text is in every error");
-        }
+        self.check_expected_error(&path.key("fails"), findings);
         self.check_etcd(&path.key("etcd"), cluster, findings);
 
         let nodes_path = path.key("nodes");
@@ -158,27 +155,18 @@ impl RunStep for Upgrade {
             release.etcd.as_deref(),
         ));
 
-        // Tell kubeadm which etcd to install. It keeps the running one if that is newer, and then no new image of etcd is awaited.
-        let has_stacked_etcd = old_cluster.external_etcd.is_none();
-        let mut kept_etcd_version = None;
-        if has_stacked_etcd {
-            kept_etcd_version = self
-                .check_for_kept_etcd(context, &old_cluster, &release, task.stop)
-                .await?;
-            set_etcd_image_tag(&old_cluster, new_cluster.etcd_tag.as_deref()).await?;
-        }
-        let expected_etcd_tag = if kept_etcd_version.is_some() {
-            None
-        } else {
-            new_cluster.etcd_tag.as_deref()
+        let new_etcd_tag = new_cluster.etcd_tag.as_deref();
+        let etcd_change = self
+            .prepare_etcd_upgrade(context, &old_cluster, &release, new_etcd_tag, task.stop)
+            .await?;
+        let expected_etcd_tag = match etcd_change {
+            EtcdChange::ToRelease => new_etcd_tag,
+            EtcdChange::KeepNewer { .. } => None,
         };
 
         // Record the new versions before kubeadm runs: even if it fails, it may have changed the cluster's version.
         context.cluster = Some(new_cluster.clone());
-        context.images.node = release.node_image;
-        context.images.unpacked_node = None;
-        context.images.kubernetes = Some(release.kubernetes.clone());
-        context.images.etcd = kept_etcd_version.or(release.etcd);
+        release.record_in(&mut context.images, etcd_change);
 
         let procedure = UpgradeProcedure {
             context,
@@ -201,6 +189,34 @@ struct Release {
     etcd: Option<String>,
 }
 
+/// Which etcd the cluster has after an upgrade.
+enum EtcdChange {
+    ToRelease,
+    /// The running etcd is newer than that of the release, so kubeadm keeps it.
+    KeepNewer {
+        running: String,
+    },
+}
+
+impl Release {
+    /// Makes this the release from which later nodes are created.
+    fn record_in(&self, images: &mut ClusterImages, etcd_change: EtcdChange) {
+        images.node.clone_from(&self.node_image);
+        images.unpacked_node = None;
+        images.kubernetes = Some(self.kubernetes.clone());
+        images.etcd = match etcd_change {
+            EtcdChange::ToRelease => self.etcd.clone(),
+            EtcdChange::KeepNewer { running } => Some(running),
+        };
+    }
+
+    fn has_older_etcd_than(&self, version: &str) -> bool {
+        self.etcd
+            .as_ref()
+            .is_some_and(|etcd| is_older(etcd, version))
+    }
+}
+
 impl Upgrade {
     fn target(&self) -> UpgradeTarget<'_> {
         UpgradeTarget {
@@ -211,6 +227,12 @@ impl Upgrade {
 
     fn selector(&self) -> Selector {
         self.nodes.clone().unwrap_or_else(Selector::all)
+    }
+
+    fn check_expected_error(&self, path: &KeyPath, findings: &mut Findings<'_>) {
+        if self.fails.as_deref() == Some("") {
+            findings.report(path, "an empty text is in every error");
+        }
     }
 
     /// Records in the planned `cluster` that the `selected` control planes have the new version of Kubernetes, and which etcd runs after
@@ -268,27 +290,14 @@ impl Upgrade {
             return;
         };
 
-        if let Err(reason) = VersionRules::for_version(&self.kubernetes_with_patch())
-            .and_then(|rules| rules.check_can_start_etcd(&target.to_string()))
-        {
+        let can_start = VersionRules::for_version(&self.kubernetes_with_patch())
+            .and_then(|rules| rules.check_can_start_etcd(&target.to_string()));
+        if let Err(reason) = can_start {
             findings.report(path, reason.to_string());
         }
 
-        // If the workflow does not name the running version, there is nothing to compare with.
-        let Some(running) = cluster.running_etcd_version() else {
-            return;
-        };
-        let next_minor = running.minor + 1;
-        if target < running {
-            findings.report_with_help(
-                path,
-                format!("kubeadm never replaces etcd {running} by an older one"),
-                "use the step `downgrade`",
-            );
-        } else if target.minor > next_minor {
-            let message =
-                format!("etcd {running} cannot be upgraded to {target}, only to 3.{next_minor}");
-            findings.report_with_help(path, message, "add an `upgrade` to that version before it");
+        if let Some(running) = cluster.running_etcd_version() {
+            check_etcd_upgrade_path(&running, &target, path, findings);
         }
     }
 
@@ -336,25 +345,36 @@ impl Upgrade {
         )))
     }
 
-    /// Finds out whether kubeadm will keep the running etcd, which it does if that is newer than the one in the new `release`. If
-    /// so, warns of it and returns the running version. Returns `None` if etcd will be replaced as usual.
-    ///
-    /// # Errors
-    /// If etcd would be kept although the step asks for a certain version of it.
-    async fn check_for_kept_etcd(
+    /// Tells kubeadm to install the etcd image with `new_etcd_tag`, and finds out whether kubeadm will do so. kubeadm
+    /// does not touch an external etcd, so then there is nothing to prepare.
+    async fn prepare_etcd_upgrade(
         &self,
         context: &CaseContext,
         cluster: &Cluster,
         release: &Release,
+        new_etcd_tag: Option<&str>,
         stop: &Stop,
-    ) -> Result<Option<String>> {
+    ) -> Result<EtcdChange> {
+        if cluster.external_etcd.is_some() {
+            return Ok(EtcdChange::ToRelease);
+        }
+
         let running = running_etcd_version(cluster.first_node(), stop).await?;
-        let release_has_older_etcd = release
-            .etcd
-            .as_ref()
-            .is_some_and(|etcd| is_older(etcd, &running));
-        if !release_has_older_etcd {
-            return Ok(None);
+        let etcd_change = self.predict_etcd_change(context, release, running)?;
+        set_etcd_image_tag(cluster, new_etcd_tag).await?;
+        Ok(etcd_change)
+    }
+
+    /// kubeadm keeps the `running` version of etcd if the release has an older one. That is an error if the step asks
+    /// for a certain version of etcd, and otherwise a warning.
+    fn predict_etcd_change(
+        &self,
+        context: &CaseContext,
+        release: &Release,
+        running: String,
+    ) -> Result<EtcdChange> {
+        if !release.has_older_etcd_than(&running) {
+            return Ok(EtcdChange::ToRelease);
         }
 
         if self.etcd.is_some() {
@@ -366,7 +386,7 @@ impl Upgrade {
             "{} has an older etcd than {running}: kubeadm keeps {running}, and starts the older one on control planes that join later",
             release.node_image
         ));
-        Ok(Some(running))
+        Ok(EtcdChange::KeepNewer { running })
     }
 
     /// Turns the result of the upgrade into that of the step. If the step has `fails`, it passes only when the upgrade has failed
@@ -386,6 +406,27 @@ impl Upgrade {
                 "the upgrade succeeded: expected an error with {expected_error:?}"
             ))),
         }
+    }
+}
+
+/// Reports a `target` version of etcd that is older than the running one, or skips a minor version.
+fn check_etcd_upgrade_path(
+    running: &Version,
+    target: &Version,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) {
+    let next_minor = running.minor + 1;
+    if target < running {
+        findings.report_with_help(
+            path,
+            format!("kubeadm never replaces etcd {running} by an older one"),
+            "use the step `downgrade`",
+        );
+    } else if target.minor > next_minor {
+        let message =
+            format!("etcd {running} cannot be upgraded to {target}, only to 3.{next_minor}");
+        findings.report_with_help(path, message, "add an `upgrade` to that version before it");
     }
 }
 
@@ -410,32 +451,44 @@ fn check_first_is_upgraded(
     }
 }
 
-/// For an upgrade of workers: reports a joined control plane that is still older than the target, because a kubelet must not be
-/// newer than any API server.
+/// For an upgrade of workers: reports the first joined control plane that is still older than the target, because a
+/// kubelet must not be newer than any API server.
 fn check_control_planes_are_upgraded(
     cluster: &PlannedCluster,
     target_minor: u64,
     path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
-    let first_outdated = cluster.kubernetes_versions.iter().find(|(node, running)| {
-        cluster.joined.contains(node)
-            && kubernetes_minor(running).is_some_and(|minor| minor < target_minor)
-    });
-
-    // An outdated first control plane is not reported twice: `check_first_is_upgraded` has done it.
-    if let Some((node, running)) = first_outdated
-        && *node != FIRST_CONTROL_PLANE
-    {
-        let message = format!(
-            "{node} is still {running}, and a worker's kubelet must not be newer than any API server"
-        );
-        findings.report_with_help(
-            path,
-            message,
-            "upgrade all control planes before the workers",
-        );
+    let Some((node, running)) = first_outdated_control_plane(cluster, target_minor) else {
+        return;
+    };
+    // `check_first_is_upgraded` has reported the first control plane already.
+    if node == FIRST_CONTROL_PLANE {
+        return;
     }
+
+    let message = format!(
+        "{node} is still {running}, and a worker's kubelet must not be newer than any API server"
+    );
+    findings.report_with_help(
+        path,
+        message,
+        "upgrade all control planes before the workers",
+    );
+}
+
+/// The first joined control plane whose minor version of Kubernetes is below `target_minor`, and its version.
+fn first_outdated_control_plane(
+    cluster: &PlannedCluster,
+    target_minor: u64,
+) -> Option<(NumberedNode, &str)> {
+    for (node, version) in &cluster.kubernetes_versions {
+        let is_outdated = kubernetes_minor(version).is_some_and(|minor| minor < target_minor);
+        if is_outdated && cluster.joined.contains(node) {
+            return Some((*node, version));
+        }
+    }
+    None
 }
 
 /// Fails unless the first control plane is among `nodes`, or the cluster has `version` already. `kubeadm upgrade apply` must run
