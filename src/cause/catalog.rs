@@ -149,7 +149,7 @@ pub(super) struct Sign {
 }
 
 impl Sign {
-    /// The messages that it needs, each with the program that prints it if that matters.
+    /// Returns the messages that this sign requires, each with the program that must print it (`None`: any program).
     pub(super) fn messages(&self) -> impl Iterator<Item = (Option<Program>, &Patterns)> {
         [
             (Some(Program::Kubeadm), &self.kubeadm),
@@ -179,6 +179,16 @@ impl Cause {
     pub(super) fn can_lead_to(&self, symptom: &Symptom) -> bool {
         self.ends_in.contains(&symptom.id)
     }
+
+    /// Returns whether the cause never ends in a symptom that it shares with other causes, such as a timeout.
+    pub(super) fn always_has_own_error(&self) -> bool {
+        self.ends_in.is_empty()
+    }
+
+    /// Returns whether a node whose join has failed for this cause must be reset before it joins again.
+    pub(super) fn needs_reset(&self) -> bool {
+        self.then >= Retry::Reset
+    }
 }
 
 impl Reproduction {
@@ -191,6 +201,8 @@ impl Reproduction {
 }
 
 impl Catalog {
+    /// Parses the files of `causes/`, which are built into the program.
+    ///
     /// # Panics
     /// If a file has a mistake, which any test of this module finds.
     fn load() -> Self {
@@ -207,6 +219,7 @@ impl Catalog {
             catalog.causes.push(cause);
         }
 
+        // Common causes come first, and rare ones last.
         catalog.causes.sort_by_key(|cause| cause.frequency);
         catalog
     }
@@ -223,6 +236,7 @@ impl Catalog {
         patterns
     }
 
+    /// Returns every list of patterns in the catalog, including those of its symptoms and causes.
     fn pattern_lists(&self) -> Vec<&Patterns> {
         let mut lists = vec![
             &self.failure,

@@ -20,6 +20,9 @@ use crate::sys::secret;
 
 const MAX_ERROR_CHARS: usize = 400;
 
+/// Evidence from the logs of a run names the program and the node instead of a line.
+const NO_LINE_NUMBER: usize = 0;
+
 static SEARCH: LazyLock<PatternSearch> = LazyLock::new(PatternSearch::new);
 
 /// Finds in one pass over an entry which of the catalog's patterns can match it.
@@ -42,8 +45,9 @@ impl PatternSearch {
 
     /// Returns the patterns whose keyword occurs in `skeleton`. No other pattern can match it.
     fn candidates(&self, skeleton: &[u8]) -> Vec<&'static Pattern> {
-        let found = self.keywords.find_overlapping_iter(skeleton);
-        let mut indexes: Vec<usize> = found.map(|keyword| keyword.pattern().as_usize()).collect();
+        // Each match has the index of its keyword, which is also an index into `self.patterns`.
+        let matches = self.keywords.find_overlapping_iter(skeleton);
+        let mut indexes: Vec<usize> = matches.map(|found| found.pattern().as_usize()).collect();
         indexes.sort_unstable();
         indexes.dedup();
 
@@ -223,7 +227,7 @@ impl Clues {
             let entry = Entry {
                 text: line.text.clone(),
                 kind,
-                line_number: 0,
+                line_number: NO_LINE_NUMBER,
             };
             search.read_repeated_entry(&entry, line.count);
         }
@@ -235,13 +239,13 @@ impl Clues {
         self.facts.push(fact);
     }
 
+    /// Stores what the `search` through a whole source has found.
     fn add_source(&mut self, source: Source, mut search: SourceSearch) {
         // The source has ended, so kubeadm never got past its last attempts.
-        search.keep_attempts();
+        search.keep_attempts_as_evidence();
 
         if self.kubeadm_error.is_none() {
-            let best_error = search.errors.into_values().next();
-            self.kubeadm_error = best_error;
+            self.kubeadm_error = search.best_error().cloned();
         }
         self.sources.push(SearchedSource {
             source,
@@ -308,6 +312,7 @@ impl Clues {
 }
 
 impl SearchedSource {
+    /// Returns the messages of this source that match `pattern`: at most one for each kind of entry.
     fn messages(&self, pattern: &'static Pattern) -> impl Iterator<Item = Message<'_>> {
         self.found
             .iter()
@@ -365,11 +370,12 @@ impl SourceSearch {
         }
     }
 
-    /// Adds `count` occurrences of `pattern`. Only the first match keeps its values and its line number.
+    /// Records that `entry`, which has occurred `count` times, matches `pattern` at `part_ranges`. The values and the
+    /// line number are those of the pattern's first match.
     fn count_match(
         &mut self,
         pattern: &'static Pattern,
-        ranges: &[Range<usize>],
+        part_ranges: &[Range<usize>],
         entry: &Entry,
         count: u64,
     ) {
@@ -383,7 +389,7 @@ impl SourceSearch {
         };
 
         let occurrences = matches.entry(key).or_insert_with(|| Occurrences {
-            values: pattern.read_values(&entry.text, &self.skeleton, ranges),
+            values: pattern.read_values(&entry.text, &self.skeleton, part_ranges),
             line_number: entry.line_number,
             count: 0,
             last_position: 0,
@@ -392,25 +398,31 @@ impl SourceSearch {
         occurrences.last_position = self.position;
     }
 
-    /// Handles a `pattern` that shows how a step of kubeadm has ended. After a failure, the error is stored and the
-    /// step's failed attempts become evidence. After progress, those attempts are dropped.
+    /// Notes whether an `entry` that matches `pattern` shows that kubeadm has given up, or has got further.
     fn track_kubeadm_outcome(&mut self, pattern: &Pattern, entry: &Entry) {
-        if let Some(position) = CATALOG.failure.position(pattern) {
-            self.keep_attempts();
+        if let Some(rank) = CATALOG.failure.position(pattern) {
+            // The pattern begins kubeadm's error.
+            self.keep_attempts_as_evidence();
             self.errors
-                .entry(ErrorRank::Stated(position))
+                .entry(ErrorRank::Stated(rank))
                 .or_insert_with(|| quote_from(&entry.text, &pattern.text));
         } else if CATALOG.after_failure.contains(pattern) {
-            self.keep_attempts();
+            // The pattern follows kubeadm's error, so that error is the line before it.
+            self.keep_attempts_as_evidence();
             self.errors
                 .entry(ErrorRank::Inferred)
                 .or_insert_with(|| quote_before(&entry.text, &pattern.text));
         } else if CATALOG.progress.contains(pattern) {
+            // kubeadm has finished a step, so its failed attempts at that step no longer matter.
             self.attempts.clear();
         }
     }
 
-    fn keep_attempts(&mut self) {
+    fn best_error(&self) -> Option<&String> {
+        self.errors.values().next()
+    }
+
+    fn keep_attempts_as_evidence(&mut self) {
         for (key, attempts) in std::mem::take(&mut self.attempts) {
             self.found.entry(key).or_insert(attempts);
         }

@@ -36,8 +36,10 @@ impl Proof {
         if causes_in_error.contains(&cause.id.as_str()) {
             return true;
         }
-        // This proof rests on a failed attempt. kubeadm's error names another cause, so the attempt did not stop it.
-        if self.is_from_kubeadm() && !causes_in_error.is_empty() {
+        // An attempt that kubeadm has retried is not why it gave up, if its final error shows another cause.
+        let is_from_attempt = self.is_from_kubeadm() && !self.is_from_error;
+        let error_shows_other_cause = !causes_in_error.is_empty();
+        if is_from_attempt && error_shows_other_cause {
             return false;
         }
 
@@ -87,6 +89,7 @@ pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
     }
 }
 
+/// Returns each cause that the clues prove and that can be why kubeadm has failed, with its evidence and repair.
 fn find_proven_causes(
     clues: &Clues,
     symptoms: &[SeenSymptom<'_>],
@@ -94,9 +97,11 @@ fn find_proven_causes(
 ) -> Vec<ProvenCause> {
     let mut proofs = find_proofs(clues, symptoms);
     drop_proofs_of_other_failures(&mut proofs, clues, symptoms);
+    drop_last_resorts(&mut proofs);
     drop_consequences(&mut proofs);
     let failed_join = find_failed_join(clues, symptoms, &proofs);
 
+    // The proofs of one cause are next to each other.
     proofs
         .chunk_by(|a, b| a.cause.id == b.cause.id)
         .map(|proofs_of_cause| describe_cause(proofs_of_cause, common_values, failed_join))
@@ -178,14 +183,16 @@ fn find_proofs(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Vec<Proof> {
     proofs
 }
 
-/// Collects the evidence for one sign of a cause. Returns `None` unless the input meets all conditions of the sign.
+/// Collects the evidence for a `sign`, which lists the facts, messages and symptom that together prove a cause. Returns
+/// `None` if any of them is missing from the input.
 fn prove(
     cause: &'static Cause,
     sign: &'static Sign,
     clues: &Clues,
     symptoms: &[SeenSymptom<'_>],
 ) -> Option<Proof> {
-    if clues.has_message(&sign.unless) {
+    let is_ruled_out = clues.has_message(&sign.unless);
+    if is_ruled_out {
         return None;
     }
 
@@ -210,10 +217,13 @@ fn prove(
         }
     }
 
-    if let Some([first, second]) = &sign.differ
-        && proof.values.get(first)? == proof.values.get(second)?
-    {
-        return None;
+    // A sign can require two values in its messages to differ.
+    if let Some([first_name, second_name]) = &sign.differ {
+        let first_value = proof.values.get(first_name)?;
+        let second_value = proof.values.get(second_name)?;
+        if first_value == second_value {
+            return None;
+        }
     }
 
     if let Some(id) = &sign.symptom {
@@ -244,32 +254,36 @@ fn drop_proofs_of_other_failures(
         // Keep the causes that can lead to this error.
         proofs.retain(|proof| proof.fits_error(&causes_in_error, symptoms));
     } else if has_kubeadm_failed {
-        // A cause that always prints an error of its own would have been recognized. Keep those that end in a general
-        // symptom, such as a timeout.
-        proofs.retain(|proof| !proof.cause.ends_in.is_empty());
+        // The error is unknown, so it is not that of a cause which always prints its own, known error.
+        proofs.retain(|proof| !proof.cause.always_has_own_error());
     } else if clues.has_message(&CATALOG.success) {
         // Errors in the logs did no harm. Keep kubeadm's own errors: the input may also have a second, failing join.
         proofs.retain(Proof::is_from_kubeadm);
     }
 }
 
-/// Drops each cause that follows from another proven cause. A cause with only a `last_resort` sign is dropped too,
-/// unless nothing else is proven.
-fn drop_consequences(proofs: &mut Vec<Proof>) {
-    let mut firm_causes = BTreeSet::new();
-    let mut consequences = BTreeSet::new();
-    for proof in proofs.iter().filter(|proof| !proof.sign.last_resort) {
-        firm_causes.insert(&proof.cause.id);
-        consequences.extend(&proof.cause.explains);
-    }
-    if firm_causes.is_empty() {
-        return;
-    }
+/// Drops the causes that only have a sign marked `last_resort`, unless no other cause is proven.
+fn drop_last_resorts(proofs: &mut Vec<Proof>) {
+    let firm_causes: BTreeSet<&String> = proofs
+        .iter()
+        .filter(|proof| !proof.sign.last_resort)
+        .map(|proof| &proof.cause.id)
+        .collect();
 
-    proofs.retain(|proof| {
-        let id = &proof.cause.id;
-        firm_causes.contains(id) && !consequences.contains(id)
-    });
+    if !firm_causes.is_empty() {
+        proofs.retain(|proof| firm_causes.contains(&proof.cause.id));
+    }
+}
+
+/// Drops each cause that follows from another proven cause. A sign marked `last_resort` is too weak to drop a cause.
+fn drop_consequences(proofs: &mut Vec<Proof>) {
+    let consequences: BTreeSet<&String> = proofs
+        .iter()
+        .filter(|proof| !proof.sign.last_resort)
+        .flat_map(|proof| &proof.cause.explains)
+        .collect();
+
+    proofs.retain(|proof| !consequences.contains(&proof.cause.id));
 }
 
 /// Returns what the repair must know about the failed join, or `None` if the input does not show a failed join.
@@ -289,9 +303,11 @@ fn find_failed_join(
         return None;
     }
 
+    // Each symptom can show that the join has left something to undo. The most thorough clean-up covers the others.
+    let to_undo = symptoms.iter().filter_map(|seen| seen.symptom.then).max();
     Some(FailedJoin {
         is_worker: clues.has_fact(FactKind::Worker),
-        to_undo: symptoms.iter().filter_map(|seen| seen.symptom.then).max(),
+        to_undo,
     })
 }
 

@@ -60,6 +60,7 @@ fn write_symptom(text: &mut String, symptom: &Symptom) {
     let _ = writeln!(text, "```sh\n{}\n```\n", fill(&symptom.check.command));
 }
 
+/// Appends the Markdown section about a cause: its description, its messages, its repair and how to reproduce it.
 fn write_cause(text: &mut String, cause: &Cause) {
     let _ = writeln!(
         text,
@@ -68,14 +69,16 @@ fn write_cause(text: &mut String, cause: &Cause) {
     );
 
     for sign in &cause.signs {
-        let needs_only_messages = sign.symptom.is_none() && sign.fact.is_none();
-        if needs_only_messages {
+        let is_proven_by_messages_alone = sign.symptom.is_none() && sign.fact.is_none();
+        if is_proven_by_messages_alone {
             write_messages(text, sign);
         }
     }
 
     let mut steps: Vec<String> = cause.repair.iter().map(|step| fill(step)).collect();
-    steps.extend(describe_retry(cause.then).map(str::to_owned));
+    if let Some(last_step) = describe_retry(cause.then) {
+        steps.push(last_step.to_owned());
+    }
     let _ = writeln!(text, "- Repair: {}.", steps.join("; "));
 
     let _ = match &cause.reproduce {

@@ -142,7 +142,8 @@ pub(super) struct EntryJoiner {
 }
 
 impl EntryJoiner {
-    /// Adds a line. If the line completes the previous entry, `on_entry` gets that entry.
+    /// Adds the next line of a log, in which one entry can span several lines. If this line shows that the previous
+    /// entry has ended, `on_entry` is called with that entry.
     pub(super) fn push(&mut self, line: &str, line_number: usize, on_entry: impl FnOnce(&Entry)) {
         let new_entry_kind = kind_of_entry_begun_by(line);
         let is_blank = line.trim_start().is_empty();
@@ -150,11 +151,12 @@ impl EntryJoiner {
 
         if new_entry_kind.is_some() || is_blank || is_entry_full {
             self.flush(on_entry);
-        } else if self.current.kind == EntryKind::Attempt && follows_error(line) {
+        } else if self.current.kind == EntryKind::Attempt && is_stack_trace_or_hint(line) {
             self.split_error_from_attempt(on_entry);
         }
 
-        if self.current.text.is_empty() {
+        let is_first_line_of_entry = self.current.text.is_empty();
+        if is_first_line_of_entry {
             self.current.kind = new_entry_kind.unwrap_or(EntryKind::Other);
             self.current.line_number = line_number;
         }
@@ -165,10 +167,8 @@ impl EntryJoiner {
         }
     }
 
-    /// Passes on the first line of the current entry, and keeps the other lines as a new entry.
-    ///
-    /// kubeadm's error can begin without any mark. It is then joined to the log line before it, and only the stack
-    /// trace or the hint that follows shows that it is an error.
+    /// Separates kubeadm's error from the log line above it, to which it was joined because it begins without a prefix.
+    /// `on_entry` gets the log line, and the error becomes the current entry.
     fn split_error_from_attempt(&mut self, on_entry: impl FnOnce(&Entry)) {
         let second_line_start = self.current.text.find('\n').map_or(0, |index| index + 1);
         let error = Entry {
@@ -190,7 +190,7 @@ impl EntryJoiner {
 }
 
 /// Whether a line is part of the stack trace after kubeadm's error, or the hint in its place.
-fn follows_error(line: &str) -> bool {
+fn is_stack_trace_or_hint(line: &str) -> bool {
     line.contains("k8s.io/kubernetes/cmd/kubeadm/") || line.contains("To see the stack trace")
 }
 
@@ -214,6 +214,7 @@ pub(super) fn kind_of_entry_begun_by(line: &str) -> Option<EntryKind> {
 fn kind_of_entry_at(line: &str, start: usize) -> Option<EntryKind> {
     let (before, rest) = line.as_bytes().split_at(start);
 
+    // This runs for many bytes of every line, so the first byte selects the one check that can succeed.
     match rest.first()? {
         // klog begins a line with its level: Info, Warning, Error or Fatal.
         b'I' if is_klog_header(rest) => Some(EntryKind::Attempt),
@@ -267,15 +268,15 @@ fn kind_of_json_entry(line: &str) -> EntryKind {
     }
 }
 
-/// Returns the kind of an entry that begins with a label in brackets, or `None` if the label is neither a phase of
-/// kubeadm nor that of a failed check.
+/// Classifies a line of kubeadm that begins with a label in brackets, such as `[certs]` or `[ERROR Port-6443]`. Returns
+/// `None` if the label is neither a phase nor a failed check.
 fn kind_of_labelled_entry(text: &str) -> Option<EntryKind> {
     if text.starts_with("[ERROR ") || text.starts_with("[WARNING ") {
         return Some(EntryKind::Other);
     }
 
     match parse_phase(text)? {
-        // These repeat while kubeadm waits.
+        // kubeadm repeats these while it waits, so they do not show that it has got further.
         "discovery" | "kubelet-check" | "control-plane-check" | "api-check" => {
             Some(EntryKind::Other)
         }

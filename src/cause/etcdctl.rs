@@ -8,6 +8,7 @@ use crate::event::{Member, MemberId};
 
 /// Beyond these limits the text is not etcdctl's.
 const MAX_ROWS: usize = 100;
+const MAX_FIELDS: usize = 100;
 const MAX_JSON_BYTES: usize = 256 << 10;
 const MAX_ROW_BYTES: usize = 1_000;
 
@@ -36,15 +37,16 @@ pub(super) struct EtcdctlOutput {
 impl EtcdctlOutput {
     /// Reads one line of pasted text, in any of etcdctl's formats. Other lines add no member and no status.
     pub(super) fn read_line(&mut self, line: &str) {
+        // The text may be indented, or quoted with `>` as in Markdown.
         let line = line.trim_start_matches(['>', ' ', '\t']).trim_end();
 
         if self.begins_json(line) {
-            self.json.clear();
+            self.discard_json();
             self.read_json_line(line);
         } else if self.continues_json(line) {
             self.read_json_line(line);
         } else if line.len() <= MAX_ROW_BYTES {
-            self.json.clear();
+            self.discard_json();
             match split_field(line) {
                 Some((key, value)) => self.read_field(key, value),
                 None => self.read_row(line),
@@ -66,9 +68,6 @@ impl EtcdctlOutput {
 
     /// Adds a line to the current JSON document, and reads the document once all its brackets are closed.
     fn read_json_line(&mut self, line: &str) {
-        if self.json.is_empty() {
-            self.json_depth = 0;
-        }
         self.json.push_str(line);
         self.json_depth += depth_change(line);
 
@@ -77,8 +76,13 @@ impl EtcdctlOutput {
             if let Ok(document) = serde_json::from_str(&self.json) {
                 self.read_document(&document);
             }
-            self.json.clear();
+            self.discard_json();
         }
+    }
+
+    fn discard_json(&mut self) {
+        self.json.clear();
+        self.json_depth = 0;
     }
 
     /// Reads the JSON of `member list`, which is `{"members": […]}`, or of `endpoint status`: `[{"Status": {…}}, …]`.
@@ -96,7 +100,8 @@ impl EtcdctlOutput {
 
     /// Collects one line of the format `fields`, and adds the member or the status once its last field has arrived.
     fn read_field(&mut self, key: &str, value: &str) {
-        if self.fields.len() > MAX_ROWS {
+        // No member or status has this many fields, so the lines so far were not from etcdctl.
+        if self.fields.len() > MAX_FIELDS {
             self.fields.clear();
         }
         self.fields.insert(key.to_owned(), parse_field_value(value));

@@ -9,9 +9,8 @@ use crate::event::Member;
 /// VirtualBox gives it to the first interface of every machine.
 const NAT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 
-/// Finds the problems in a member list. If the list has no abandoned learner, that is a fact too.
-///
-/// A learner is abandoned unless `is_joining` says that kubeadm works on it, or has just failed on it.
+/// Finds the problems in etcd's member list. A learner counts as abandoned unless `is_joining` says that kubeadm works
+/// on it, or has just failed on it.
 pub(super) fn facts_of_members(
     members: &[Member],
     is_joining: impl Fn(&Member) -> bool,
@@ -36,6 +35,7 @@ pub(super) fn facts_of_members(
         }
     }
 
+    // This is evidence too: if etcd has too many learners and no abandoned one, joins ran in parallel.
     let has_abandoned_learner = facts
         .iter()
         .any(|fact| fact.kind == FactKind::AbandonedLearner);
@@ -47,6 +47,8 @@ pub(super) fn facts_of_members(
     facts
 }
 
+/// Finds the problems in the output of `etcdctl endpoint status`. That output does not show whether a learner is still
+/// joining, so each one counts as abandoned.
 pub(super) fn facts_of_statuses(statuses: &[EndpointStatus]) -> Vec<Fact> {
     let mut facts = Vec::new();
 
@@ -96,15 +98,15 @@ fn is_behind_nat(member: &Member, members: &[Member]) -> bool {
         return false;
     }
 
-    members
+    let mut other_addresses = members
         .iter()
         .filter(|other| other.id != member.id)
-        .flat_map(Member::peer_addresses)
-        .any(|address| address == NAT_ADDRESS || !is_near_nat_address(address))
+        .flat_map(Member::peer_addresses);
+    other_addresses.any(|address| address == NAT_ADDRESS || !is_in_10_0_network(address))
 }
 
 /// Returns whether an address is in 10.0.0.0/16.
-fn is_near_nat_address(address: IpAddr) -> bool {
+fn is_in_10_0_network(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => matches!(address.octets(), [10, 0, _, _]),
         IpAddr::V6(_) => false,
@@ -119,7 +121,7 @@ fn has_loopback_peer_url(member: &Member) -> bool {
             .any(|url| url.contains("//localhost:"))
 }
 
-/// A fact whose evidence is the member's entry in the list.
+/// Makes a fact about a member, with a description such as `the member list has voter 8e9e (cp1) at https://…`.
 pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
     let role = if member.is_learner {
         "learner"
@@ -137,7 +139,8 @@ pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
         member.id
     );
 
-    // In the text of a repair, `{member}` stands for the failed node's id, and `{learner}` or `{voter}` for another id.
+    // Repair steps get the id through a placeholder: `{member}` for the failed node's own member, and `{learner}` or
+    // `{voter}` for any other.
     let placeholder = if kind == FactKind::OwnMember {
         "member"
     } else {

@@ -102,8 +102,8 @@ impl Part {
     }
 }
 
-/// Splits `dial {host}: … refused` into `dial` with the value `host`, `:` and `refused`. Returns `None` if there is no
-/// part, or if a part has no text.
+/// Cuts a pattern into its pieces of literal text, at each `{name}` and `…`. For example, `dial {host}: … refused` has
+/// the parts `dial` (followed by the value `host`), `:` and `refused`. Returns `None` if a part would be empty.
 fn parse_parts(pattern: &str) -> Option<Vec<Part>> {
     let mut parts = Vec::new();
     let mut rest = pattern;
@@ -171,7 +171,8 @@ impl Pattern {
             .unwrap_or_default()
     }
 
-    /// Matches the pattern against a skeleton, and returns the range of each of its parts.
+    /// Searches a message's `skeleton` (its text without spaces and quotes) for this pattern. Returns where each
+    /// literal part of the pattern was found.
     pub(super) fn find(&self, skeleton: &[u8]) -> Option<Vec<Range<usize>>> {
         let end = self.find_earliest_end(skeleton)?;
         let (up_to_end, after_match) = skeleton.split_at(end);
@@ -216,12 +217,15 @@ impl Pattern {
         Some(ranges)
     }
 
-    /// Reads the value of each `{name}` from a matching `text`. `ranges` is what `find` has returned for `skeleton`.
+    /// Extracts the value of each `{name}` in the pattern from a `text` that matches it.
+    ///
+    /// `skeleton` is `text` without spaces and quotes, and `part_ranges` says where the pattern's literal parts are in
+    /// it.
     pub(super) fn read_values(
         &self,
         text: &str,
         skeleton: &[u8],
-        ranges: &[Range<usize>],
+        part_ranges: &[Range<usize>],
     ) -> Values {
         let mut values = Values::default();
 
@@ -229,9 +233,9 @@ impl Pattern {
             let Some(name) = &part.value_name else {
                 continue;
             };
-            let value_start = ranges[index].end;
+            let value_start = part_ranges[index].end;
 
-            if let Some(next_part) = ranges.get(index + 1) {
+            if let Some(next_part) = part_ranges.get(index + 1) {
                 let value = &skeleton[value_start..next_part.start];
                 values.add(name, &String::from_utf8_lossy(value));
             } else {
@@ -262,7 +266,8 @@ fn is_in_skeleton(byte: u8) -> bool {
     matches!(byte, b'!' | b'#'..=b'&' | b'('..=b'[' | b']'..=b'_' | b'a'..=b'~')
 }
 
-/// Returns the word of `text` that begins at this position of its skeleton, without the punctuation after it.
+/// Returns the word of `text` that begins at `skeleton_position`, without the punctuation after it. The position counts
+/// only the bytes of the skeleton, which leaves out spaces and quotes.
 fn word_at(text: &str, skeleton_position: usize) -> &str {
     let Some(start) = position_in_text(text, skeleton_position) else {
         return "";

@@ -53,7 +53,7 @@ pub(super) fn repair_steps(
 
     if let Some(join) = failed_join {
         steps.extend(steps_to_join_again(join.retry(cause), values));
-    } else if cause.then >= Retry::Reset {
+    } else if cause.needs_reset() {
         // The input shows no failed join, so the node may be in use and must not simply be reset.
         steps.push(IF_JOIN_HAS_FAILED);
     }
@@ -61,6 +61,7 @@ pub(super) fn repair_steps(
     steps.iter().map(|step| values.fill(step)).collect()
 }
 
+/// Returns the instructions that undo a failed join and start a new one, as templates for `values`.
 fn steps_to_join_again(retry: Retry, values: &Values) -> Vec<&'static str> {
     let remove_member = match values.get("member") {
         Some(_) => REMOVE_KNOWN_MEMBER,

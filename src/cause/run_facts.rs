@@ -14,8 +14,9 @@ use crate::sys::fold::FoldedLine;
 use crate::sys::secret;
 
 const ETCD_CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
-const MAX_LAST_WORDS_CHARS: usize = 300;
+const MAX_QUOTE_CHARS: usize = 300;
 
+/// Searches the logs and facts that a run has collected after kubeadm failed on `failed_node`.
 pub(crate) fn collect_clues(failed_node: &str, facts: &FailureFacts) -> Clues {
     let mut clues = Clues::default();
     clues.failed_node = Some(failed_node.to_owned());
@@ -104,6 +105,7 @@ impl<'a> FailedCluster<'a> {
                 }
             }
 
+            // The same patterns recognise an alarm in a member's status and in etcd's log.
             clues.read_log(Source::log(Program::Etcd, node.name), &node.alarms());
         }
     }
@@ -147,18 +149,20 @@ impl<'a> FailedCluster<'a> {
             return None;
         }
 
-        let server = self.nodes().find(|node| node.listens(Listener::ApiServer));
-        let fact = match server {
+        let Some(server) = self.nodes().find(|node| node.listens(Listener::ApiServer)) else {
             // Without an answer from another control plane, there is too little to conclude from.
-            None if self.others.is_empty() => return None,
-            None => Fact::new(
-                FactKind::NoApiServer,
-                "no control plane listens on the API server's port",
-            ),
-            Some(_) if result == ConnectionResult::Open => return None,
-            Some(server) => self.explain_unreachable_endpoint(result, server),
+            if self.others.is_empty() {
+                return None;
+            }
+            let description = "no control plane listens on the API server's port";
+            let fact = Fact::new(FactKind::NoApiServer, description);
+            return Some(fact.with("endpoint", self.endpoint));
         };
+        if result == ConnectionResult::Open {
+            return None;
+        }
 
+        let fact = self.explain_unreachable_endpoint(result, server);
         Some(fact.with("endpoint", self.endpoint))
     }
 
@@ -189,6 +193,7 @@ impl<'a> FailedCluster<'a> {
         Fact::new(FactKind::EndpointLeadsNowhere, description)
     }
 
+    /// Finds what is wrong with etcd's members, and which member belongs to the failed node.
     fn member_facts(&self) -> Vec<Fact> {
         let members = self.members();
 
@@ -407,6 +412,7 @@ impl<'a> Node<'a> {
         for path in &self.facts.older_files {
             let file_name = path.rsplit('/').next().unwrap_or(path);
             let kind = match file_name {
+                // etcd keeps its data in the folder `member`.
                 "member" => FactKind::OldEtcdData,
                 "kubelet.conf" | "kube-apiserver.yaml" => FactKind::OldKubeadmFiles,
                 _ => continue,
@@ -440,8 +446,11 @@ impl<'a> Node<'a> {
                 Some(Fact::new(FactKind::KubeletStopped, description))
             }
             Ok(ProcessState::Exited(code)) => {
-                let last_words = last_words(component.log.as_deref().unwrap_or_default());
-                let description = format!("{subject} has exited with code {code}{last_words}");
+                let log = component.log.as_deref().unwrap_or_default();
+                let description = match quote_last_message(log) {
+                    Some(message) => format!("{subject} has exited with code {code}: {message}"),
+                    None => format!("{subject} has exited with code {code}"),
+                };
                 Some(Fact::new(FactKind::ComponentExited, description))
             }
             _ => None,
@@ -458,13 +467,11 @@ fn own_member_facts(member: &Member) -> Vec<Fact> {
     facts
 }
 
-/// Returns a colon and the last line of a log, to be appended to a sentence. klog's informational lines and the retries
-/// of etcd's client are skipped. The result is empty if the log has no other line.
-fn last_words(log: &[FoldedLine]) -> String {
-    let mut texts = log.iter().map(|line| line.text.as_str());
-
-    match texts.rfind(|text| kind_of_entry_begun_by(text) != Some(EntryKind::Attempt)) {
-        Some(text) => format!(": {:.MAX_LAST_WORDS_CHARS$}", secret::mask(text)),
-        None => String::new(),
-    }
+/// Returns the last line of a log, shortened and without secrets. klog's informational lines and the retries of etcd's
+/// client are skipped.
+fn quote_last_message(log: &[FoldedLine]) -> Option<String> {
+    let line = log
+        .iter()
+        .rfind(|line| kind_of_entry_begun_by(&line.text) != Some(EntryKind::Attempt))?;
+    Some(format!("{:.MAX_QUOTE_CHARS$}", secret::mask(&line.text)))
 }

@@ -124,8 +124,8 @@ impl<'a> AddressMap<'a> {
         Some(&assignment.machine)
     }
 
-    /// Assigns an address in a list such as `certSANs` to the first control plane that has no address yet. Such a list
-    /// most likely names the control planes that the file says nothing else about.
+    /// If `text` is an address in a `field` such as `certSANs`, assigns it to the first control plane that has no
+    /// address yet. An unknown address in a certificate most likely belongs to a control plane.
     pub(super) fn assign_certificate_address(&mut self, field: &str, text: &str) {
         if !CERTIFICATE_NAME_FIELDS.contains(&field) {
             return;
@@ -173,36 +173,37 @@ impl<'a> AddressMap<'a> {
         replace_mentions(&text, is_host_list, |mention| self.replace(mention))
     }
 
-    /// Replaces each `NAME` of a known node in `NAME`, or in `NAME=URL,NAME=URL`.
+    /// Gives etcd's members the names of the test cluster's nodes, in a text such as `NAME` or `NAME=URL,NAME=URL`.
     fn replace_member_names(&self, text: &str) -> String {
-        let members = text.split(',').map(|member| {
+        let mut members = Vec::new();
+        for member in text.split(',') {
             let name = member.split('=').next().unwrap_or(member);
             match self.find(&Mention::Name(name.to_lowercase())) {
-                Some(Machine::Node(node)) => member.replacen(name, &node.name, 1),
-                _ => member.to_owned(),
+                Some(Machine::Node(node)) => members.push(member.replacen(name, &node.name, 1)),
+                _ => members.push(member.to_owned()),
             }
-        });
-        members.collect::<Vec<_>>().join(",")
+        }
+        members.join(",")
     }
 
     /// Returns the text that replaces a mention in the test cluster, or `None` if the mention stays.
     fn replace(&mut self, mention: &Mention) -> Option<String> {
-        match mention {
-            // A mere word is only replaced if the file uses it elsewhere as a host's name.
-            Mention::Word(word) => {
-                let machine = self.find(&Mention::Name(word.clone()))?;
-                Some(self.replacement(mention, machine))
-            }
-            _ if self.is_valid_in_test_cluster(mention) => None,
-            Mention::Range(range) => {
-                self.other_ranges.push(*range);
-                Some(self.node_range_like(*range).to_string())
-            }
-            Mention::Address(_) | Mention::Name(_) => {
-                let machine = self.assign(mention.clone(), self.next_other_machine());
-                Some(self.replacement(mention, &machine))
-            }
+        // A mere word is only replaced if the file uses it elsewhere as a host's name.
+        if let Mention::Word(word) = mention {
+            let machine = self.find(&Mention::Name(word.clone()))?;
+            return Some(self.replacement(mention, machine));
         }
+        if self.is_valid_in_test_cluster(mention) {
+            return None;
+        }
+        if let Mention::Range(range) = mention {
+            self.other_ranges.push(*range);
+            return Some(self.node_range_like(*range).to_string());
+        }
+
+        // A host that has no machine yet gets one that is not part of the cluster.
+        let machine = self.assign(mention.clone(), self.next_other_machine());
+        Some(self.replacement(mention, &machine))
     }
 
     fn next_other_machine(&self) -> Machine {
@@ -215,7 +216,7 @@ impl<'a> AddressMap<'a> {
 
     /// Returns whether a mention is also right in the test cluster, and so needs no replacement.
     fn is_valid_in_test_cluster(&self, mention: &Mention) -> bool {
-        if mention.is_universal() {
+        if mention.is_same_in_every_cluster() {
             return true;
         }
         let is_known_machine = self.find(mention).is_some();
@@ -285,14 +286,14 @@ impl<'a> AddressMap<'a> {
 
     pub(super) fn add_to_report(&self, report: &mut ConfigReport) {
         for Assignment { mention, machine } in &self.assignments {
-            report.add(
+            report.add_if_changed(
                 machine.describe(),
                 mention.to_string(),
                 self.replacement(mention, machine),
             );
         }
         for range in &self.other_ranges {
-            report.add(
+            report.add_if_changed(
                 "other range",
                 range.to_string(),
                 self.node_range_like(*range).to_string(),

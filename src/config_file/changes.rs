@@ -22,8 +22,9 @@ pub(crate) struct Change {
 }
 
 impl ConfigReport {
-    /// Records a change, once.
-    pub(super) fn add(
+    /// Records that `subject` has another value in the test cluster than in the file. Equal values and repeated changes
+    /// are left out.
+    pub(super) fn add_if_changed(
         &mut self,
         subject: impl Into<String>,
         in_file: impl Into<String>,

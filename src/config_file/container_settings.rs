@@ -15,7 +15,7 @@ use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_
 use crate::sys::secret::mask;
 
 const OF_NODE_IMAGE: &str = "that of the node image";
-const OF_CONTAINER: &str = "what works in a container";
+const WHAT_WORKS_IN_CONTAINER: &str = "what works in a container";
 const OF_DNS_SERVICE: &str = "the address of CoreDNS";
 const A_SECRET: &str = "(a secret)";
 const NEW_SECRET: &str = "the test cluster's";
@@ -93,7 +93,9 @@ pub(super) fn adapt_to_containers(document: &mut Document, report: &mut ConfigRe
         INIT_CONFIGURATION | JOIN_CONFIGURATION => adapt_node(document, report),
         KUBELET_CONFIGURATION => adapt_kubelet(document, report),
         // A container shares the kernel's table of connections with the host.
-        KUBE_PROXY_CONFIGURATION => remove_setting(document, "/conntrack", OF_CONTAINER, report),
+        KUBE_PROXY_CONFIGURATION => {
+            remove_setting(document, "/conntrack", WHAT_WORKS_IN_CONTAINER, report);
+        }
         _ => {}
     }
 
@@ -106,7 +108,12 @@ pub(super) fn adapt_to_containers(document: &mut Document, report: &mut ConfigRe
 
 fn adapt_kubelet(document: &mut Document, report: &mut ConfigReport) {
     for (setting, _flag) in KUBELET_MACHINE_SETTINGS {
-        remove_setting(document, &format!("/{setting}"), OF_CONTAINER, report);
+        remove_setting(
+            document,
+            &format!("/{setting}"),
+            WHAT_WORKS_IN_CONTAINER,
+            report,
+        );
     }
     // The address may be that of a DNS cache on each node, which the test cluster lacks.
     remove_setting(document, "/clusterDNS", OF_DNS_SERVICE, report);
@@ -118,18 +125,19 @@ fn adapt_cluster(document: &mut Document, report: &mut ConfigReport) {
 
     let had_external_etcd = remove_value(&mut document.value, "/etcd/external").is_some();
     if had_external_etcd {
-        report.add("etcd", "external", "on the control planes");
+        report.add_if_changed("etcd", "external", "on the control planes");
         report.warn("the test cluster has no external etcd, so its joins also add etcd members");
         document.remove_flags(API_SERVER_FLAGS, &EXTERNAL_ETCD_FLAGS);
     }
 }
 
+/// Adapts an `InitConfiguration` or a `JoinConfiguration` so that kubeadm really runs, and works in a container.
 fn adapt_node(document: &mut Document, report: &mut ConfigReport) {
     remove_value(&mut document.value, "/dryRun");
 
     let socket = remove_value(&mut document.value, "/nodeRegistration/criSocket");
     if let Some(Value::String(socket)) = socket {
-        report.add("criSocket", socket, path::CRI_ENDPOINT);
+        report.add_if_changed("criSocket", socket, path::CRI_ENDPOINT);
     }
 
     append_missing(
@@ -146,7 +154,9 @@ fn remove_unusable_kubelet_flags(flags: &mut Vec<Value>, report: &mut ConfigRepo
     for flag in std::mem::take(flags) {
         let name = flag_name(&flag);
         match replacement_of_kubelet_flag(name) {
-            Some(replacement) => report.add(name, describe_value(&flag["value"]), replacement),
+            Some(replacement) => {
+                report.add_if_changed(name, describe_value(&flag["value"]), replacement);
+            }
             None => flags.push(flag),
         }
     }
@@ -157,7 +167,7 @@ fn remove_unusable_kubelet_flags(flags: &mut Vec<Value>, report: &mut ConfigRepo
 fn replacement_of_kubelet_flag(name: &str) -> Option<&'static str> {
     for (_setting, flag) in KUBELET_MACHINE_SETTINGS {
         if flag == name {
-            return Some(OF_CONTAINER);
+            return Some(WHAT_WORKS_IN_CONTAINER);
         }
     }
     for (flag, replacement) in OTHER_KUBELET_FLAGS {
@@ -203,7 +213,7 @@ fn remove_setting(
 
     let value = describe_value(&value);
     if !DEFAULT_VALUES.contains(&value.as_str()) {
-        report.add(setting_name(pointer), value, replacement);
+        report.add_if_changed(setting_name(pointer), value, replacement);
     }
 }
 
@@ -216,6 +226,7 @@ fn describe_value(value: &Value) -> String {
     }
 }
 
+/// Removes the tokens and keys of the user's own cluster, and reports that the test cluster has other ones.
 fn remove_tokens_and_keys(document: &mut Document, report: &mut ConfigReport) {
     let mut removed = Vec::new();
     for pointer in SECRETS {
@@ -223,7 +234,7 @@ fn remove_tokens_and_keys(document: &mut Document, report: &mut ConfigReport) {
     }
 
     if let Some(Value::Array(tokens)) = document.value.get_mut("bootstrapTokens") {
-        // The first entry stays, and later gets the test cluster's token.
+        // The first entry stays. It later gets the test cluster's token, for which the old date of expiry is wrong.
         tokens.truncate(1);
         if let Some(entry) = tokens.first_mut() {
             removed.extend(remove_value(entry, "/token"));
@@ -232,14 +243,14 @@ fn remove_tokens_and_keys(document: &mut Document, report: &mut ConfigReport) {
     }
 
     if !removed.is_empty() {
-        report.add("tokens and keys", A_SECRET, NEW_SECRET);
+        report.add_if_changed("tokens and keys", A_SECRET, NEW_SECRET);
     }
 }
 
 fn remove_secrets_from_texts(document: &mut Document, report: &mut ConfigReport) {
     visit_texts(&mut document.value, &mut |field, text| {
         if let Some(cleaned) = without_secret(field, text) {
-            report.add(field, A_SECRET, REMOVED_SECRET);
+            report.add_if_changed(field, A_SECRET, REMOVED_SECRET);
             *text = cleaned;
         }
     });
@@ -262,6 +273,8 @@ fn without_secret(field: &str, text: &str) -> Option<String> {
     is_secret(field, text).then(|| REMOVED_SECRET.to_owned())
 }
 
+/// Returns whether `text`, the value of the flag or variable `field`, is a secret. A name such as `token-ttl` or
+/// `token-auth-file` only sounds as if it held one.
 fn is_secret(field: &str, text: &str) -> bool {
     let is_path = text.starts_with('/');
     let is_duration = field.ends_with("-ttl") || field.ends_with("-expiration");

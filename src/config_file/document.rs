@@ -146,7 +146,7 @@ impl Document {
             // With IPv4 and IPv6, `--node-ip` has two addresses.
             hosts.extend(setting.split(',').map(Mention::of_host));
         }
-        hosts.retain(|host| !host.is_universal());
+        hosts.retain(|host| !host.is_same_in_every_cluster());
         hosts
     }
 

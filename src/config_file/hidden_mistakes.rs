@@ -41,7 +41,7 @@ pub(super) fn warn_of_hidden_mistakes(document: &Document, reader: &mut Reader) 
         }
     }
 
-    if has_two_addresses_of_one_version(document) {
+    if has_conflicting_node_addresses(document) {
         reader.warn(
             document.position(KUBELET_FLAGS),
             "`node-ip` is not the `advertiseAddress`, but a test node has one address for both; `secondInterface` in a workflow adds another",
@@ -70,7 +70,9 @@ pub(super) fn is_endpoint(text: &str) -> bool {
     is_host_valid && is_port_valid
 }
 
-fn has_two_addresses_of_one_version(document: &Document) -> bool {
+/// Returns whether a document gives its node a second, different address of the same version of IP as the first one,
+/// for example in `advertiseAddress` and `node-ip`.
+fn has_conflicting_node_addresses(document: &Document) -> bool {
     let hosts = document.own_hosts();
     let addresses: Vec<IpAddr> = hosts.iter().filter_map(Mention::as_address).collect();
 

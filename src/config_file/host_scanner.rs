@@ -39,7 +39,7 @@ impl Mention {
     }
 
     /// Whether it means the same in every cluster: loopback, all interfaces, or a Service.
-    pub(super) fn is_universal(&self) -> bool {
+    pub(super) fn is_same_in_every_cluster(&self) -> bool {
         match self {
             Self::Address(address) => address.is_loopback() || address.is_unspecified(),
             Self::Range(range) => range.addr().is_loopback() || range.addr().is_unspecified(),
@@ -111,8 +111,9 @@ fn visit_texts_of_field(field: &str, value: &mut Value, visit: &mut impl FnMut(&
     }
 }
 
-/// Replaces each address and host name in a text for which `replace` returns a replacement. With `is_host_list`, every
-/// word counts as a host name.
+/// Calls `replace` with each address and host name in a text, and puts its result, if any, in that place.
+///
+/// `is_host_list` says that the text has nothing but hosts, as `certSANs` does, so that every word is a host name.
 pub(super) fn replace_mentions(
     text: &str,
     is_host_list: bool,
@@ -196,8 +197,9 @@ fn find_ipv4(before: &str, rest: &str) -> Option<(IpAddr, usize)> {
     let address: Ipv4Addr = candidate.parse().ok()?;
 
     // `10.0.0.1.example.com` is a name, and no address.
-    let begins_word = !before.ends_with(is_name_char);
-    if begins_word && begins_with_domain(&rest[candidate.len()..]) {
+    let after = &rest[candidate.len()..];
+    let is_start_of_name = !before.ends_with(is_name_char) && begins_with_domain(after);
+    if is_start_of_name {
         return None;
     }
     Some((address.into(), candidate.len()))
@@ -225,7 +227,8 @@ fn find_ipv6(before: &str, rest: &str) -> Option<(IpAddr, usize)> {
     Some((address.into(), candidate.len()))
 }
 
-/// Finds a host name at the start of `rest`, or a word with a dot that may be a host name.
+/// Finds a host name at the start of `rest`, or a word with a dot that may be a host name. `before` is the text that
+/// precedes `rest`.
 fn find_name(before: &str, rest: &str, is_host_list: bool) -> Option<Token> {
     let word = find_word(before, rest)?;
     let after = &rest[word.len()..];
@@ -238,8 +241,9 @@ fn find_name(before: &str, rest: &str, is_host_list: bool) -> Option<Token> {
     }
 
     let has_dot = word.contains('.');
-    let is_host = is_host_list || before.ends_with("://") || (has_dot && begins_with_port(after));
-    let mention = if is_host {
+    let is_host_of_url = before.ends_with("://");
+    let is_domain_with_port = has_dot && begins_with_port(after);
+    let mention = if is_host_list || is_host_of_url || is_domain_with_port {
         Mention::Name(word.to_lowercase())
     } else if has_dot {
         Mention::Word(word.to_lowercase())
@@ -270,7 +274,7 @@ mod tests {
 
     fn mark(text: &str, is_host_list: bool) -> String {
         replace_mentions(text, is_host_list, |mention| match mention {
-            _ if mention.is_universal() => None,
+            _ if mention.is_same_in_every_cluster() => None,
             Mention::Address(_) => Some("ADDRESS".into()),
             Mention::Range(_) => Some("RANGE".into()),
             Mention::Name(_) => Some("NAME".into()),

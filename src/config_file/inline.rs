@@ -34,10 +34,11 @@ pub(crate) fn find_foreign_hosts(documents: &str, topology: &Topology) -> BTreeS
 
 /// Returns the addresses and host names in the documents, apart from the subnets of pods and Services.
 fn mentions_in_documents(documents: &str) -> Vec<Mention> {
-    let mut overrides = KubeadmOverrides::from_documents(Some(documents)).unwrap_or_default();
+    let overrides = KubeadmOverrides::from_documents(Some(documents)).unwrap_or_default();
+    let mut parsed_documents = overrides.merges;
 
     let mut mentions = Vec::new();
-    for document in &mut overrides.merges {
+    for document in &mut parsed_documents {
         visit_texts(document, &mut |field, text| {
             if !is_cluster_range_field(field) {
                 let is_host_list = ENDPOINT_FIELDS.contains(&field);
@@ -58,7 +59,9 @@ fn own_ranges(topology: &Topology) -> Vec<IpNet> {
 
     let Some(node_subnet) = topology.subnet else {
         // The subnet of the nodes is not chosen yet, and can be anywhere in this range.
-        ranges.extend(NETWORK_RANGE.parse::<IpNet>());
+        if let Ok(whole_range) = NETWORK_RANGE.parse::<IpNet>() {
+            ranges.push(whole_range);
+        }
         return ranges;
     };
 
@@ -70,9 +73,13 @@ fn own_ranges(topology: &Topology) -> Vec<IpNet> {
     ranges
 }
 
+/// Returns whether an address or a host name points to a machine outside the test cluster.
 fn is_foreign(mention: &Mention, own_ranges: &[IpNet], topology: &Topology) -> bool {
+    if mention.is_same_in_every_cluster() {
+        return false;
+    }
+
     match mention {
-        _ if mention.is_universal() => false,
         Mention::Address(address) => !own_ranges.iter().any(|range| range.contains(address)),
         Mention::Name(name) => {
             let own_domain = format!(".{}.test", topology.name);

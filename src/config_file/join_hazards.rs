@@ -170,7 +170,7 @@ fn names_one_node(list: &str) -> bool {
     list.split(',').any(|item| {
         let endpoint = item.split_once("://").map_or(item, |(_scheme, rest)| rest);
         let host = Mention::of_endpoint(endpoint.trim().trim_end_matches('/'));
-        matches!(host, Mention::Address(_)) && !host.is_universal()
+        matches!(host, Mention::Address(_)) && !host.is_same_in_every_cluster()
     })
 }
 

@@ -11,7 +11,7 @@ use super::reader::{Reader, items_of, position_at, text_of};
 use super::shape::Shape::{self, Any, Boolean, Fields, List, Text};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
 use crate::workflow::file::{YamlNode, YamlValue};
-use crate::workflow::{ClusterSpec, NodeSettings, NodeVersion, Selector, SelectorTerm};
+use crate::workflow::{ClusterSpec, IpFamily, NodeSettings, NodeVersion, Selector, SelectorTerm};
 
 const PATCHES: &str = "kubeadmConfigPatches";
 const JSON_PATCHES: &str = "kubeadmConfigPatchesJSON6902";
@@ -164,7 +164,7 @@ impl KindCluster<'_> {
             return;
         };
 
-        if let Ok(family) = serde_json::from_value(family.into()) {
+        if let Ok(family) = serde_json::from_value::<IpFamily>(family.into()) {
             self.spec.ip_family = Some(family);
         } else {
             let position = position_at(networking, "/ipFamily");
@@ -339,8 +339,9 @@ impl KindCluster<'_> {
     /// warning, because the engine would create the missing folder, as root.
     fn read_mount(&mut self, mount: &YamlNode) -> Option<String> {
         self.warn_of_ignored_keys(mount);
-        let (Some(from), Some(to)) = (text_of(mount, "hostPath"), text_of(mount, "containerPath"))
-        else {
+        let host_path = text_of(mount, "hostPath");
+        let container_path = text_of(mount, "containerPath");
+        let Some((from, to)) = host_path.zip(container_path) else {
             self.reader.error(
                 mount.position,
                 "a mount needs `hostPath` and `containerPath`",
@@ -398,15 +399,21 @@ impl KindCluster<'_> {
         }
     }
 
-    /// Adds a document for each operation of a JSON patch (RFC 6902) that sets a key or appends to a list.
+    /// Adds a JSON patch (RFC 6902) for one `node`, or for the whole cluster if `node` is `None`.
     fn add_json_patch(&mut self, patch: &YamlNode, node: Option<&SelectorTerm>) {
-        let kind = text_of(patch, "kind").and_then(Document::find_kubeadms_kind);
-        let (Some(kind), Some(text)) = (kind, patch.get("patch")) else {
+        if let Some(kind) = text_of(patch, "kind").and_then(Document::find_kubeadms_kind)
+            && let Some(text) = patch.get("patch")
+        {
+            self.add_operations(kind, text, node);
+        } else {
             let message = "this patch is ignored: it is for no document of kubeadm";
             self.reader.warn(patch.position, message);
-            return;
-        };
+        }
+    }
 
+    /// Adds a document of this `kind` for each operation in the `text` of a JSON patch that sets a key or appends to a
+    /// list. Any other operation gets a warning.
+    fn add_operations(&mut self, kind: &'static str, text: &YamlNode, node: Option<&SelectorTerm>) {
         for list in self.reader.parse_embedded(text) {
             for operation in self.read_operations(&list) {
                 if let Some((pointer, value)) = as_merge_patch(&operation) {

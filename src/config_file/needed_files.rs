@@ -84,6 +84,7 @@ impl ProvidedFiles<'_> {
             .any(|settings| writes_file_at(settings, path) || mounts_over(settings, path))
     }
 
+    /// Removes the flags, volumes and settings that need a file which the nodes will not have, each with a warning.
     pub(super) fn remove_settings_without_files(
         &self,
         document: &mut Document,

@@ -79,7 +79,7 @@ pub(crate) struct ConfigFile {
     pub(crate) format: Format,
     pub(super) documents: Vec<Document>,
     /// What a file of kind says about its nodes and their network.
-    pub(super) cluster: ClusterSpec,
+    pub(super) kind_cluster: ClusterSpec,
     pub(super) warnings: Vec<Problem>,
     pub(super) sources: Sources,
 }
@@ -91,6 +91,7 @@ impl ConfigFile {
         Self::parse(path, &text)
     }
 
+    /// Parses a configuration of kubeadm or a `Cluster` of kind. Fails with all its errors, and keeps its warnings.
     pub(crate) fn parse(path: &Path, text: &str) -> Result<Self, Problems> {
         let mut reader = Reader::default();
         let roots = match reader.sources.parse_documents(path, text) {
@@ -104,8 +105,8 @@ impl ConfigFile {
             return Err(unknown_format(path, &roots).into());
         };
 
-        let (cluster, documents) = match roots.iter().find(|root| is_kind_cluster(root)) {
-            Some(kind_cluster) => read_kind_cluster(kind_cluster, &mut reader),
+        let (kind_cluster, documents) = match roots.iter().find(|root| is_kind_cluster(root)) {
+            Some(root) => read_kind_cluster(root, &mut reader),
             None => (
                 ClusterSpec::default(),
                 read_kubeadm_documents(&roots, &mut reader),
@@ -122,7 +123,7 @@ impl ConfigFile {
             path: path.to_owned(),
             format,
             documents,
-            cluster,
+            kind_cluster,
             warnings: reader.warnings,
             sources: reader.sources,
         })
@@ -153,21 +154,21 @@ impl ConfigFile {
 
 /// Reads the documents of a file. A `ConfigMap` stands for the documents that kubeadm has stored in it.
 fn read_kubeadm_documents(roots: &[YamlNode], reader: &mut Reader) -> Vec<Document> {
-    let mut sources = Vec::new();
+    let mut yaml_documents = Vec::new();
     for root in roots {
         let stored_texts = stored_documents(root);
         if stored_texts.is_empty() {
-            sources.push(root.clone());
+            yaml_documents.push(root.clone());
         } else {
             for text in stored_texts {
-                sources.extend(reader.parse_embedded(text));
+                yaml_documents.extend(reader.parse_embedded(text));
             }
         }
     }
 
-    sources
+    yaml_documents
         .iter()
-        .filter_map(|source| Document::read(source, reader))
+        .filter_map(|yaml| Document::read(yaml, reader))
         .collect()
 }
 

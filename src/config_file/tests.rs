@@ -5,7 +5,7 @@ use std::path::Path;
 use super::{ConfigFile, ConfigReport, Format, VersionSource, find_foreign_hosts, is_path};
 use crate::cluster::Topology;
 use crate::engine::api::Subnet;
-use crate::workflow::{ClusterSpec, Endpoint, IpFamily};
+use crate::workflow::{ClusterSpec, Endpoint, IpFamily, Problems};
 
 const CLUSTER: &str = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n";
 const INIT: &str = "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n";
@@ -47,20 +47,21 @@ impl Translated {
 
 /// For a cluster `lab` in 10.213.7.0/24. An error is returned as it is printed.
 fn try_translate(text: &str) -> Result<Translated, String> {
-    let translate = || {
-        let file = ConfigFile::parse(Path::new("mine.yaml"), text)?;
-        let mut spec = ClusterSpec::default();
-        let mut report = file.complete_topology(&mut spec, VersionSource::PreferFile)?;
-        let topology = Topology::from_spec(&spec, Some("lab")).expect("a topology");
-        file.translate(
-            &mut spec,
-            &topology,
-            &topology.network_in(Subnet([10, 213, 7])),
-            &mut report,
-        )?;
-        Ok(Translated { spec, report })
-    };
-    translate().map_err(|problems: crate::workflow::Problems| problems.to_string())
+    translate_for_lab(text).map_err(|problems| problems.to_string())
+}
+
+fn translate_for_lab(text: &str) -> Result<Translated, Problems> {
+    let file = ConfigFile::parse(Path::new("mine.yaml"), text)?;
+    let mut spec = ClusterSpec::default();
+    let mut report = file.complete_topology(&mut spec, VersionSource::PreferFile)?;
+    let topology = Topology::from_spec(&spec, Some("lab")).expect("a topology");
+    file.translate(
+        &mut spec,
+        &topology,
+        &topology.network_in(Subnet([10, 213, 7])),
+        &mut report,
+    )?;
+    Ok(Translated { spec, report })
 }
 
 fn translate(text: &str) -> Translated {

@@ -13,6 +13,7 @@ use crate::image::version::VersionRequest;
 use crate::kubeadm::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides,
 };
+use crate::kubeadm::version_rules::VersionRules;
 use crate::workflow::file::{Problem, render_warning};
 use crate::workflow::{ClusterSpec, Discovery, Endpoint, IpFamily, IpVersion, Problems};
 
@@ -46,7 +47,7 @@ impl ConfigFile {
             spec.ip_family = Some(self.ip_family()?);
         }
         if spec.name.is_none() {
-            spec.name.clone_from(&self.cluster.name);
+            spec.name.clone_from(&self.kind_cluster.name);
         }
         if self.uses_token_discovery() {
             spec.discovery = Discovery::Token;
@@ -80,7 +81,9 @@ impl ConfigFile {
         report: &mut ConfigReport,
     ) -> Result<(), Problems> {
         let file_version = self.kubernetes_version(report)?;
-        let Some(file_choice) = self.cluster.image.as_ref().or(file_version.as_ref()) else {
+        let file_image = self.kind_cluster.image.as_ref();
+        // An image has its own version of Kubernetes, so it counts before a version.
+        let Some(file_choice) = file_image.or(file_version.as_ref()) else {
             return Ok(());
         };
 
@@ -90,8 +93,8 @@ impl ConfigFile {
         };
 
         if let Some(workflow_choice) = workflow_choice {
-            report.add("Kubernetes", file_choice, workflow_choice);
-        } else if let Some(image) = &self.cluster.image {
+            report.add_if_changed("Kubernetes", file_choice, workflow_choice);
+        } else if let Some(image) = file_image {
             spec.image = Some(image.clone());
             spec.kubernetes = None;
         } else {
@@ -110,17 +113,18 @@ impl ConfigFile {
         // kubeadm also accepts a prefix, as in `ci/latest-1.36`.
         let version = text.rsplit('/').next().unwrap_or(text);
 
-        let is_label = version.starts_with("stable") || version.starts_with("latest");
-        if is_label {
+        let is_release_label = version.starts_with("stable") || version.starts_with("latest");
+        if is_release_label {
             let minor_version = minor_version_of_label(version);
             if minor_version.is_none() {
-                report.add("Kubernetes", text, "joinder's default");
+                report.add_if_changed("Kubernetes", text, "joinder's default");
             }
             return Ok(minor_version);
         }
 
         let request = VersionRequest::parse(version).map_err(|_| self.invalid_version_error())?;
-        if let Err(error) = KubeadmOverrides::default().version_rules(&request.oldest_release()) {
+        // joinder has rules for each version that it supports.
+        if let Err(error) = VersionRules::for_version(&request.oldest_release()) {
             report.warn(&format!("{error}; the test cluster has another version"));
             return Ok(None);
         }
@@ -143,7 +147,7 @@ impl ConfigFile {
     /// Takes each port that `spec` leaves open from the file. `spec` stays as it is if both ports are the default.
     fn choose_ports(&self, spec: &mut ClusterSpec) {
         let mut ports = spec.ports.unwrap_or_default();
-        ports.api_server = ports.api_server.or(self.as_patches().bind_port());
+        ports.api_server = ports.api_server.or(self.to_kubeadm_overrides().bind_port());
         ports.endpoint = ports.endpoint.or(self.endpoint_port());
 
         let has_only_default_ports = [ports.api_server, ports.endpoint]
@@ -197,7 +201,8 @@ impl ConfigFile {
             return;
         };
 
-        if host.is_universal() {
+        // An endpoint such as `localhost` only works if each node runs its own proxy.
+        if host.is_same_in_every_cluster() {
             report.warn("the endpoint is a proxy on each node; the test cluster has a load balancer instead");
         }
         spec.endpoint = Some(self.closest_endpoint(&host, api_server_port(spec)));
@@ -214,7 +219,7 @@ impl ConfigFile {
         }
 
         match host {
-            Mention::Name(_) if !host.is_universal() => Endpoint::DnsName,
+            Mention::Name(_) if !host.is_same_in_every_cluster() => Endpoint::DnsName,
             _ => Endpoint::LoadBalancer,
         }
     }
@@ -226,24 +231,28 @@ impl ConfigFile {
 
     /// Gives `spec` the file's numbers of nodes, unless the workflow says how many control planes there are.
     fn choose_size(&self, spec: &mut ClusterSpec, report: &mut ConfigReport) {
-        let (control_planes, workers) = self.size(spec.endpoint);
+        let (file_control_planes, file_workers) = self.size(spec.endpoint);
 
         if spec.control_planes.is_none() {
-            spec.control_planes = Some(control_planes);
+            spec.control_planes = Some(file_control_planes);
             if spec.workers == 0 {
-                spec.workers = workers;
+                spec.workers = file_workers;
             }
         }
-        let chosen_control_planes = spec.control_planes.unwrap_or(control_planes);
+        let chosen_control_planes = spec.control_planes.unwrap_or(file_control_planes);
 
-        // Only a file of kind lists its nodes, so only there are other numbers a change.
+        // A file of kubeadm does not state numbers of nodes, so there is no change to report for it.
         if self.format == Format::Kind {
-            report.add(
+            report.add_if_changed(
                 "control planes",
-                control_planes.to_string(),
+                file_control_planes.to_string(),
                 chosen_control_planes.to_string(),
             );
-            report.add("workers", workers.to_string(), spec.workers.to_string());
+            report.add_if_changed(
+                "workers",
+                file_workers.to_string(),
+                spec.workers.to_string(),
+            );
         }
 
         if spec.endpoint == Some(Endpoint::None) && chosen_control_planes > 1 {
@@ -254,8 +263,8 @@ impl ConfigFile {
     /// Returns the numbers of control planes and of workers. `endpoint` overrides the file's own endpoint.
     pub(crate) fn size(&self, endpoint: Option<Endpoint>) -> (u8, u8) {
         // A file of kind lists its nodes.
-        if let Some(control_planes) = self.cluster.control_planes {
-            return (control_planes, self.cluster.workers);
+        if let Some(control_planes) = self.kind_cluster.control_planes {
+            return (control_planes, self.kind_cluster.workers);
         }
 
         // A file of kubeadm has the first control plane, and a node for each `JoinConfiguration`.
@@ -283,9 +292,11 @@ impl ConfigFile {
     fn ip_family(&self) -> Result<IpFamily, Problems> {
         let pods = self.subnet_versions("podSubnet")?;
         let services = self.subnet_versions("serviceSubnet")?;
-        let is_dual =
-            pods.len() > 1 || services.len() > 1 || self.cluster.ip_family == Some(IpFamily::Dual);
+        let is_dual = pods.len() > 1
+            || services.len() > 1
+            || self.kind_cluster.ip_family == Some(IpFamily::Dual);
 
+        // In Kubernetes, the first subnet of Services decides the primary version. The others are fallbacks.
         let primary_version = services
             .first()
             .copied()
@@ -297,7 +308,7 @@ impl ConfigFile {
             (true, true) => IpFamily::DualIpv6First,
             (true, false) => IpFamily::Dual,
             (false, true) => IpFamily::Ipv6,
-            (false, false) => self.cluster.ip_family.unwrap_or_default(),
+            (false, false) => self.kind_cluster.ip_family.unwrap_or_default(),
         })
     }
 
@@ -312,7 +323,7 @@ impl ConfigFile {
 
     fn subnet_versions(&self, key: &'static str) -> Result<Vec<IpVersion>, Problems> {
         let list = self
-            .as_patches()
+            .to_kubeadm_overrides()
             .subnet_list(key)
             .map_err(|error| self.subnet_error(key, &error))?;
 
@@ -326,7 +337,7 @@ impl ConfigFile {
     }
 
     /// The documents as they are, to read settings from.
-    pub(super) fn as_patches(&self) -> KubeadmOverrides {
+    pub(super) fn to_kubeadm_overrides(&self) -> KubeadmOverrides {
         let merges: Vec<Value> = self.documents.iter().map(Document::to_patch).collect();
         KubeadmOverrides {
             merges,

@@ -69,12 +69,13 @@ impl ConfigFile {
         topology: &Topology,
         network: &ClusterNetwork,
     ) -> Result<PodSubnets, Problems> {
-        let subnets = self
-            .as_patches()
+        let settings = self
+            .to_kubeadm_overrides()
             .pod_settings(network.options.ip_family)
-            .map_err(|error| self.pod_subnet_error(&error))?
-            .subnets;
+            .map_err(|error| self.pod_subnet_error(&error))?;
+        let subnets = settings.subnets;
 
+        // Assign the ranges only to see whether that works.
         let node_indexes: Vec<u8> = topology.nodes.iter().map(|node| node.index).collect();
         subnets
             .assign(&node_indexes, Some(network.subnet), &PodRanges::new())
@@ -115,20 +116,22 @@ impl ConfigFile {
 
     /// Adds the mounts and the versions that a file of kind has for single nodes.
     fn add_kind_settings(&self, spec: &mut ClusterSpec, topology: &Topology) {
-        let mut mounts = self.cluster.nodes.clone();
+        let mut mounts = self.kind_cluster.nodes.clone();
         mounts.retain(|settings| selects_any_node(topology, &settings.nodes));
         prepend_node_settings(spec, mounts);
 
-        let has_own_versions = !spec.versions.is_empty() || spec.image != self.cluster.image;
-        if !has_own_versions {
-            spec.versions.clone_from(&self.cluster.versions);
+        // The file's versions only say which nodes differ from its image, so they do not fit another image.
+        let uses_image_of_file = spec.image == self.kind_cluster.image;
+        if uses_image_of_file && spec.versions.is_empty() {
+            spec.versions.clone_from(&self.kind_cluster.versions);
             spec.versions
                 .retain(|version| selects_any_node(topology, &version.nodes));
         }
     }
 }
 
-/// Gives the `JoinConfiguration`s of control planes to the control planes 2, 3 and so on.
+/// Gives the `JoinConfiguration`s of control planes to the control planes 2, 3 and so on. If there is only one, all
+/// joining control planes share its settings.
 fn distribute_control_plane_joins(documents: &mut Vec<Document>) {
     let mut joins: Vec<&mut Document> = documents
         .iter_mut()
@@ -144,7 +147,8 @@ fn distribute_control_plane_joins(documents: &mut Vec<Document>) {
     }
 }
 
-/// Gives the `JoinConfiguration`s of workers to the workers 1, 2 and so on.
+/// Gives the `JoinConfiguration`s of workers to the workers 1, 2 and so on. If there is only one, all workers share its
+/// settings.
 fn distribute_worker_joins(documents: &mut Vec<Document>) {
     let mut joins: Vec<&mut Document> = documents
         .iter_mut()
@@ -290,17 +294,18 @@ impl<'a> AddressTranslator<'a> {
 
     fn assign_endpoint(&mut self) {
         if let Some(host) = self.file_endpoint.map(Mention::of_endpoint)
-            && !host.is_universal()
+            && !host.is_same_in_every_cluster()
         {
             self.addresses.assign(host, Machine::Endpoint);
         }
     }
 
-    /// A node joins through a control plane. If the file does not say which one its server is, the first one is taken.
+    /// Lets the first control plane stand for each server that a node joins through, unless that server already has a
+    /// machine.
     fn assign_discovery_servers(&mut self, documents: &[Document]) {
         for document in documents {
             if let Some(server) = document.text(DISCOVERY_SERVER).map(Mention::of_endpoint)
-                && !server.is_universal()
+                && !server.is_same_in_every_cluster()
             {
                 let first_node = self.topology.nodes[0].clone();
                 self.addresses.assign(server, Machine::Node(first_node));
@@ -336,9 +341,8 @@ impl<'a> AddressTranslator<'a> {
             set_value(&mut document.value, address_pointer, address.into());
         }
 
-        if let Some(original_name) = original
-            .kubelet_flag(NODE_NAME_FLAG)
-            .or(original.text(NODE_NAME))
+        let name_in_flag = original.kubelet_flag(NODE_NAME_FLAG);
+        if let Some(original_name) = name_in_flag.or(original.text(NODE_NAME))
             && let Some(node) = self.node_meant_by(original_name)
         {
             set_value(&mut document.value, NODE_NAME, node.name.as_str().into());

@@ -34,14 +34,19 @@ pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
 
     let has_line_feed = bytes.ends_with(b"\n");
     let is_cut_at_limit = !has_line_feed && bytes.len() as u64 == MAX_LINE_BYTES;
-    let is_complete = if is_cut_at_limit {
-        // If the file goes on after the limit, the line counts as too long, and not as incomplete.
-        let skipped_bytes = reader.skip_until(b'\n')?;
-        skipped_bytes > 0
-    } else {
-        has_line_feed
-    };
-    Ok(Some(Line { bytes, is_complete }))
+    if !is_cut_at_limit {
+        return Ok(Some(Line {
+            bytes,
+            is_complete: has_line_feed,
+        }));
+    }
+
+    // If the file goes on after the limit, the line counts as too long, and not as incomplete.
+    let skipped_bytes = reader.skip_until(b'\n')?;
+    Ok(Some(Line {
+        bytes,
+        is_complete: skipped_bytes > 0,
+    }))
 }
 
 /// Says why a line of a JSON-lines file cannot be read, in a short text without secrets.

@@ -107,8 +107,10 @@ fn median_time<'a>(rounds: impl Iterator<Item = &'a RecordedRound>) -> Option<Du
     quantile(&times, 0.5)
 }
 
+/// Estimates how long a case without a recorded time takes, from the kind and the size of its cluster.
 fn guess_time(plan: &Plan) -> Duration {
-    if plan.language != Language::V2 {
+    let is_kinder_workflow = plan.language != Language::V2;
+    if is_kinder_workflow {
         return TIME_OF_KINDER_WORKFLOW;
     }
     if plan.topology.is_etcd_only() || !plan.creates_nodes() {

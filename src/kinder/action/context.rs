@@ -75,7 +75,8 @@ impl CommandEnd {
 }
 
 impl ActionContext {
-    /// Finds the containers of the cluster that the options name, and connects to its nodes.
+    /// Finds the containers of the cluster that the options name, and connects to its nodes. In a dry run, the context
+    /// only prints what it would change, and waits for nothing.
     pub(super) async fn connect(
         mut options: ActionOptions,
         engine: &Arc<dyn ContainerEngine>,
@@ -277,7 +278,8 @@ impl ActionContext {
         }
     }
 
-    /// Copies joinder's and the user's patches for kubeadm to the folder that kubeadm's configuration names.
+    /// Writes the patches for kubeadm into each node's folder of patches: joinder's own, which give static pods more
+    /// time on a slow machine, and the user's.
     pub(super) async fn copy_patches(&self, nodes: &[Arc<Node>]) -> Result<()> {
         for node in nodes {
             node.run(&["mkdir", "-p", path::PATCHES_DIR], QUICK_COMMAND_TIMEOUT)
@@ -321,7 +323,8 @@ async fn attach_cluster(
 
     for node in cluster.nodes.clone() {
         let version = kubeadm_version(&node, options.dry_run).await?;
-        if version != cluster.kubernetes && !version.is_empty() {
+        let is_version_known = !version.is_empty();
+        if is_version_known && version != cluster.kubernetes {
             cluster.skew.insert(node.name.clone(), version);
         }
     }

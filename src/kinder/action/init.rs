@@ -26,8 +26,10 @@ pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
     context.copy_patches(std::slice::from_ref(&first)).await?;
 
     let stop = context.stop.clone();
-    Init {}
-        .run_alone(&mut context.step_context, &TaskContext::without_task(&stop))
+    let task = TaskContext::without_task(&stop);
+    let init_step = Init {};
+    init_step
+        .run_alone(&mut context.step_context, &task)
         .await?;
 
     // Without a worker, pods have to run on the control planes.

@@ -13,10 +13,10 @@ use crate::workflow::{Selector, SelectorTerm};
 const SCRIPT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A token expires after a day, and a cluster that was created otherwise has another one.
-const ENSURE_TOKEN_SCRIPT: &str = r#"kubectl --kubeconfig "$1" -n kube-system get secret "bootstrap-token-${2%%.*}" >/dev/null 2>&1 ||
+const CREATE_TOKEN_IF_MISSING_SCRIPT: &str = r#"kubectl --kubeconfig "$1" -n kube-system get secret "bootstrap-token-${2%%.*}" >/dev/null 2>&1 ||
 kubeadm --kubeconfig "$1" token create "$2" --ttl 24h 2>&1"#;
 /// Uploaded certificates expire after two hours. Only kubeadm's configuration shows which key they were encrypted with.
-const ENSURE_CERTS_SCRIPT: &str = r#"grep -qs "certificateKey: .*$2" "$3" && kubectl --kubeconfig "$1" -n kube-system get secret kubeadm-certs >/dev/null 2>&1 ||
+const UPLOAD_CERTS_IF_MISSING_SCRIPT: &str = r#"grep -qs "certificateKey: .*$2" "$3" && kubectl --kubeconfig "$1" -n kube-system get secret kubeadm-certs >/dev/null 2>&1 ||
 kubeadm init phase upload-certs --kubeconfig "$1" --upload-certs --certificate-key "$2" 2>&1"#;
 
 /// Runs `kubeadm join` on all nodes except the first control plane, or only on the one named by `--only-node`.
@@ -118,7 +118,7 @@ async fn ensure_token(context: &ActionContext) -> Result<()> {
 
     let args = [path::ADMIN_CONF, secrets::TOKEN];
     context
-        .run_script(&node, ENSURE_TOKEN_SCRIPT, &args, SCRIPT_TIMEOUT)
+        .run_script(&node, CREATE_TOKEN_IF_MISSING_SCRIPT, &args, SCRIPT_TIMEOUT)
         .await?;
     Ok(())
 }
@@ -131,7 +131,7 @@ async fn ensure_uploaded_certificates(context: &ActionContext) -> Result<()> {
     let key = secrets::certificate_key();
     let args = [path::ADMIN_CONF, &key, path::KUBEADM_CONFIG];
     context
-        .run_script(&node, ENSURE_CERTS_SCRIPT, &args, SCRIPT_TIMEOUT)
+        .run_script(&node, UPLOAD_CERTS_IF_MISSING_SCRIPT, &args, SCRIPT_TIMEOUT)
         .await?;
     Ok(())
 }

@@ -224,6 +224,7 @@ impl Decoder<'_> {
             );
         }
 
+        // `decode_fields` has already checked the type of the node, and reported a wrong one.
         match node.value {
             YamlValue::Map(_) => Some(task),
             YamlValue::Scalar(_) | YamlValue::List(_) => None,

@@ -67,11 +67,13 @@ fn load_version_1(
     override_vars(&mut file, options);
     let var_names = file.vars.keys().cloned().collect();
 
-    let mut plans = Vec::from_iter(plan_decoded_file(path, file, options, sources, problems));
+    let plan = plan_decoded_file(path, file, options, sources, problems);
     // `--case` selects by the values of a matrix. kinder's files have no matrix, so they never match.
-    if !options.cases.is_empty() {
-        plans.clear();
-    }
+    let is_selected = options.cases.is_empty();
+    let plans = match plan {
+        Some(plan) if is_selected => vec![plan],
+        _ => Vec::new(),
+    };
 
     PlannedFile {
         plans,
@@ -101,7 +103,7 @@ fn plan_decoded_file(
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<Plan> {
-    let first_template_problem = problems.len();
+    let earlier_problem_count = problems.len();
     let mut values = expand_vars_and_env(&file, options, sources, problems);
     // As in kinder, `ARTIFACTS` is set only after `vars` and `env` are expanded, so that they see its inherited value.
     let artifacts = set_artifacts_variable(&mut values, &options.artifacts);
@@ -113,7 +115,9 @@ fn plan_decoded_file(
         problems,
     };
     let tasks = planner.plan_tasks(file.tasks);
-    for problem in &mut problems[first_template_problem..] {
+
+    let template_problems = &mut problems[earlier_problem_count..];
+    for problem in template_problems {
         explain_misread_var_name(problem, &file.vars);
     }
 
@@ -254,9 +258,10 @@ impl TaskPlanner<'_> {
         let program = self.expand(&task.cmd);
         let args = self.expand_all(&task.args);
 
-        // An empty program is not reported on top of an error in the arguments.
+        // If the arguments have an error, one message for this task is enough.
+        let are_args_valid = args.is_some();
         let expands_to_nothing = !task.cmd.text.is_empty() && program.as_deref() == Some("");
-        if expands_to_nothing && args.is_some() {
+        if expands_to_nothing && are_args_valid {
             self.problems.push(Problem::at(
                 task.cmd.position.unwrap_or(task.position),
                 "`cmd` is empty after its templates are expanded",
@@ -281,11 +286,12 @@ impl TaskPlanner<'_> {
         results.into_iter().collect()
     }
 
-    /// Expands the Go templates in the value of a task's key. `None` if a template has an error, which is added to the
-    /// problems, or if earlier problems have ended the checking of the file.
+    /// Expands the Go templates in the value of a task's key. A key that the task does not have gives an empty text.
+    ///
+    /// Returns `None` if a template has an error, which is reported, or if earlier problems have ended the checking.
     fn expand(&mut self, template: &RawText) -> Option<String> {
         let Some(position) = template.position else {
-            // The value has no position in the file, because the task does not have this key.
+            // Only a missing key has no position in the file.
             return Some(String::new());
         };
         render_template(

@@ -77,20 +77,20 @@ struct KinderWorkflow<'a> {
 }
 
 impl KinderWorkflow<'_> {
-    /// Translates the workflow into joinder's language. It keeps the file's lines and comments, unless that would
-    /// change the meaning.
+    /// Translates the workflow into joinder's language, keeping the file's lines and comments. If that fails, the file
+    /// is rewritten from its parsed values, and a note says that comments are lost.
     fn migrate(&self) -> Result<Migration, Problems> {
-        let first_attempt_problems = match self.convert(Layout::Preserved) {
+        let problems_with_original_lines = match self.convert(Layout::Preserved) {
             Ok(migration) => return Ok(migration),
             Err(problems) => problems,
         };
 
         let Ok(mut migration) = self.convert(Layout::Rewritten) else {
-            return Err(first_attempt_problems);
+            return Err(problems_with_original_lines);
         };
         migration.notes.push(format!(
             "its lines could not stay, so all but the comments at its top are lost: {}",
-            first_attempt_problems.first_message()
+            problems_with_original_lines.first_message()
         ));
         Ok(migration)
     }
@@ -102,22 +102,22 @@ impl KinderWorkflow<'_> {
         let steps = match steps::convert_commands(&commands) {
             Ok(steps) => steps,
             Err(obstacle) => {
-                return self.write_with_commands(&commands, &obstacle.to_string(), layout);
+                return self.write_without_steps(&commands, &obstacle.to_string(), layout);
             }
         };
 
-        match self.write_checked(steps, layout) {
+        match self.write_and_verify(steps, layout) {
             Ok(migration) => Ok(migration),
             Err(problems) => {
                 let reason = problems.first_message().replace('\n', " ");
-                self.write_with_commands(&commands, &reason, layout)
+                self.write_without_steps(&commands, &reason, layout)
             }
         }
     }
 
     /// Writes the workflow in joinder's language without replacing any command by a built-in step. If any of the
     /// `commands` calls kinder, a note tells the user the `reason` why it was not replaced.
-    fn write_with_commands(
+    fn write_without_steps(
         &self,
         commands: &[Command],
         reason: &str,
@@ -129,12 +129,12 @@ impl KinderWorkflow<'_> {
                 .notes
                 .push(format!("kinder's commands stay commands: {reason}"));
         }
-        self.write_checked(no_steps, layout)
+        self.write_and_verify(no_steps, layout)
     }
 
     /// Writes the workflow in version 2 with these steps, and fails unless the result gives the same plan as the
     /// original.
-    fn write_checked(&self, steps: Steps, layout: Layout) -> Result<Migration, Problems> {
+    fn write_and_verify(&self, steps: Steps, layout: Layout) -> Result<Migration, Problems> {
         let text = write_workflow(&self.file, &steps, layout);
         equivalence::check_same_meaning(&self.planned, &text, self.path, &self.options)?;
         Ok(Migration {

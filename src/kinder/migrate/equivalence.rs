@@ -21,6 +21,7 @@ pub(super) fn check_same_meaning(
     options: &PlanOptions,
 ) -> Result<(), Problems> {
     let name = format!("{} in version 2", path.display());
+    // The new text must be in joinder's own language, so kinder's is not offered as an alternative.
     let no_other_language = None;
     let new = plan_text(Path::new(&name), new_text, options, no_other_language)?;
 

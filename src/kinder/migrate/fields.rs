@@ -241,8 +241,14 @@ fn find_field_end(
         };
     };
 
-    let next_key_line = line_start(source, next_entry.key_position.start).max(key_start);
-    split_trailing_comments(source, key_start..next_key_line, column(source, key_start))
+    let next_key_line = line_start(source, next_entry.key_position.start);
+    // If both keys are on one line, that line starts before `key_start`.
+    let end_of_comments = next_key_line.max(key_start);
+    split_trailing_comments(
+        source,
+        key_start..end_of_comments,
+        column(source, key_start),
+    )
 }
 
 /// Cuts the text of a YAML list with dashes, which is the byte `range` of `source`, into one item for each of its `nodes`.
@@ -254,6 +260,7 @@ fn split_list_with_comments<'a>(
     range: Range<usize>,
 ) -> List<'a> {
     let mut items = Vec::new();
+    // Finding the end of an item also finds the comments below it, which belong to the next item.
     let mut comments_below_previous = Vec::new();
 
     for (index, node) in nodes.iter().enumerate() {

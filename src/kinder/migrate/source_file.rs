@@ -58,14 +58,14 @@ impl SourceFile {
 
         let mut imports = Vec::new();
         for task in list_items(&root, "tasks") {
-            let import = text_value(task, "import");
-            if import.is_empty() {
-                imports.push(None);
-                continue;
-            }
-            let target = path.parent().unwrap_or(Path::new("")).join(import);
-            let imported = Self::parse(&target, read_workflow(&target)?, sources, problems)?;
-            imports.push(Some(imported));
+            let imported_file = match imported_path(task, path) {
+                Some(target) => {
+                    let target_text = read_workflow(&target)?;
+                    Some(Self::parse(&target, target_text, sources, problems)?)
+                }
+                None => None,
+            };
+            imports.push(imported_file);
         }
 
         Ok(Self {
@@ -110,6 +110,17 @@ impl Command {
     pub(super) fn is_kinder(&self) -> bool {
         self.program.rsplit('/').next() == Some("kinder")
     }
+}
+
+/// Returns the path of the file that a `task` of `importing_file` imports, if it imports one.
+fn imported_path(task: &YamlNode, importing_file: &Path) -> Option<PathBuf> {
+    let written_path = text_value(task, "import");
+    if written_path.is_empty() {
+        return None;
+    }
+
+    let folder = importing_file.parent().unwrap_or(Path::new(""));
+    Some(folder.join(written_path))
 }
 
 /// Reports each merge key of YAML 1.1 (`<<`) anywhere in a tree, because version 2 of the workflow language does not

@@ -75,7 +75,7 @@ pub(super) fn convert_commands(commands: &[Command]) -> Result<Steps, Obstacle> 
     }
     check_init_follows_create(&kinder_calls)?;
 
-    let mut cluster_keys = cluster_keys(create);
+    let mut cluster_keys = translate_create_flags(create);
     let has_join = find_position(&kinder_calls, Subcommand::KubeadmJoin).is_some();
     if has_join {
         // Nodes join with a token by default in kinder, but with a discovery file in joinder.
@@ -128,7 +128,7 @@ fn find_only_create(calls: &[KinderCall]) -> Result<&KinderCall, Obstacle> {
 }
 
 /// Translates the flags of `kinder create cluster` into the lines of YAML below the key `cluster` of a workflow.
-fn cluster_keys(create: &KinderCall) -> Vec<String> {
+fn translate_create_flags(create: &KinderCall) -> Vec<String> {
     let mut keys = vec![format!("name: {}", quoted(create.cluster_name()))];
     if let Some(image) = create.flag("image") {
         keys.push(format!("image: {}", quoted(image)));

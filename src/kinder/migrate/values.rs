@@ -40,8 +40,8 @@ pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> Stri
     }
 }
 
-/// Returns a field's original lines without their indentation. Its key becomes `key`, and its value is edited where
-/// joinder's language would read it differently.
+/// Returns the lines of a YAML `key: value` as they are in the file, but without indentation, with the key renamed to
+/// `key`, and with the value edited where joinder would read it differently than kinder.
 fn edit_original_lines(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
     let mut editor = Editor {
         source: field.source,
@@ -124,7 +124,9 @@ impl Editor<'_> {
         let needs_conversion = !means_the_same(node, scalar, self.kind);
 
         match self.notation_of(node, scalar) {
+            // `*name` only refers to a value that is written elsewhere.
             Notation::Alias => {}
+            // `key:` gets an explicit value.
             Notation::Omitted => {
                 let position = self.after_colon(key_end);
                 self.replace(position..position, format!(" {converted}"));
@@ -134,11 +136,11 @@ impl Editor<'_> {
                     self.replace(start..start + scalar.text.len(), converted);
                 }
             }
-            // Quotes take the place of the tag `!!str`.
+            // `!!str 1.30` becomes `'1.30'`.
             Notation::TaggedAsText { tag_start } => {
                 self.replace(tag_start..end, quoted(&scalar.text));
             }
-            // Both languages read the same text here. It only needs an edit if they use that text differently.
+            // Both read the same text, but they can differ on a timeout's value, and on `{{` in a literal.
             Notation::QuotedOrMultiline => match self.kind {
                 ValueKind::Timeout if needs_conversion => self.replace(start..end, converted),
                 ValueKind::Literal => self.escape_template_braces(start, scalar),
@@ -177,12 +179,10 @@ impl Editor<'_> {
 
     /// Escapes each `{{` in a scalar that begins at the byte offset `start`, so that version 2 sees no template in it.
     fn escape_template_braces(&mut self, start: usize, scalar: &YamlScalar) {
-        // `match_indices` would search to the end of the file, so take only as many matches as the scalar contains.
         let count_in_scalar = scalar.text.matches("{{").count();
-        for (offset, braces) in self.source[start..]
-            .match_indices("{{")
-            .take(count_in_scalar)
-        {
+        let matches_in_rest_of_file = self.source[start..].match_indices("{{");
+
+        for (offset, braces) in matches_in_rest_of_file.take(count_in_scalar) {
             let position = start + offset;
             self.replace(position..position + braces.len(), escape_templates(braces));
         }

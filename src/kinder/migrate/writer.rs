@@ -188,7 +188,10 @@ impl TaskWriter<'_> {
         }
         for field in &task.fields {
             if field.has_key("name") {
-                keys.extend(convert_name_key(field, &old_name, &new_name));
+                // An empty name was replaced above.
+                if !old_name.is_empty() {
+                    keys.extend(convert_name_key(field, &old_name, &new_name));
+                }
             } else if let Some(step) = built_in_step {
                 keys.extend(translate_key_for_step(field, step));
             } else {
@@ -225,12 +228,8 @@ impl TaskWriter<'_> {
     }
 }
 
-/// Converts a task's `name` key so that it has `new_name` as its value, and keeps its comments. Returns `None` if
-/// `old_name` is empty, because the caller adds a new `name` key for such a task.
+/// Converts a task's `name` key so that it has `new_name` as its value, and keeps its comments.
 fn convert_name_key(field: &Field<'_>, old_name: &str, new_name: &str) -> Option<TaskKey> {
-    if old_name.is_empty() {
-        return None;
-    }
     if new_name == old_name {
         return translate_key(field);
     }
