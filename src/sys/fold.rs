@@ -102,10 +102,10 @@ fn find_first_number(text: &str) -> Option<Range<usize>> {
     Some(start..text.len() - after_number.len())
 }
 
-/// Returns `number` as an address if it is `IP` or `IP:PORT`, and `None` otherwise. A client's port is left out,
-/// because it changes with each connection.
-fn as_address(number: &str) -> Option<String> {
-    let without_punctuation = number.trim_end_matches([':', '.']);
+/// Returns the address in a run of digits, dots and colons such as `10.0.0.1:2379`, or `None` if the run is no address.
+/// A client's port is left out, because it changes with each connection.
+fn as_address(text: &str) -> Option<String> {
+    let without_punctuation = text.trim_end_matches([':', '.']);
     if let Ok(ip) = without_punctuation.parse::<IpAddr>() {
         return Some(ip.to_string());
     }

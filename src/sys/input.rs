@@ -280,7 +280,7 @@ impl<R: Read> Utf16Reader<R> {
     /// The code units that are the first half of a surrogate pair.
     const HIGH_SURROGATES: RangeInclusive<u16> = 0xd800..=0xdbff;
     /// The second half of a surrogate pair, which is invalid on its own.
-    const LOW_SURROGATE: u16 = 0xdc00;
+    const INVALID_UNIT: u16 = 0xdc00;
 
     /// Reads up to `max_bytes`, and appends them to `units` as UTF-16 code units.
     fn read_units(&mut self, max_bytes: u64, units: &mut Vec<u16>) -> io::Result<()> {
@@ -296,8 +296,8 @@ impl<R: Read> Utf16Reader<R> {
         }
 
         if !odd_byte.is_empty() {
-            // The file ends in the middle of a unit. Half of a surrogate pair makes the decoder report an error.
-            units.push(Self::LOW_SURROGATE);
+            // The file ends in the middle of a unit, which the decoder must report as an error.
+            units.push(Self::INVALID_UNIT);
         }
         Ok(())
     }
@@ -316,7 +316,8 @@ impl<R: Read> Utf16Reader<R> {
         Ok(units)
     }
 
-    /// Reads the next chunk of UTF-16 and returns it as UTF-8. The result is empty at the end of the input.
+    /// Reads the next chunk of UTF-16 and returns it as UTF-8. The result is empty at the end of the input. Invalid
+    /// UTF-16 becomes invalid UTF-8, so that the caller treats both alike.
     fn decode_chunk(&mut self) -> io::Result<Vec<u8>> {
         let units = self.read_chunk()?;
 

@@ -42,8 +42,9 @@ impl SignalHandlers {
         })
     }
 
-    /// Turns signals into stop requests, and never returns. The first signal is published in `first_signal` and
-    /// requests the soft stop, which ends the work but lets the clean-up run. Each later one requests a harder stop.
+    /// Turns signals such as Ctrl-C into stop requests, and never returns. The first signal is published in
+    /// `first_signal`, and requests the soft stop, which ends the work but lets the clean-up run. The second requests
+    /// the hard stop, which ends the clean-up too.
     pub async fn listen(mut self, stop: Stop, first_signal: watch::Sender<Option<CaughtSignal>>) {
         loop {
             let kind = self.next_signal().await;

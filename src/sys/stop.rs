@@ -21,7 +21,7 @@ pub struct Stop {
 /// the cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Abort {
-    root: CancellationToken,
+    soft_stop: CancellationToken,
     reason: Arc<OnceLock<String>>,
 }
 
@@ -29,7 +29,7 @@ impl Abort {
     /// Stops the command. The first reason is kept.
     pub fn request(&self, reason: &dyn std::error::Error) {
         self.reason.get_or_init(|| reason.to_string());
-        self.root.cancel();
+        self.soft_stop.cancel();
     }
 
     /// Why the command was aborted; `None` if it was not.
@@ -50,12 +50,12 @@ impl Stop {
         // The first Ctrl-C cancels `soft`, which ends ordinary work. The second cancels `hard`, which also ends the clean-up.
         let hard = CancellationToken::new();
         let soft = hard.child_token();
-        // The third ends even the tasks that are meant to run after a hard stop.
+        // The third Ctrl-C cancels this, and so ends the work that goes on even after a hard stop.
         let after_hard = CancellationToken::new();
 
         // With this, the work itself can cancel `soft` and record a reason.
         let abort = Abort {
-            root: soft.clone(),
+            soft_stop: soft.clone(),
             reason: Arc::default(),
         };
         Self {

@@ -13,7 +13,8 @@ pub(crate) fn make_printable(text: &str) -> String {
         match c {
             '\t' => printable.push_str("    "),
             '\n' => printable.push(c),
-            _ if is_invisible(c) && !joins_symbols(&text, index) => {
+            // Emoji and some scripts need their zero-width joiners.
+            _ if is_invisible(c) && !is_joiner_between_symbols(&text, index) => {
                 printable.extend(c.escape_default());
             }
             _ => printable.push(c),
@@ -24,7 +25,7 @@ pub(crate) fn make_printable(text: &str) -> String {
 
 /// Whether the character at `index` is a zero-width joiner or non-joiner between two symbols. Emoji and some scripts
 /// need these.
-fn joins_symbols(text: &str, index: usize) -> bool {
+fn is_joiner_between_symbols(text: &str, index: usize) -> bool {
     let (before, from_index) = text.split_at(index);
     let Some(after) = from_index.strip_prefix([ZERO_WIDTH_NON_JOINER, ZERO_WIDTH_JOINER]) else {
         return false;

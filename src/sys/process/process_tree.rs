@@ -135,7 +135,8 @@ impl ProcessTree {
     /// Sends a signal to the program and to each process that it has started. Each gets it exactly once, because a second
     /// SIGTERM would end the clean-up that a shell's `trap` has begun at the first.
     fn send_signal(&self, signal: Signal) {
-        let Some(group) = self.safe_group_id() else {
+        let Some(group) = self.group_id_unless_reaped() else {
+            // Once the program is reaped, its group id may be given to another process.
             signal_each(&self.descendants.find(), signal);
             return;
         };
@@ -147,7 +148,7 @@ impl ProcessTree {
 
     /// The id of the program's process group, which is the program's PID. `None` after the program was reaped, because
     /// the kernel may then give that id to another process.
-    fn safe_group_id(&self) -> Option<Pid> {
+    fn group_id_unless_reaped(&self) -> Option<Pid> {
         if self.is_leader_reaped {
             return None;
         }

@@ -46,11 +46,11 @@ pub(crate) async fn run(
 }
 
 /// Runs a program until it exits or is stopped, and reports each line of its output to `on_line`. Processes that have
-/// to be ended get SIGTERM, and SIGKILL after `grace`.
+/// to be ended get SIGTERM, and SIGKILL after `grace`. The result lists as `leaked` the processes that outlive the
+/// program, and as `survivors` those that not even SIGKILL ends.
 ///
-/// `background` decides what happens to processes that the program leaves running. With `None`, they are ended. With
-/// `Some`, they keep running, and tasks in that set discard their output; a stop then ends only the program's process
-/// group.
+/// Without `background`, leaked processes are ended. With it, they keep running, and tasks in that set discard their
+/// output; a stop then ends only the program's process group.
 pub(crate) async fn run_with_background(
     program: &Program,
     grace: Duration,
@@ -58,8 +58,9 @@ pub(crate) async fn run_with_background(
     on_line: impl FnMut(Pipe, String, bool),
     background: Option<&mut JoinSet<()>>,
 ) -> ProcessResult {
-    // All descendants inherit this mark in their environment, so they are found even if they leave the process group.
-    let mark = if background.is_none() {
+    let must_end_all_descendants = background.is_none();
+    let mark = if must_end_all_descendants {
+        // They inherit this mark in their environment, so they are found even if they leave the process group.
         random::word(MARK_LENGTH).ok()
     } else {
         None
@@ -102,6 +103,7 @@ struct RunningProgram<F> {
 }
 
 impl<F: FnMut(Pipe, String, bool)> RunningProgram<F> {
+    /// Starts a program. `mark` is put into its environment, so that its descendants can be recognised by it.
     fn start(program: &Program, mark: Option<String>, on_line: F) -> Result<Self, SpawnError> {
         let mut child = spawn(program, mark.as_deref())?;
         let tree = ProcessTree::new(&child, mark);
@@ -137,7 +139,8 @@ impl<F: FnMut(Pipe, String, bool)> RunningProgram<F> {
     }
 }
 
-/// Starts a program with pipes for its output. `mark` is put into its environment.
+/// Starts a program with pipes for its output. `mark` is put into its environment, so that its descendants can be
+/// recognised by it.
 fn spawn(program: &Program, mark: Option<&str>) -> Result<Child, SpawnError> {
     let mut command = build_command(program, mark)?;
     if !program.merge_streams {

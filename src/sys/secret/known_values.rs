@@ -107,7 +107,7 @@ fn is_secret_line(line: &str) -> bool {
 }
 
 /// Masks each secret value that this process knows, the longest first. The result is borrowed if the text has none.
-pub(super) fn replace_known(text: &str) -> Cow<'_, str> {
+pub(super) fn mask_known_secrets(text: &str) -> Cow<'_, str> {
     let mut masked = Cow::Borrowed(text);
     for (_length, secret) in lock(&KNOWN_SECRETS).iter() {
         if masked.contains(secret.as_str()) {
@@ -127,11 +127,17 @@ mod tests {
         remember_variable("MY_PASSWORD", value);
         remember_variable("GREETING", "no secret 4713");
 
-        assert_eq!(replace_known(&format!("a {value} b")), "a [redacted] b");
-        assert_eq!(replace_known(&format!("{value:?}")), "\"[redacted]\"");
-        assert_eq!(replace_known(&STANDARD.encode(value)), MASK);
-        assert_eq!(replace_known("| and its second line 4712"), "| [redacted]");
-        assert_eq!(replace_known("no secret 4713"), "no secret 4713");
+        assert_eq!(
+            mask_known_secrets(&format!("a {value} b")),
+            "a [redacted] b"
+        );
+        assert_eq!(mask_known_secrets(&format!("{value:?}")), "\"[redacted]\"");
+        assert_eq!(mask_known_secrets(&STANDARD.encode(value)), MASK);
+        assert_eq!(
+            mask_known_secrets("| and its second line 4712"),
+            "| [redacted]"
+        );
+        assert_eq!(mask_known_secrets("no secret 4713"), "no secret 4713");
     }
 
     #[test]
@@ -143,7 +149,7 @@ mod tests {
             "left&lt;4714 right",
             r"left\u003C4714 right",
         ] {
-            assert_eq!(replace_known(escaped), MASK);
+            assert_eq!(mask_known_secrets(escaped), MASK);
         }
     }
 }

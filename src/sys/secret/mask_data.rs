@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::known_values::{remember, replace_known};
+use super::known_values::{mask_known_secrets, remember};
 use super::mask_text::mask;
 use super::name_value_pairs::find_named_values;
 use super::ordinary_values::is_ordinary;
@@ -100,7 +100,7 @@ impl<'a> SecretMasker<'a> {
     }
 
     /// Counts a secret that was just found, and returns whether it is to be masked.
-    fn count_secret_and_decide(&mut self) -> bool {
+    fn should_mask_next_secret(&mut self) -> bool {
         let index = self.secret_count;
         self.secret_count += 1;
         match self.selection {
@@ -109,7 +109,7 @@ impl<'a> SecretMasker<'a> {
         }
     }
 
-    /// Finds the secrets in a JSON value, at any depth. Each one is counted, and is masked if it is among the selected ones.
+    /// Masks the secrets in a JSON value, at any depth. If `self.selection` names only some secrets, the others stay.
     fn mask_value(&mut self, json: &mut Value) {
         match json {
             Value::String(text) => {
@@ -119,7 +119,7 @@ impl<'a> SecretMasker<'a> {
             }
             // YAML reads a password of digits as a number.
             Value::Number(number) => {
-                let is_known_secret = replace_known(&number.to_string()) == MASK;
+                let is_known_secret = mask_known_secrets(&number.to_string()) == MASK;
                 if is_known_secret {
                     self.replace_secret_if_selected(json, MASK.into());
                 }
@@ -131,7 +131,7 @@ impl<'a> SecretMasker<'a> {
     }
 
     fn replace_secret_if_selected(&mut self, secret: &mut Value, masked: Value) {
-        if self.count_secret_and_decide() {
+        if self.should_mask_next_secret() {
             *secret = masked;
         }
     }
@@ -148,7 +148,8 @@ impl<'a> SecretMasker<'a> {
         }
     }
 
-    /// Masks the selected secrets in the values of a JSON object, and then those in its keys.
+    /// Masks the secrets in the values of a JSON object, and then those in its keys. If `self.selection` names only
+    /// some secrets, the others stay.
     fn mask_object(&mut self, map: &mut Map<String, Value>) {
         for value in map.values_mut() {
             self.mask_value(value);
@@ -161,7 +162,7 @@ impl<'a> SecretMasker<'a> {
             .cloned()
             .collect();
         for key in keys_with_secret {
-            if self.count_secret_and_decide() {
+            if self.should_mask_next_secret() {
                 let value = map.remove(&key).unwrap_or_default();
                 map.insert(mask(&key).into_owned(), value);
             }

@@ -7,11 +7,11 @@ use std::ops::Range;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use super::known_values::replace_known;
+use super::known_values::mask_known_secrets;
 use super::mask_text::mask;
 use super::replacement::MASK;
 use super::secret_formats::{
-    PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask_inline_private_keys, mask_tokens_by_format,
+    PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask_between_key_markers, mask_each_secret_word,
 };
 use super::secret_names::SECRET_FIELDS;
 
@@ -67,7 +67,7 @@ impl Redactor {
             secrets: &self.secrets,
             pem_block: PemBlock::Outside,
             held_back_text: String::new(),
-            must_skip_rest_of_secret: false,
+            is_within_masked_secret: false,
             masks_secret_variables: true,
         }
     }
@@ -91,7 +91,7 @@ pub struct LineRedactor<'a> {
     /// The end of a long line, which may turn out to be part of a secret.
     held_back_text: String,
     /// Whether the next piece continues a secret that was replaced.
-    must_skip_rest_of_secret: bool,
+    is_within_masked_secret: bool,
     /// Whether the values of secret variables are replaced too.
     masks_secret_variables: bool,
 }
@@ -106,13 +106,13 @@ impl LineRedactor<'_> {
         let joined = std::mem::take(&mut self.held_back_text) + piece;
         let mut text = joined.as_str();
 
-        // The previous piece ended within a secret, for which a mask was returned. Skip the rest of that secret.
-        if self.must_skip_rest_of_secret {
+        // The mask that was returned for the previous piece also stands for the rest of its secret.
+        if self.is_within_masked_secret {
             text = skip_value(text);
             if text.is_empty() && continues {
                 return String::new();
             }
-            self.must_skip_rest_of_secret = false;
+            self.is_within_masked_secret = false;
         }
 
         if continues {
@@ -134,19 +134,19 @@ impl LineRedactor<'_> {
         }
 
         let mut masked = self.mask_known_values(line);
-        masked = mask_inline_private_keys(&masked);
-        masked = mask_tokens_by_format(&masked);
+        masked = mask_between_key_markers(&masked);
+        masked = mask_each_secret_word(&masked);
         for name in SECRET_FIELDS {
             mask_values_of_field(&mut masked, name);
         }
         masked
     }
 
-    /// Masks the secrets whose values are known beforehand: those that this redactor was created with and, unless that is
-    /// turned off, those that the whole process knows, such as the value of an environment variable `API_TOKEN`.
+    /// Masks the secrets whose values are known beforehand: those that this redactor was created with, and optionally
+    /// those of the whole process, such as the value of an environment variable `API_TOKEN`.
     fn mask_known_values(&self, line: &str) -> String {
         let mut masked = if self.masks_secret_variables {
-            replace_known(line).into_owned()
+            mask_known_secrets(line).into_owned()
         } else {
             line.to_owned()
         };
@@ -160,16 +160,21 @@ impl LineRedactor<'_> {
     /// the beginning of a secret, so it is held back until the next piece of the line arrives.
     fn apply_to_unfinished_line(&mut self, text: &str) -> String {
         let Some(cut) = self.find_safe_cut(text) else {
-            // Each cut would split a very long secret. Mask the whole text, and have the next piece skip the rest of the secret.
-            self.pem_block = self.pem_block.after_line(text);
-            let has_secret_ended = text.ends_with(ends_value);
-            self.must_skip_rest_of_secret = !has_secret_ended;
-            return MASK.to_owned();
+            // Each cut would split a very long secret.
+            return self.mask_whole_piece(text);
         };
 
         let (front, back) = text.split_at(cut);
         back.clone_into(&mut self.held_back_text);
         self.apply(front)
+    }
+
+    /// Returns the mask for a piece of a line, and remembers whether a key or another secret continues after it.
+    fn mask_whole_piece(&mut self, text: &str) -> String {
+        self.pem_block = self.pem_block.after_line(text);
+        let has_secret_ended = text.ends_with(ends_value);
+        self.is_within_masked_secret = !has_secret_ended;
+        MASK.to_owned()
     }
 
     /// Finds a position near the end of `text` at which it can be cut without splitting a secret. A cut is safe if both
@@ -208,7 +213,7 @@ impl PemBlock {
     /// Returns the kind of PEM block that a text is in after `line`. `self` is the kind before that line.
     fn after_line(self, line: &str) -> Self {
         match find_unclosed_pem_block(line) {
-            Some(block) if begins_private_key(block) => Self::PrivateKey,
+            Some(block) if has_begin_marker_of_key(block) => Self::PrivateKey,
             Some(_) => Self::Other,
             None if line.contains(PEM_END) => Self::Outside,
             // Without this, a key that lacks its `-----END` would hide all later output.
@@ -219,7 +224,7 @@ impl PemBlock {
 
     /// Whether `line` ends a private key whose `-----BEGIN` is neither in this line nor in an earlier one.
     fn is_unexpected_end_of_key(self, line: &str) -> bool {
-        self == Self::Outside && ends_private_key(line) && !begins_private_key(line)
+        self == Self::Outside && has_end_marker_of_key(line) && !has_begin_marker_of_key(line)
     }
 
     /// Whether `line` is part of a private key in PEM, and so has to be masked entirely. `self` says in which kind of
@@ -227,9 +232,10 @@ impl PemBlock {
     fn is_private_key_line(self, line: &str) -> bool {
         let trimmed = line.trim();
         match self {
-            // A log puts a prefix before each line, so only the last word is checked.
             Self::PrivateKey => {
-                ends_private_key(line) || is_base64(last_word(trimmed)) || is_pem_header(trimmed)
+                // A log puts a prefix before each line, so only the last word is checked.
+                let is_body = is_base64(last_word(trimmed));
+                is_body || is_pem_header(trimmed) || has_end_marker_of_key(line)
             }
             // A line of exactly 64 base64 characters may be from a key whose `-----BEGIN` is missing. kubeadm's certificate
             // key, which is secret too, has the same form.
@@ -262,11 +268,11 @@ fn is_full_pem_line(text: &str) -> bool {
     text.len() >= PEM_WIDTH && is_base64(text)
 }
 
-fn begins_private_key(text: &str) -> bool {
+fn has_begin_marker_of_key(text: &str) -> bool {
     has_private_key_boundary(text, PEM_BEGIN)
 }
 
-fn ends_private_key(text: &str) -> bool {
+fn has_end_marker_of_key(text: &str) -> bool {
     has_private_key_boundary(text, PEM_END)
 }
 

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::known_values::replace_known;
+use super::known_values::mask_known_secrets;
 use super::name_value_pairs::mask_named_values;
 use super::ordinary_values::MIN_LENGTH;
 use super::secret_formats::{mask_private_keys, mask_secret_words};
@@ -30,7 +30,7 @@ pub(crate) fn mask(text: &str) -> Cow<'_, str> {
 
 /// Applies all rules to a text, without removing its colours first. The result is borrowed if the text has no secret.
 fn apply_masking_rules(text: &str) -> Cow<'_, str> {
-    let mut masked = replace_known(text);
+    let mut masked = mask_known_secrets(text);
     for rule in [mask_private_keys, mask_secret_words, mask_named_values] {
         if let Some(changed) = rule(&masked) {
             masked = Cow::Owned(changed);

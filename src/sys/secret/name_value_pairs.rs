@@ -150,9 +150,10 @@ impl<'a> NameValuePair<'a> {
         // Skip the closing quote of a name in JSON, which may be escaped.
         let after_quote = after_name.trim_start_matches(['"', '\'', '\\']);
         let (separator, after_separator) = split_separator(after_quote)?;
+        let range_after_separator = find_leading_value(after_separator)?;
 
-        let skipped_length = after_name.len() - after_separator.len();
-        let value_range = shift_range(find_leading_value(after_separator)?, skipped_length);
+        let separator_end = after_name.len() - after_separator.len();
+        let value_range = shift_range(range_after_separator, separator_end);
         Some(Self {
             name,
             is_name_quoted: after_quote.len() < after_name.len(),
@@ -228,9 +229,11 @@ fn find_leading_value(text: &str) -> Option<Range<usize>> {
     Some(0..end)
 }
 
-/// Returns the value that follows an opening `quote`. It ends at the closing quote, or at the end of the line.
+/// Returns the value that follows an opening `quote`, up to the closing quote or the end of the line: `abc` for
+/// `abc" and more`. Returns `None` if the value would begin with a blank.
 fn read_quoted_value(after_quote: &str, quote: char) -> Option<&str> {
     let length = after_quote.find([quote, '\n']).unwrap_or(after_quote.len());
+    // The closing quote may be escaped, as in `\"abc\"`.
     let value = after_quote[..length].trim_end_matches('\\');
 
     // In `'TOKEN=' x`, the quote after the name closes a word, and opens no value.

@@ -33,8 +33,7 @@ pub(super) fn mask_private_keys(text: &str) -> Option<String> {
     }
 
     let masked = if text.contains(PEM_END) {
-        // Everything between `-----BEGIN` and `-----END` is masked, also across lines.
-        mask_inline_private_keys(text)
+        mask_between_key_markers(text)
     } else {
         // The text probably only mentions the first line of a key, so later lines are kept unless they are base64.
         text.split_inclusive('\n')
@@ -52,28 +51,29 @@ fn mask_line_of_unfinished_key(line: &str) -> String {
     if is_body {
         line.replace(body, MASK)
     } else {
-        mask_inline_private_keys(line)
+        mask_between_key_markers(line)
     }
 }
 
-/// Masks the words that have the format of a secret, such as bootstrap tokens. `None` if there is nothing to mask.
+/// Masks the words that have the format of a secret, such as bootstrap tokens. Returns `None` if there is nothing to
+/// mask, which a quick test shows for most texts.
 pub(super) fn mask_secret_words(text: &str) -> Option<String> {
-    // Most texts are ruled out quickly: each such word has a dot, or is a PEM block in base64.
+    // A token always has a dot. The only other format is a PEM block in base64.
     let may_have_secret = text.len() >= BOOTSTRAP_TOKEN_LENGTH
         && (text.contains('.') || text.contains(PEM_BEGIN_IN_BASE64));
     if !may_have_secret {
         return None;
     }
 
-    let masked = mask_tokens_by_format(text);
+    let masked = mask_each_secret_word(text);
     if masked == text { None } else { Some(masked) }
 }
 
-/// Masks what stands between the `-----BEGIN` and `-----END` markers of each private key in a line, as in JSON and quoted strings.
-/// If the end marker is missing, the rest of the line is masked. Other PEM blocks stay.
-pub(super) fn mask_inline_private_keys(line: &str) -> String {
+/// Masks what stands between the `-----BEGIN` and `-----END` markers of each private key in a text. If the end marker
+/// is missing, the rest of the text is masked. Other PEM blocks, such as certificates, stay.
+pub(super) fn mask_between_key_markers(text: &str) -> String {
     let mut masked = String::new();
-    let mut rest = line;
+    let mut rest = text;
 
     while let Some(body) = find_private_key_body(rest) {
         masked.push_str(&rest[..body.start]);
@@ -117,7 +117,7 @@ fn find_pem_body(text: &str) -> Option<usize> {
 }
 
 /// Masks the words that are recognised as secrets by their format alone: bootstrap tokens, JSON web tokens, private keys in base64.
-pub(super) fn mask_tokens_by_format(line: &str) -> String {
+pub(super) fn mask_each_secret_word(line: &str) -> String {
     let mut masked = String::with_capacity(line.len());
     for word_and_separator in line.split_inclusive(ends_word) {
         let word = word_and_separator.trim_end_matches(ends_word);
@@ -139,7 +139,9 @@ fn ends_word(c: char) -> bool {
 }
 
 /// Finds a private key in base64, a JSON web token or a bootstrap token within a word, and returns its range.
-/// `follows_backslash` says whether the character before the word is a backslash.
+///
+/// If the word `follows_backslash`, its first letter may belong to an escape, like the `n` in
+/// `\nabcdef.0123456789abcdef`.
 fn find_secret_in_word(word: &str, follows_backslash: bool) -> Option<Range<usize>> {
     if let Some(start) = find_encoded_private_key(word) {
         return Some(start..word.len());

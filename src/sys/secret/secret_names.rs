@@ -68,9 +68,9 @@ pub(super) fn is_secret_variable(name: &str) -> bool {
         return false;
     }
 
-    // `PGPASSWORD`, `TOKEN_FOR_CI`.
-    let mentions_secret = words.iter().any(|word| has_secret_ending(word));
-    mentions_secret || has_secret_suffix(&words) || ends_with_secret(&words)
+    words.iter().any(|word| is_secret_word(word)) // `PGPASSWORD`, `TOKEN_FOR_CI`
+        || has_secret_variable_suffix(&words) // `DB_PASS`, `MYSQL_PWD`
+        || last_words_name_secret(&words) // `CLIENT_KEY_DATA`
 }
 
 /// Whether a name only describes a secret, as `TOKEN_FILE` does, or denotes a key that is no secret, as `PUBLIC_KEY`.
@@ -83,7 +83,7 @@ fn has_harmless_ending(words: &[String]) -> bool {
 }
 
 /// Whether a name of at least two words ends with one of [`SECRET_SUFFIXES`]: `MYSQL_PWD`, but not `PWD`.
-fn has_secret_suffix(words: &[String]) -> bool {
+fn has_secret_variable_suffix(words: &[String]) -> bool {
     match words {
         [.., _previous, last] => SECRET_SUFFIXES.contains(&last.as_str()),
         _ => false,
@@ -96,7 +96,7 @@ pub(super) fn is_secret_name(name: &str) -> bool {
     if is_in_capitals(name) {
         is_secret_variable(name)
     } else {
-        ends_with_secret(&split_name(name))
+        last_words_name_secret(&split_name(name))
     }
 }
 
@@ -109,22 +109,23 @@ pub(super) fn is_in_capitals(name: &str) -> bool {
 }
 
 /// Whether the last words of a name denote a secret, as in `api token`, `certificate key` or `client key data`.
-fn ends_with_secret(words: &[String]) -> bool {
+fn last_words_name_secret(words: &[String]) -> bool {
     let Some((last_word, earlier_words)) = words.split_last() else {
         return false;
     };
 
     match last_word.as_str() {
         // These say nothing themselves, so the words before them decide.
-        "data" | "value" => ends_with_secret(earlier_words),
+        "data" | "value" => last_words_name_secret(earlier_words),
         "key" => earlier_words
             .last()
             .is_some_and(|kind| SECRET_KEY_KINDS.contains(&kind.as_str())),
-        word => has_secret_ending(word),
+        word => is_secret_word(word),
     }
 }
 
-fn has_secret_ending(word: &str) -> bool {
+/// Whether one word of a name denotes a secret: `token`, `pgpassword`, `secret2`.
+fn is_secret_word(word: &str) -> bool {
     let word = word.trim_end_matches(|c: char| c.is_ascii_digit());
     SECRET_ENDINGS.iter().any(|ending| word.ends_with(ending))
 }
