@@ -54,14 +54,14 @@ pub(super) async fn start(
         .try_clone()
         .map_err(|source| FileError::new(log, source))?;
 
-    let this_thread_name = read_name("thread-self");
+    // A new process inherits the name of the thread that starts it, and only gets its program's name a moment later.
+    let inherited_name = read_name("thread-self");
     // Nobody waits for the child's exit here: tokio or the container's first process reaps it.
     let child = command.spawn(stdout.into(), stderr.into())?;
 
-    // A new process inherits the name of the thread that starts it, and only gets its program's name a moment later.
     let options = WaitOptions::without_stop(NAME_TIMEOUT, NAME_POLL_INTERVAL);
     wait(format!("name of {}", command.program), &options, || async {
-        check_renamed(child.id(), this_thread_name.as_deref())
+        check_renamed(child.id(), inherited_name.as_deref())
     })
     .await?;
     Ok(())
@@ -70,10 +70,11 @@ pub(super) async fn start(
 /// Checks whether a new process has replaced the name that it inherited from its parent with its own. A process that
 /// has already exited also counts as done.
 fn check_renamed(pid: Option<u32>, inherited_name: Option<&str>) -> Attempt<()> {
-    if let Some(pid) = pid
-        && let Some(current_name) = read_name(&pid.to_string())
-        && Some(current_name.as_str()) == inherited_name
-    {
+    let Some(current_name) = pid.and_then(|pid| read_name(&pid.to_string())) else {
+        return Attempt::Done(());
+    };
+
+    if inherited_name == Some(current_name.as_str()) {
         Attempt::NotYet("it has that of its parent".into())
     } else {
         Attempt::Done(())

@@ -88,6 +88,7 @@ impl CallHandler {
     /// [`CallResult::Done`] if it has no result. Earlier replies, such as samples, are sent through `self.responder`.
     async fn execute(&self, call: Call) -> Result<CallResult, CallError> {
         let responder = &self.responder;
+        // A call that has a result returns it from its arm. All others reach the `Done` at the end.
         match call {
             Call::Hello => return Ok(CallResult::hello()),
             // The main loop cancels calls itself, so this never arrives here.

@@ -40,7 +40,7 @@ fn pretend_success(call: &Call) -> Option<CallResult> {
         Call::Members { .. } => CallResult::Members {
             members: Vec::new(),
         },
-        // The first four run until they are cancelled, and have nothing to report.
+        // Samplers, clients and proxies run until they are cancelled, and a cancellation itself gets no reply.
         Call::SampleEtcd { .. }
         | Call::SampleNode { .. }
         | Call::Load { .. }

@@ -64,7 +64,7 @@ async fn take_timed_sample(sampler: &mut Sampler, timer: &mut MemberListTimer) -
     let requested_at = Stamp::now();
     let mut sample = sampler.take_sample().await;
     if sample.members.is_some() {
-        sample.ms_since_last_list = timer.measure_gap(requested_at, &sample);
+        sample.ms_since_last_list = timer.ms_since_last_request(requested_at, &sample);
     }
     sample
 }
@@ -204,11 +204,12 @@ struct ListRequest {
 }
 
 impl MemberListTimer {
-    /// Returns the milliseconds from the previous request for the member list to the answer in `sample`. Any change in the list must
-    /// have happened within that time. `None` for the first list of a member.
+    /// Returns how many milliseconds lie between the previous request for the member list and the answer in `sample`.
+    /// If the two lists differ, the change has happened within that time. Returns `None` for the first list of a
+    /// member.
     ///
-    /// `requested_at` is when this sample's list was requested; it is stored for the next call.
-    fn measure_gap(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
+    /// `requested_at`, the time of this sample's request, is stored for the next call.
+    fn ms_since_last_request(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
         let current = ListRequest {
             member: sample.status.as_ref().map(|status| status.id),
             time: requested_at,
@@ -219,7 +220,8 @@ impl MemberListTimer {
             return None;
         }
 
-        // The gap starts at the previous request, because a slow answer can hold a list as old as its request.
+        // The previous request counts, not its answer, because a slow answer can hold a list that is as old as the
+        // request.
         let gap = sample.observed_at.since(previous.time);
         Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
     }
@@ -310,7 +312,7 @@ mod tests {
                 ..empty_sample()
             };
 
-            assert_eq!(timer.measure_gap(requested_at, &sample), expected);
+            assert_eq!(timer.ms_since_last_request(requested_at, &sample), expected);
         }
     }
 }

@@ -128,8 +128,8 @@ impl ApiClient {
         server: ApiServer::OfKubeconfig,
     };
 
-    /// Sends one request to the API server over a new TLS connection, and returns the response, whatever its status. Connecting and
-    /// the exchange share one deadline.
+    /// Sends one request to the API server over a new TLS connection, and returns the response, whatever its status.
+    /// Connecting and the exchange share one time limit, which `--patience` extends on slow machines.
     pub(super) async fn request(
         self,
         method: Method,
@@ -140,8 +140,8 @@ impl ApiClient {
             source,
         })?;
         let target = self.server.target(&access);
-        let server = &target.address;
-        let url = format!("{server}{path}");
+        let address = &target.address;
+        let url = format!("{address}{path}");
         let deadline = Instant::now() + extend_by_patience(REQUEST_TIMEOUT);
 
         let stream = match timeout_at(deadline, connect_tls(access.tls, &target)).await {
@@ -150,7 +150,7 @@ impl ApiClient {
             Err(_elapsed) => return Err(HttpError::ConnectTimeout { url }),
         };
 
-        match timeout_at(deadline, request_over(stream, method, server, path)).await {
+        match timeout_at(deadline, request_over(stream, method, address, path)).await {
             Ok(result) => result,
             Err(_elapsed) => Err(HttpError::ResponseTimeout { url }),
         }

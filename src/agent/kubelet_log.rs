@@ -20,7 +20,7 @@ const CERTIFICATE_SOURCE_FILES: [&str; 3] =
 
 /// Reports the kubelet's log lines about its certificate request, forever. If the journal cannot be read, it is tried again after a
 /// pause.
-pub(super) async fn follow_journal(responder: &Responder) {
+pub(super) async fn follow_certificate_request(responder: &Responder) {
     loop {
         let _ = report_certificate_lines(responder).await;
         sleep(REOPEN_DELAY).await;

@@ -105,7 +105,7 @@ impl Pool {
 
     /// Reads the list of backends again, advances the round robin, and returns the order in which a connection should try them.
     /// Backends that fail their health checks come last.
-    fn rotate_backends(&self) -> Vec<SocketAddr> {
+    fn reload_and_rotate_backends(&self) -> Vec<SocketAddr> {
         let mut state = lock(&self.state);
         // While the file is being replaced, it may be missing or empty. Then the old list stays.
         if let Ok(text) = fs::read_to_string(&self.file)
@@ -148,7 +148,7 @@ async fn accept_clients(listener: &TcpListener, pool: &Pool) {
     loop {
         match listener.accept().await {
             Ok((client, _client_address)) => {
-                connections.spawn(forward_client(client, pool.rotate_backends()));
+                connections.spawn(forward_client(client, pool.reload_and_rotate_backends()));
             }
             // Most likely there are too many open files, so some connections have to end first.
             Err(_) => sleep(ACCEPT_RETRY_DELAY).await,
@@ -184,7 +184,8 @@ async fn run_health_checks(pool: &Pool, check: HealthCheck) {
     let tls = TlsConnector::from(Arc::new(anonymous_client()));
     loop {
         let mut checks = JoinSet::new();
-        for backend in pool.rotate_backends() {
+        // This picks up changes in the list of backends. Their order does not matter here.
+        for backend in pool.reload_and_rotate_backends() {
             let tls = tls.clone();
             checks.spawn(async move { (backend, is_backend_healthy(backend, check, &tls).await) });
         }
@@ -257,7 +258,11 @@ mod tests {
 
     /// The backends that the next two connections try first.
     fn first_choices(pool: &Pool) -> BTreeSet<SocketAddr> {
-        [pool.rotate_backends()[0], pool.rotate_backends()[0]].into()
+        [
+            pool.reload_and_rotate_backends()[0],
+            pool.reload_and_rotate_backends()[0],
+        ]
+        .into()
     }
 
     #[tokio::test]
@@ -306,7 +311,7 @@ mod tests {
 
         pool.record_checks(&[(a, false), (b, true)]);
         assert_eq!(first_choices(&pool), [b].into());
-        assert_eq!(pool.rotate_backends().len(), 2);
+        assert_eq!(pool.reload_and_rotate_backends().len(), 2);
 
         pool.record_checks(&[(a, true), (b, true)]);
         assert_eq!(first_choices(&pool), [a, b].into());

@@ -67,6 +67,7 @@ pub(super) async fn follow_registration(default_name: &str, responder: &Responde
             registration = Registration::begin();
         }
 
+        // The requests use the kubelet's certificate, which `kubeadm reset` may have deleted.
         if registration.is_in_progress && certificate.exists() {
             registration.report_new_steps(default_name, responder).await;
         }
@@ -79,8 +80,8 @@ pub(super) async fn follow_registration(default_name: &str, responder: &Responde
 struct Registration {
     /// This is true from a new certificate until the Node is Ready.
     is_in_progress: bool,
-    has_node: bool,
-    has_csi_node: bool,
+    has_reported_node: bool,
+    has_reported_csi_node: bool,
 }
 
 impl Registration {
@@ -107,14 +108,14 @@ impl Registration {
         let now = Stamp::now();
         let is_ready = is_node_ready(&node);
 
-        if !self.has_node {
-            self.has_node = true;
+        if !self.has_reported_node {
+            self.has_reported_node = true;
             responder.send_notice(now, Notice::NodeRegistered);
         }
 
         // A Node only becomes Ready once its `CSINode` exists, so a Ready Node needs no further request.
-        if !self.has_csi_node && (is_ready || has_own_csi_node(default_name).await) {
-            self.has_csi_node = true;
+        if !self.has_reported_csi_node && (is_ready || has_own_csi_node(default_name).await) {
+            self.has_reported_csi_node = true;
             responder.send_notice(now, Notice::CsiNodeCreated);
         }
 

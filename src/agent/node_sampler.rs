@@ -10,7 +10,7 @@ use super::etcd::parse_metrics;
 use super::etcd_log::EtcdLog;
 use super::etcd_manifest::ManifestWatcher;
 use super::http_client::{self, HttpError, HttpResponse};
-use super::kubelet_log::follow_journal;
+use super::kubelet_log::follow_certificate_request;
 use super::node_layout::NodeLayout;
 use super::node_registration::follow_registration;
 use super::procfs_reader::{Component, ProcFs};
@@ -22,8 +22,9 @@ use crate::sys::clock::Stamp;
 const COMPONENTS: [&str; 3] = ["etcd", "kube-apiserver", "kubelet"];
 const FILE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Reports to the host, forever, what happens in this node: its resource usage at each `interval`, events in etcd's manifest and
-/// log, and the kubelet's registration. Without `etcd_log_file`, the log of etcd's pod is followed.
+/// Reports to the host, forever, what happens in this node: its resource usage at each `interval`, events in etcd's
+/// manifest and log, and the kubelet's registration and certificate request. Without `etcd_log_file`, the log of etcd's
+/// pod is followed.
 pub(super) async fn sample_node(
     node_name: &str,
     etcd_log_file: Option<String>,
@@ -34,7 +35,7 @@ pub(super) async fn sample_node(
         sample_usage(interval, responder),
         follow_etcd_files(etcd_log_file, responder),
         follow_registration(node_name, responder),
-        follow_journal(responder)
+        follow_certificate_request(responder)
     );
 }
 

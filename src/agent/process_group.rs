@@ -142,6 +142,8 @@ async fn end_group(leader: &mut Child, grace: Duration) -> io::Result<ExitStatus
 
     let deadline = Instant::now() + grace;
     let _ = killpg(group, Signal::SIGTERM);
+
+    // The group cannot become empty before its leader is reaped, so the leader is waited for first.
     let exit_within_grace = timeout_at(deadline, leader.wait()).await;
     let remaining_grace = deadline - Instant::now();
     if wait_until_empty(group, remaining_grace).await.is_err() {
@@ -150,6 +152,7 @@ async fn end_group(leader: &mut Child, grace: Duration) -> io::Result<ExitStatus
 
     match exit_within_grace {
         Ok(status) => status,
+        // The leader has got SIGKILL above.
         Err(_elapsed) => leader.wait().await,
     }
 }

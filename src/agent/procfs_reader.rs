@@ -167,7 +167,8 @@ impl ProcFs {
     }
 }
 
-/// Updates a list that has the oldest process of each name with one more process.
+/// `oldest` lists the oldest process of each name. This adds `candidate` if its name is new, and otherwise keeps the
+/// older of the two processes.
 fn insert_if_oldest(oldest: &mut Vec<Component>, candidate: Component) {
     let Some(listed) = oldest
         .iter_mut()

@@ -62,7 +62,7 @@ impl RemoteProcess {
         loop {
             tokio::select! {
                 event = self.next() => return Some(event),
-                // This fires only once. The loop then goes on waiting for the other two.
+                // The process is asked to end only once. The loop then goes on waiting for an event or a hard stop.
                 () = stop.soft.cancelled(), if !self.is_stopped => {
                     self.is_stopped = true;
                     self.replies.cancel();

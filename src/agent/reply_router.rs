@@ -78,7 +78,7 @@ impl ReplyRouter {
     /// Passes a reply to its call, if that is still open. The call is forgotten after its last reply, or if nobody reads its
     /// replies any more.
     fn deliver(&self, reply: Reply) {
-        let id = call_id(&reply);
+        let id = identify_call_of(&reply);
         let is_last = reply.result.is_last();
 
         let mut routes = lock(&self.routes);
@@ -140,7 +140,7 @@ impl ReplyDecoder {
 }
 
 /// The id of the call that a reply belongs to.
-fn call_id(reply: &Reply) -> u64 {
+fn identify_call_of(reply: &Reply) -> u64 {
     match &reply.result {
         // An agent that cannot read a request does not know its id, but quotes the request.
         CallResult::Failed { reason } if reply.id == NO_CALL_ID => {

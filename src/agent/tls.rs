@@ -63,6 +63,7 @@ pub(super) fn anonymous_client() -> ClientConfig {
 struct AcceptAnyServer;
 
 impl ServerCertVerifier for AcceptAnyServer {
+    /// Accepts any certificate, for probes that only test whether a server answers.
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

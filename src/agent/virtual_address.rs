@@ -37,8 +37,8 @@ enum Action {
     Take,
     Announce,
     Release,
-    /// The address has moved, so the link address that the kernel remembers for it is wrong.
-    ForgetNeighbour,
+    /// The address has moved, so the MAC address that the kernel remembers for it is wrong.
+    ForgetMacAddress,
 }
 
 /// What one node knows about the holder. Nodes are numbered by the last byte of their addresses.
@@ -72,7 +72,8 @@ impl Election {
         if was_holder {
             Some(Action::Release)
         } else if has_holder_changed {
-            Some(Action::ForgetNeighbour)
+            // The kernel would keep sending packets for the virtual address to the previous holder.
+            Some(Action::ForgetMacAddress)
         } else {
             None
         }
@@ -192,16 +193,16 @@ impl VirtualAddress {
             }
             Action::Release => {
                 self.remove_from_interface().await?;
-                self.forget_link_address().await
+                self.forget_mac_address().await
             }
-            Action::ForgetNeighbour => self.forget_link_address().await,
+            Action::ForgetMacAddress => self.forget_mac_address().await,
         }
     }
 
     /// Gives the node's network interface the virtual address.
     async fn add_to_interface(self) -> io::Result<()> {
         let address_with_prefix = IpNet::from(self.address).to_string();
-        // Without a preferred lifetime, the node's own connections never come from this address.
+        // With a preferred lifetime of 0, the node never uses this address as the source of its own connections.
         let mut args = vec![
             "address",
             "replace",
@@ -221,8 +222,8 @@ impl VirtualAddress {
         run_ip(&["address", "flush", "to", &address_with_prefix]).await
     }
 
-    /// Makes the kernel forget at which link address it has last seen the virtual address.
-    async fn forget_link_address(self) -> io::Result<()> {
+    /// Makes the kernel forget at which MAC address it has last seen the virtual address.
+    async fn forget_mac_address(self) -> io::Result<()> {
         run_ip(&["neighbour", "flush", "to", &self.address.to_string()]).await
     }
 
@@ -267,7 +268,7 @@ mod tests {
 
         assert_eq!(
             election.on_announcement(13, start),
-            Some(Action::ForgetNeighbour)
+            Some(Action::ForgetMacAddress)
         );
         assert_eq!(election.on_announcement(13, start), None);
         assert_eq!(election.on_tick(true, start + TAKEOVER_DELAY), None);

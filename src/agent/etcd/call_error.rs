@@ -44,7 +44,8 @@ impl EtcdError {
 
 /// Tells whether etcd has refused a call, the call was never sent, or no answer came, so that it may have taken effect.
 fn classify_failure(error: &etcd_client::Error, message: &str) -> CallFailure {
-    // A status without a source was sent by etcd. The client makes a status with a source from a transport error.
+    // The gRPC client also reports network errors as a status, with that error as its `source`. A status from etcd has
+    // no `source`.
     if let etcd_client::Error::GRpcStatus(status) = error
         && status.source().is_none()
     {

@@ -35,16 +35,18 @@ impl PageStart {
         }
     }
 
-    /// Returns the start of the page after `page`, which was read from `self` on. `None` after the last page.
+    /// Returns where the next page of a list begins, or `None` if there are no more. `page` is what etcd has returned
+    /// for the page that begins at `self`.
     fn after(&self, page: &GetResponse) -> Option<Self> {
         if !page.more() {
             return None;
         }
         let last_entry = page.kvs().last()?;
 
-        // The first page's header says which revision was the newest. All later pages are read at that revision.
+        // All pages are read at the revision at which etcd has read the first one.
+        let is_first_page = self.revision == NEWEST_REVISION;
         let revision = match page.header() {
-            Some(header) if self.revision == NEWEST_REVISION => header.revision(),
+            Some(header) if is_first_page => header.revision(),
             _ => self.revision,
         };
         Some(Self {

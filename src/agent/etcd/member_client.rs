@@ -61,6 +61,7 @@ impl EtcdClient {
 
         Ok(MemberStatus {
             id: MemberId(header.map_or(0, ResponseHeader::member_id)),
+            // The id of a cluster has the same form as that of a member. `from_raw` turns 0, "no id", into `None`.
             cluster_id: header
                 .map(ResponseHeader::cluster_id)
                 .and_then(MemberId::from_raw),

@@ -16,18 +16,18 @@ const MAX_BUCKET_SECONDS: f64 = 86_400.0;
 /// only a few.
 pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
     let lines = MetricLines::parse(text);
-    let fsyncs = lines.count(&format!("{}_count", metric::FSYNC));
+    let fsyncs = lines.value_of(&format!("{}_count", metric::FSYNC));
     let fsync_buckets = lines.buckets(&format!("{}_bucket", metric::FSYNC));
     let connections_by_peer = lines.connections_by_peer();
 
     EtcdMetrics {
-        db_size: lines.count(metric::DB_SIZE),
-        leader_changes: lines.count(LEADER_CHANGES),
-        proposals: lines.count(PROPOSALS),
+        db_size: lines.value_of(metric::DB_SIZE),
+        leader_changes: lines.value_of(LEADER_CHANGES),
+        proposals: lines.value_of(PROPOSALS),
         peer_sent_bytes: lines.sum_over_peers(metric::PEER_SENT),
         peer_received_bytes: lines.sum_over_peers(metric::PEER_RECEIVED),
         active_peers: connected_peers(&connections_by_peer).collect(),
-        // This tells a missing metric from a member without a connected peer: `active_peers` is empty for both.
+        // This is true if the metric is missing, and false if it only says that no peer is connected.
         lacks_active_peers: connections_by_peer.is_empty(),
         fsyncs,
         fsync_p99: percentile_99(&fsync_buckets, fsyncs),
@@ -60,7 +60,7 @@ impl<'a> MetricLines<'a> {
     }
 
     /// The value of a metric that has a single line; 0 if it is missing.
-    fn count(&self, name: &str) -> u64 {
+    fn value_of(&self, name: &str) -> u64 {
         self.named(name).last().map_or(0, MetricLine::count)
     }
 

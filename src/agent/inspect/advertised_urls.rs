@@ -56,12 +56,13 @@ fn urls_of_etcd_pod(pod: &Value) -> Vec<AdvertisedUrl> {
         .collect()
 }
 
+/// The URLs that an API server's manifest advertises: in kubeadm's annotation, and in the flags of its command.
 fn urls_of_api_server_pod(pod: &Value) -> Vec<AdvertisedUrl> {
     let mut urls = Vec::new();
     if let Some(endpoint) = annotation(pod, API_SERVER_ANNOTATION) {
         urls.push(api_server_url(endpoint));
     }
-    if let Some(endpoint) = service_endpoint(pod) {
+    if let Some(endpoint) = endpoint_in_flags(pod) {
         urls.push(api_server_url(&endpoint.to_string()));
     }
     urls
@@ -87,7 +88,7 @@ fn annotation<'a>(pod: &'a Value, key: &str) -> Option<&'a str> {
 
 /// Returns the address and port that an API server publishes as its endpoint of the Service `kubernetes`. They are read
 /// from the flags in its manifest `pod`. Returns `None` if a flag is missing or invalid.
-fn service_endpoint(pod: &Value) -> Option<SocketAddr> {
+fn endpoint_in_flags(pod: &Value) -> Option<SocketAddr> {
     let command = pod["spec"]["containers"][0]["command"].as_array()?;
     let address = last_flag_value(command, "--advertise-address=")?;
     let port = last_flag_value(command, "--secure-port=")?;
@@ -139,14 +140,13 @@ async fn probe_url(
 /// Reads the files that all control planes must have in common: those of the CAs and of the service account key. Returns the
 /// fingerprints of the public keys in each, by path. Missing files are left out.
 fn read_shared_keys() -> Result<BTreeMap<String, BTreeSet<String>>, InspectError> {
-    // `read_entry` marks a file as new if it was written after this time. The mark is not used here.
-    let never = Timestamp::MAX;
-
     let layout = NodeLayout::of_this_node();
+    // Any time will do, because it does not matter here whether a file is new.
+    let kubeadm_start = Timestamp::MAX;
 
     let mut keys_by_path = BTreeMap::new();
     for path in SHARED_KEYS {
-        if let Some(file) = kubeadm_files::read_entry(&layout.locate(path), never)? {
+        if let Some(file) = kubeadm_files::read_entry(&layout.locate(path), kubeadm_start)? {
             keys_by_path.insert(path.to_owned(), file.content.public_keys());
         }
     }
@@ -179,7 +179,10 @@ fn etcd_tls_config(etcd: &EtcdAccess) -> Result<ClientConfig, InspectError> {
 /// Connects to a URL, and for `https` checks that the server's certificate is valid for it. Returns the address that answered.
 async fn handshake(url: &str, tls: Arc<ClientConfig>) -> Result<IpAddr, InspectError> {
     let uri: Uri = url.parse().map_err(io::Error::other)?;
-    let (Some(host_in_url), Some(port)) = (uri.host(), uri.port_u16()) else {
+    let Some(host_in_url) = uri.host() else {
+        return Err(InspectError::missing("its host or port"));
+    };
+    let Some(port) = uri.port_u16() else {
         return Err(InspectError::missing("its host or port"));
     };
     // An IPv6 address stands in brackets.

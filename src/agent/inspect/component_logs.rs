@@ -117,7 +117,8 @@ async fn container_state(program: Program) -> Collected<ProcessState> {
     read_exit_state(container_id).await
 }
 
-/// Asks `crictl` how a container that has no process has exited. In any other state, it counts as not started.
+/// Asks `crictl` for the exit code of a container that has no process. If the container has not exited, it counts as
+/// not started.
 async fn read_exit_state(container_id: &str) -> Collected<ProcessState> {
     let template_flag = "--template={{.status.state}} {{.status.exitCode}}";
     let status = run_for_output(

@@ -152,19 +152,21 @@ fn find_mount_of<'a>(path: &Path, mounts: &'a [MountInfo]) -> Option<&'a MountIn
         .max_by_key(|mount| mount.mount_point.as_os_str().len())
 }
 
-/// Translates the `path` of a file in a container, where it is below the mount `volume`, into its path on the node. `None` if the
-/// node has not mounted that part of the file system.
+/// Translates the `path` of a file in a container, where it is below the mount `volume`, into its path on the node.
+/// `None` if the node has not mounted that part of the file system.
 ///
-/// Each mount shows the folder `root` of a file system at its `mount_point`. So the path is first translated into one within the
-/// file system, and from there into one below a mount of the node.
+/// Each mount shows the folder `root` of a file system at its `mount_point`. If the volume shows `/etcd` at `/data`,
+/// and the node shows `/` at `/mnt`, then `/data/db` is `/etcd/db` in the file system, and `/mnt/etcd/db` on the node.
 fn find_on_node(path: &Path, volume: &MountInfo, node_mounts: &[MountInfo]) -> Option<PathBuf> {
     let path_in_file_system = replace_prefix(path, &volume.mount_point, Path::new(&volume.root))?;
-    let device = &volume.majmin;
+    let device_number = &volume.majmin;
 
     // Of the node's mounts that contain the file, take the one that shows the most of the file system.
     let node_mount = node_mounts
         .iter()
-        .filter(|mount| mount.majmin == *device && path_in_file_system.starts_with(&mount.root))
+        .filter(|mount| {
+            mount.majmin == *device_number && path_in_file_system.starts_with(&mount.root)
+        })
         .min_by_key(|mount| mount.root.len())?;
     replace_prefix(
         &path_in_file_system,

@@ -156,7 +156,7 @@ fn list_entries_older_than(folder: &str, time: Timestamp) -> Vec<String> {
     let mut paths = Vec::new();
     for entry in entries.flatten() {
         if let Ok(metadata) = entry.metadata()
-            && is_older(written_at(&metadata), time)
+            && is_known_to_be_before(written_at(&metadata), time)
         {
             paths.push(entry.path().display().to_string());
         }
@@ -166,7 +166,7 @@ fn list_entries_older_than(folder: &str, time: Timestamp) -> Vec<String> {
 
 /// Returns whether `written` is known to be before `time`. The Unix epoch stands for an unknown time, since some file
 /// systems do not record when a folder was created.
-fn is_older(written: Timestamp, time: Timestamp) -> bool {
+fn is_known_to_be_before(written: Timestamp, time: Timestamp) -> bool {
     written != Timestamp::UNIX_EPOCH && written < time
 }
 

@@ -132,8 +132,8 @@ fn list_folder(default_path: &str, layout: &NodeLayout) -> Result<Vec<String>, I
     Ok(paths)
 }
 
-/// Returns when a file was last changed, or when a folder was created. Returns the Unix epoch if the file system does
-/// not record that time.
+/// Returns when a file was last changed. For a folder, which changes with each new entry, it returns when it was
+/// created. Returns the Unix epoch if the file system does not record that time.
 pub(super) fn written_at(metadata: &Metadata) -> Timestamp {
     let time = if metadata.is_dir() {
         metadata.created()

@@ -70,7 +70,8 @@ fn read_certificates(
     parse_certificates(&pem, written)
 }
 
-/// The names of the settings of a cluster or user that kubeadm's own kubeconfigs do not have.
+/// The names of the settings of a cluster or user that kubeadm's own kubeconfigs do not have. An inline setting such as
+/// `client-key-data` counts as `client-key`.
 fn unusual_settings(entry: &Value) -> BTreeSet<String> {
     let Some(settings) = entry.as_object() else {
         return BTreeSet::new();

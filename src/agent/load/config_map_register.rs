@@ -29,12 +29,11 @@ impl ConfigMapRegister {
             "metadata": {"name": self.name, "namespace": "kube-system"},
             "data": {"number": number.to_string()},
         });
+        // This is a server-side apply. With `force`, it also overwrites fields that someone else has set.
+        let method = Method::Apply(object.to_string());
         let path = format!("{}?fieldManager=joinder&force=true", self.path());
 
-        let response = match CLIENT
-            .request(Method::Apply(object.to_string()), &path)
-            .await
-        {
+        let response = match CLIENT.request(method, &path).await {
             Ok(response) => response,
             Err(error) if error.may_have_been_sent() => return FinishedCall::unknown(error),
             Err(error) => return FinishedCall::failed(error),

@@ -119,6 +119,7 @@ impl MemberConnection {
         }
 
         let client = self.open_client().await?;
+        // Connections are numbered, so that a failed call closes only the one that it has used.
         state.opened_count += 1;
         let connection = NumberedClient {
             client,

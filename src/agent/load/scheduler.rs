@@ -21,8 +21,8 @@ const RESERVED_SLOT_INTERVAL: Duration = Duration::from_millis(250);
 /// The key that calls to the API server are reported with.
 const CONFIG_MAP_KEY: &str = "config-map";
 
-/// Runs one of joinder's test clients forever: starts a numbered call to etcd or the API server at each interval, even if earlier
-/// calls have not ended, and reports each to the host when it ends.
+/// Runs one of joinder's test clients forever. At each interval it starts a numbered call to etcd or the API server,
+/// unless too many earlier calls are still open. Each call is reported to the host when it ends.
 pub(in crate::agent) async fn run_client(load: &LoadSpec, responder: &Responder) {
     let caller = Arc::new(Caller::new(load));
     let mut ticks = interval(load.interval);
@@ -159,7 +159,7 @@ impl Caller {
         }
     }
 
-    /// Makes this test client's call with this number, and returns a record of it, with its times and its result.
+    /// Makes one read or write as a test client, and returns a record of it, with its times and its result.
     async fn call(&self, call_number: u64) -> ClientCall {
         let began = Stamp::now();
         let Operation {

@@ -71,8 +71,8 @@ fn encode_der(tag: u8, content: &[u8]) -> Vec<u8> {
     encoded
 }
 
-/// Encodes a length in DER. Below 128, it is a single byte. Otherwise the first byte says how many bytes follow, and those hold
-/// the length, big-endian and without leading zeros.
+/// Encodes a length in DER. Below 128, it is a single byte. Otherwise the first byte is `0x80` plus the number of bytes
+/// that follow, and those hold the length: 0x1234 gives `[0x82, 0x12, 0x34]`.
 fn encode_der_length(length: usize) -> Vec<u8> {
     if let Ok(short_length) = u8::try_from(length)
         && short_length < DER_LONG_LENGTH

@@ -29,7 +29,7 @@ pub(super) struct ClientHello {
 
 impl ClientHello {
     /// Reads from kubeadm's connection until the first message of its TLS handshake is complete. The bytes are kept, so
-    /// that [`Self::put_back`] can replay them.
+    /// that [`Self::replay_before`] can replay them.
     pub(super) async fn read(kubeadm: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
         let mut parser = Acceptor::default();
         let mut bytes = Vec::new();
@@ -65,7 +65,7 @@ impl ClientHello {
 
     /// Wraps kubeadm's connection so that reading from it yields this message again, followed by the rest of the
     /// stream.
-    pub(super) fn put_back<K>(self, kubeadm: K) -> impl AsyncRead + AsyncWrite + Unpin + Send
+    pub(super) fn replay_before<K>(self, kubeadm: K) -> impl AsyncRead + AsyncWrite + Unpin + Send
     where
         K: AsyncRead + AsyncWrite + Send,
     {

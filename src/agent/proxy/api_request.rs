@@ -15,10 +15,11 @@ const NAME_FIELD: u64 = 1;
 /// The wire type of strings and nested messages.
 const LENGTH_DELIMITED: u64 = 2;
 
-/// Describes an HTTP request to the API server as RBAC does: by its verb, its resource and the name of its object.
+/// Describes an HTTP request to the API server as RBAC does, by verb, resource and name: `GET /api/v1/nodes/cp2` gives
+/// `get`, `nodes` and `cp2`.
 ///
 /// `body` is only needed for `create`, whose URL does not contain the name.
-pub(super) fn name_request(method: &Method, uri: &Uri, body: &[u8]) -> ApiRequest {
+pub(super) fn describe_request(method: &Method, uri: &Uri, body: &[u8]) -> ApiRequest {
     let path = percent_decode(uri.path());
     let segments: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     let Some((resource, name_segments)) = resource_segments(&segments).split_first() else {
@@ -62,9 +63,10 @@ fn rbac_verb(method: &Method, uri: &Uri, is_collection: bool) -> &'static str {
 /// `/api/v1/namespaces/kube-system/pods/etcd` gives `pods/etcd`. The result is empty if the path does not lead to a
 /// resource.
 fn resource_segments<'a>(path: &'a [&'a str]) -> &'a [&'a str] {
-    // The path begins with `/api/VERSION` or with `/apis/GROUP/VERSION`.
-    let (["api", _, after_version @ ..] | ["apis", _, _, after_version @ ..]) = path else {
-        return &[];
+    let after_version = match path {
+        ["api", _version, rest @ ..] => rest,
+        ["apis", _group, _version, rest @ ..] => rest,
+        _ => return &[],
     };
     match after_version {
         // If nothing follows the namespace, the namespace itself is the object.
@@ -147,7 +149,7 @@ mod tests {
     fn name(request_line: &str, body: &[u8]) -> String {
         let (method, uri) = request_line.split_once(' ').expect("two words");
         let method = method.parse().expect("a method");
-        name_request(&method, &uri.parse().expect("a URI"), body).to_string()
+        describe_request(&method, &uri.parse().expect("a URI"), body).to_string()
     }
 
     #[test]

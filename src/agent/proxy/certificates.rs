@@ -53,7 +53,7 @@ impl ProxyTls {
     pub(super) fn issue(ca_dir: &Path, member_address: IpAddr) -> Result<Self, CertificateError> {
         let authority = read_authority(ca_dir)?;
 
-        // Go sends no server name when it connects to an address, so each address needs its own certificate.
+        // kubeadm connects to the member by its address, so the certificate must be valid for that address.
         let member = authority.issue(&CertificateSpec {
             addresses: vec![member_address],
             ..CertificateSpec::new(COMMON_NAME, KeyUsage::ServerAndClient)
@@ -94,8 +94,8 @@ impl SignedSpec {
             ..wanted.clone()
         };
         let differs_only_in_times = wanted_with_cached_times == self.spec;
-        // All certificates have the same lifetime, so the difference between their ends is the age of the cached one.
-        let is_recent = wanted.not_after < self.spec.not_after + MAX_AGE_FOR_REUSE;
+        // A recent certificate expires only a little earlier than a new one would.
+        let is_recent = self.spec.not_after + MAX_AGE_FOR_REUSE > wanted.not_after;
         let has_same_ca = self.ca_cert == authority.cert();
 
         differs_only_in_times && is_recent && has_same_ca

@@ -40,7 +40,7 @@ where
         .enable_push(false)
         .handshake::<_, Bytes>(server_stream)
         .await?;
-    // This task transfers the bytes to and from the server, and ends with that connection.
+    // This task transfers the bytes to and from the server. It is in a set so that it is aborted on return.
     let mut server_connection_task = JoinSet::new();
     server_connection_task.spawn(server_connection);
 
@@ -61,6 +61,7 @@ where
     match closed_by {
         ClosedBy::Server => calls.finish_without_server().await,
         ClosedBy::Kubeadm => {
+            // This tells the open calls that kubeadm has gone.
             drop(kubeadm_connection);
             calls.finish_without_kubeadm().await;
         }

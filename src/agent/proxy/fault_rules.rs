@@ -71,7 +71,8 @@ pub enum CallAction {
 }
 
 impl CallAction {
-    /// The stage of a call at which a fault with this action counts it, and decides whether to change it.
+    /// A fault disturbs only certain calls, such as the second `MemberAdd`, and so has to count calls. This returns
+    /// when a fault with this action counts a call: when the request arrives, or when the server has answered.
     fn counting_stage(self) -> CallStage {
         match self {
             Self::DropAnswer => CallStage::Answer,
@@ -180,15 +181,15 @@ impl FaultRules {
     }
 
     /// Returns whether some fault begins to count calls once the server has executed `call`. If so,
-    /// [`Self::start_counting_after`] must be called before kubeadm gets the answer.
-    pub(super) fn would_start_counting(&self, call: &CallName) -> bool {
+    /// [`Self::activate_faults_waiting_for`] must be called before kubeadm gets the answer.
+    pub(super) fn any_waits_for(&self, call: &CallName) -> bool {
         lock(&self.faults)
             .iter()
             .any(|active| active.waits_for(call))
     }
 
     /// Records that the server has executed `call`. The faults that were waiting for such a call begin to count.
-    pub(super) fn start_counting_after(&self, call: &CallName) {
+    pub(super) fn activate_faults_waiting_for(&self, call: &CallName) {
         for active in lock(&self.faults).iter_mut() {
             if active.waits_for(call) {
                 active.has_begun_counting = true;
@@ -279,10 +280,10 @@ mod tests {
                 .len()
         };
 
-        rules.start_counting_after(&"list pods".into());
+        rules.activate_faults_waiting_for(&"list pods".into());
         assert_eq!([count(), count()], [0, 0]);
 
-        rules.start_counting_after(&"get nodes/cp2".into());
+        rules.activate_faults_waiting_for(&"get nodes/cp2".into());
         assert_eq!([count(), count()], [1, 0]);
     }
 

@@ -103,7 +103,7 @@ pub(super) async fn forward_streaming(
     respond: &mut SendResponse<Bytes>,
     sender: SendRequest<Bytes>,
 ) -> Outcome {
-    let (pending_response, send_request_body) = match start_request(request, sender).await {
+    let (pending_response, body_upload) = match send_request_headers(request, sender).await {
         Ok(started) => started,
         Err(error) => return pass_on_server_error(&error, respond),
     };
@@ -114,7 +114,7 @@ pub(super) async fn forward_streaming(
             Err(error) => pass_on_server_error(&error, respond),
         }
     };
-    run_with_side_task(forward_response, send_request_body).await
+    run_with_side_task(forward_response, body_upload).await
 }
 
 /// Runs two futures together until `main` ends. `side_task` may end earlier, and is dropped if it has not.
@@ -148,9 +148,9 @@ fn reset_reason(error: &Error) -> Option<Reason> {
     }
 }
 
-/// Sends the headers of kubeadm's request to the server. Returns two futures: the server's response, and one that copies the request's body to
-/// the server.
-async fn start_request(
+/// Sends the headers of kubeadm's request to the server. Returns two futures: the server's response, and the upload of
+/// the request's body.
+async fn send_request_headers(
     request: Request<RequestBody>,
     sender: SendRequest<Bytes>,
 ) -> Result<(ResponseFuture, impl Future<Output = ()>), Error> {
@@ -160,12 +160,12 @@ async fn start_request(
     let mut sender = sender.ready().await?;
     let (pending_response, to_server) =
         sender.send_request(Request::from_parts(head, ()), is_headers_only)?;
-    let send_request_body = async move {
+    let body_upload = async move {
         if !is_headers_only {
             body.send(to_server).await;
         }
     };
-    Ok((pending_response, send_request_body))
+    Ok((pending_response, body_upload))
 }
 
 /// Forwards the server's response to kubeadm as it arrives, and returns how the call has ended. The status is taken
@@ -276,8 +276,8 @@ impl BufferedResponse {
         request: Request<RequestBody>,
         sender: SendRequest<Bytes>,
     ) -> Result<Self, Error> {
-        let (pending_response, send_request_body) = start_request(request, sender).await?;
-        send_request_body.await;
+        let (pending_response, body_upload) = send_request_headers(request, sender).await?;
+        body_upload.await;
 
         let (head, body_stream) = pending_response.await?.into_parts();
         let body = read_body(body_stream).await?;

@@ -61,14 +61,14 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
 /// Runs the proxy between a fake kubeadm and a fake etcd, which each send their frames and then close their connection. Returns
 /// whether the proxy ends within [`PROXY_TIMEOUT`].
 async fn proxy_ends(kubeadm_frames: &[u8], etcd_frames: &[u8], faults: &FaultRules) -> bool {
-    let (kubeadm, to_kubeadm) = duplex(BUFFER_BYTES);
-    let (etcd, to_etcd) = duplex(BUFFER_BYTES);
+    let (kubeadm, proxy_to_kubeadm) = duplex(BUFFER_BYTES);
+    let (etcd, proxy_to_etcd) = duplex(BUFFER_BYTES);
     let state = ProxyState {
         traffic: Arc::default(),
         faults: faults.clone(),
-        publish: Arc::new(drop),
+        publish: Arc::new(|_ignored_report| {}),
     };
-    let proxy = forward_calls(to_kubeadm, to_etcd, ETCD_ENDPOINT, &state);
+    let proxy = forward_calls(proxy_to_kubeadm, proxy_to_etcd, ETCD_ENDPOINT, &state);
 
     // An HTTP/2 client begins with a fixed preface.
     let kubeadm_bytes = [CLIENT_PREFACE, kubeadm_frames].concat();

@@ -50,6 +50,7 @@ impl KubeadmCgroup {
     /// own folder from `PATH`, and then executes the real kubeadm.
     fn script(&self) -> String {
         let dir = self.dir.display();
+        // In bash, `${PATH//$folder}` is `PATH` without each occurrence of `$folder`.
         format!(
             "#!/bin/bash\n\
              echo $$ >{dir}/cgroup.procs\n\

@@ -151,8 +151,9 @@ impl Proxy {
                 self.forward_to_api_server(api_servers, kubeadm, connect_result, address)
                     .await
             }
+            // This is the proxy for etcd.
             None => match connect_result {
-                Ok(etcd) => self.forward_over_tls(kubeadm, etcd, address).await,
+                Ok(etcd) => self.forward_to_etcd(kubeadm, etcd, address).await,
                 Err(error) => Err(error),
             },
         };
@@ -178,6 +179,7 @@ impl Proxy {
         K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
+        // The first message of the TLS handshake shows what kubeadm expects. It is replayed for whoever answers it.
         let hello = ClientHello::read(&mut kubeadm)
             .await
             .map_err(ConnectionError::KubeadmHandshake)?;
@@ -192,18 +194,18 @@ impl Proxy {
         let tls = match self.load_api_tls(api_servers) {
             Ok(tls) => tls,
             Err(error) => {
-                copy_unchanged(hello.put_back(kubeadm), api_server).await;
+                copy_unchanged(hello.replay_before(kubeadm), api_server).await;
                 return Err(ConnectionError::NotRecorded(error));
             }
         };
         if !hello.offers_http2 {
-            copy_unchanged(hello.put_back(kubeadm), api_server).await;
+            copy_unchanged(hello.replay_before(kubeadm), api_server).await;
             return Ok(());
         }
 
         let name = hello.expected_name(address);
         let handshakes =
-            api_connection::make_handshakes(&tls, name, hello.put_back(kubeadm), api_server);
+            api_connection::make_handshakes(&tls, name, hello.replay_before(kubeadm), api_server);
         let (kubeadm_tls, server_tls) = with_handshake_timeout(handshakes).await?;
         forward_calls(kubeadm_tls, server_tls, &address.to_string(), &self.state).await?;
         Ok(())
@@ -225,7 +227,7 @@ impl Proxy {
 
     /// Sets up TLS on the open connections to kubeadm and to the etcd `member`, with new certificates from etcd's CA. Then it
     /// forwards calls until a connection ends.
-    pub(super) async fn forward_over_tls<K, E>(
+    pub(super) async fn forward_to_etcd<K, E>(
         &self,
         kubeadm: K,
         etcd: E,

@@ -12,7 +12,7 @@ use http::{Request, Response, StatusCode, header};
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::api_request::name_request;
+use super::api_request::describe_request;
 use super::body::{END_OF_STREAM, MORE_FOLLOWS, RequestBody, read_body, send_last_chunk};
 use super::fault_rules::{ActiveFault, CallAction, CallStage, FaultRules};
 use super::forward::{BufferedResponse, Outcome, forward_streaming, pass_on_server_error};
@@ -26,9 +26,6 @@ use crate::sys::wait::timeout;
 
 /// How long the end of kubeadm's connection may take to be noticed here; a call that was held waits this much longer.
 const DISCONNECT_DETECTION_TIME: Duration = Duration::from_millis(100);
-
-/// For [`ProxiedCall::refuse`]: the fault names no status code.
-const DEFAULT_STATUS: Option<u16> = None;
 
 /// Receives calls and what faults did to them.
 pub(super) type Publisher = Arc<dyn Fn(CallResult) + Send + Sync>;
@@ -73,7 +70,7 @@ pub(super) async fn handle_call(
 ) -> CallEnd {
     let began = Stamp::now();
     let server = context.proxy.traffic.server();
-    let Ok((name, request)) = name_call(server, request).await else {
+    let Ok((name, request)) = identify_call(server, request).await else {
         // kubeadm has given up before it had sent the whole request.
         return CallEnd::Finished;
     };
@@ -104,9 +101,10 @@ pub(super) async fn handle_call(
     }
 }
 
-/// Determines the name of a call, and returns it together with the request. A request to the API server is read to its
-/// end first, because the name of its object may be in the body.
-async fn name_call(
+/// Determines the name of a call, such as `MemberAdd` or `create configmaps/kubeadm-config`, and returns it together
+/// with the request. A request to the API server is read to its end first, because the name of its object may be in the
+/// body.
+async fn identify_call(
     server: Server,
     request: Request<RecvStream>,
 ) -> Result<(CallName, Request<RequestBody>), h2::Error> {
@@ -117,7 +115,7 @@ async fn name_call(
 
     let (head, stream) = request.into_parts();
     let body = read_body(stream).await?.chunks.concat();
-    let name = CallName::Api(name_request(&head.method, &head.uri, &body));
+    let name = CallName::Api(describe_request(&head.method, &head.uri, &body));
     let request = Request::from_parts(head, RequestBody::Complete(body.into()));
     Ok((name, request))
 }
@@ -138,8 +136,9 @@ impl ProxiedCall {
         let faults = self.context.proxy.faults.clone();
         let request_faults = faults.count_and_find_faults(&self.name, endpoint, CallStage::Request);
 
-        let must_see_answer = faults.may_change_answer(&self.name, endpoint)
-            || faults.would_start_counting(&self.name);
+        // A fault may change this answer, or may only become active once the server has executed this call.
+        let must_see_answer =
+            faults.may_change_answer(&self.name, endpoint) || faults.any_waits_for(&self.name);
         if request_faults.is_empty() && !must_see_answer {
             let sender = self.context.sender.clone();
             forward_streaming(self.name.server(), request, &mut self.respond, sender).await
@@ -160,7 +159,10 @@ impl ProxiedCall {
     ) -> Outcome {
         for fault in request_faults {
             match fault.action() {
-                CallAction::Refuse => return self.refuse(request, fault, DEFAULT_STATUS).await,
+                CallAction::Refuse => {
+                    let no_status = None;
+                    return self.refuse(request, fault, no_status).await;
+                }
                 CallAction::RefuseWith { status } => {
                     return self.refuse(request, fault, Some(status)).await;
                 }
@@ -172,7 +174,7 @@ impl ProxiedCall {
         for fault in faults_that_hold(request_faults, CallStage::Request) {
             self.hold_request(fault).await;
             if self.has_kubeadm_given_up().await {
-                let message = format!("{}: kubeadm had given up", self.not_seen_message());
+                let message = format!("{}: kubeadm had given up", self.describe_not_forwarded());
                 return Outcome::not_forwarded(&message);
             }
         }
@@ -183,7 +185,7 @@ impl ProxiedCall {
         }
     }
 
-    fn not_seen_message(&self) -> String {
+    fn describe_not_forwarded(&self) -> String {
         format!("{} did not see it", self.name.server())
     }
 
@@ -219,8 +221,8 @@ impl ProxiedCall {
         }
     }
 
-    /// Counts the server's answer for the faults that wait for their nth answer, and returns those that apply to this one. An answer
-    /// counts only if the server has executed the call.
+    /// Returns the faults that must disturb this answer of the server. A fault may be meant for the nth answer only, so
+    /// each answer is counted, provided that the server has executed the call.
     fn count_answer_and_find_faults(&self, outcome: &Outcome) -> Vec<ActiveFault> {
         if !outcome.was_executed {
             return Vec::new();
@@ -229,7 +231,8 @@ impl ProxiedCall {
         let faults = &self.context.proxy.faults;
         let endpoint = &self.context.endpoint;
         let applying = faults.count_and_find_faults(&self.name, endpoint, CallStage::Answer);
-        faults.start_counting_after(&self.name);
+        // Some faults only apply to the calls that come after a certain call.
+        faults.activate_faults_waiting_for(&self.name);
         applying
     }
 
@@ -258,7 +261,7 @@ impl ProxiedCall {
             Server::Etcd => send_etcd_error(&mut self.respond, status, &message),
             Server::ApiServer => send_api_error(&mut self.respond, status, &message).await,
         };
-        Outcome::not_forwarded(&self.not_seen_message())
+        Outcome::not_forwarded(&self.describe_not_forwarded())
     }
 
     /// Breaks this call's connection, and lets the kernel refuse all others until the fault ends.
@@ -284,7 +287,7 @@ impl ProxiedCall {
         self.record_fault_effect("its connection broken", fault);
         Outcome {
             is_connection_broken: true,
-            ..Outcome::not_forwarded(&self.not_seen_message())
+            ..Outcome::not_forwarded(&self.describe_not_forwarded())
         }
     }
 
@@ -347,6 +350,7 @@ impl ProxiedCall {
     /// Describes what the server did with the call and what a fault did to the answer. `effect` completes "the answer was …".
     fn describe_answer(&self, outcome: &Outcome, effect: &str) -> String {
         let server = self.name.server();
+        // A successful answer of etcd has no message to quote.
         let result = if server == Server::Etcd && outcome.was_executed {
             "etcd had carried it out".to_owned()
         } else {

@@ -22,6 +22,9 @@ const MAX_CGROUP_DEPTH: u8 = 12;
 const ETCD_CLIENT_PORT: u16 = 2379;
 /// Connections with this mark are not redirected.
 pub(in crate::agent) const BYPASS_MARK: u32 = 1;
+/// Chains with a lower priority come first, so a connection is refused before it can be redirected.
+const REFUSAL_CHAIN_TYPE: &str = "filter hook output priority -150";
+const REDIRECT_CHAIN_TYPE: &str = "nat hook output priority -100";
 /// `nft` waits for the kernel's lock.
 const NFT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -43,7 +46,7 @@ pub(super) async fn install(traffic: &Traffic, port: u16) -> Result<(), NftError
     remove(traffic).await?;
 
     let action = format!("counter redirect to :{port}");
-    let chain = format_chain("proxy", "nat hook output priority -100", traffic, &action);
+    let chain = format_chain("proxy", REDIRECT_CHAIN_TYPE, traffic, &action);
     apply_rules(&format!("table {} {{\n{chain}}}", redirect_table(traffic))).await
 }
 
@@ -61,12 +64,7 @@ pub(super) async fn refuse_connections(
     fault: &CallFault,
 ) -> Result<(), NftError> {
     let action = format_reject_action(traffic, &fault.endpoints);
-    let chain = format_chain(
-        &refusal_chain(fault),
-        "filter hook output priority -150",
-        traffic,
-        &action,
-    );
+    let chain = format_chain(&refusal_chain(fault), REFUSAL_CHAIN_TYPE, traffic, &action);
     let table = refusal_table(traffic.server());
     apply_rules(&format!("table {table} {{\n{chain}}}")).await
 }

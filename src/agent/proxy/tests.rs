@@ -571,7 +571,7 @@ async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
     };
     tasks.spawn(async move {
         let _ = proxy
-            .forward_over_tls(to_kubeadm, to_etcd, member.into())
+            .forward_to_etcd(to_kubeadm, to_etcd, member.into())
             .await;
     });
 
