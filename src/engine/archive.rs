@@ -63,13 +63,15 @@ impl TarBuilder {
         let (file, size) =
             open_with_size(source).map_err(|error| error_with_path(&error, source))?;
 
-        // Only the header goes into the builder. It states the real size.
         let relative_path = path.trim_start_matches('/');
         self.add_parent_dirs(relative_path)?;
+
+        // Only the header is written now.
         let mut header = fixed_header(EntryType::Regular, mode, size);
         self.builder
             .append_data(&mut header, relative_path, io::empty())?;
 
+        // The archive is a list of segments, each in memory or on disk. The open file follows its header in that list.
         self.finish_segment();
         self.finished_segments.push(Segment::File { file, size });
         self.pad_to_full_block(size);
@@ -94,12 +96,11 @@ impl TarBuilder {
         let dir = path.trim_matches('/');
         let is_top_level = !dir.contains('/');
         if is_top_level {
-            // `add_parent_dirs` would skip a top-level folder.
             return append_dir(&mut self.builder, dir);
         }
 
-        // With a trailing slash, the folder itself counts as one of the parents.
-        self.add_parent_dirs(&format!("{dir}/"))
+        self.add_parent_dirs(dir)?;
+        self.add_dir_if_missing(dir)
     }
 
     pub fn add_symlink(&mut self, path: &str, target: &str) -> io::Result<()> {
@@ -123,9 +124,17 @@ impl TarBuilder {
         for (end, _) in path.match_indices('/') {
             let dir = &path[..end];
             let is_in_every_image = !dir.contains('/') && dir != "kind";
-            if !is_in_every_image && self.added_dirs.insert(dir.to_owned()) {
-                append_dir(&mut self.builder, dir)?;
+            if !is_in_every_image {
+                self.add_dir_if_missing(dir)?;
             }
+        }
+        Ok(())
+    }
+
+    fn add_dir_if_missing(&mut self, dir: &str) -> io::Result<()> {
+        let is_missing = self.added_dirs.insert(dir.to_owned());
+        if is_missing {
+            append_dir(&mut self.builder, dir)?;
         }
         Ok(())
     }

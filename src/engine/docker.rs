@@ -429,6 +429,7 @@ impl ContainerEngine for DockerEngine {
     }
 
     async fn remove_image(&self, name: &str) -> Result<()> {
+        // An image that a container uses is not removed. Its untagged parent images are removed with it.
         let options = query::RemoveImageOptions {
             force: false,
             noprune: false,

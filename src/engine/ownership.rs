@@ -47,8 +47,9 @@ struct Machine {
 }
 
 impl Machine {
-    /// Decides whether the joinder process that has created a Docker object, its owner, still runs. `owner` is the
-    /// label that identifies the process, and `labels` are all labels of the object.
+    /// Decides whether the joinder process that has created a Docker object, its owner, still runs. `owner` identifies
+    /// that process, `labels` are those of the object, and `has_active_container` says whether any container of the
+    /// owner still runs.
     ///
     /// This machine's process table is asked first. But several machines may share one Docker engine, so its answer is
     /// corrected by what the labels say about the owner's machine.
@@ -58,14 +59,14 @@ impl Machine {
         };
 
         match owner_process.liveness() {
-            // The owner ran under another boot id. If that was on this machine, the restart has ended it.
+            // The owner ran on another machine, or on this one before a restart. A restart has ended it.
             Liveness::Unknown(Uncertainty::OtherKernel)
                 if self.was_restarted_since_creating(labels, has_active_container) =>
             {
                 Liveness::Ended
             }
-            // Virtual machines that are resumed from one snapshot share their boot id. So the owner may still be
-            // running on the machine that created the object.
+            // The owner seemed to be from this machine, but was from a clone of it with the same boot id, such as a
+            // virtual machine from the same snapshot. It may still run there.
             Liveness::Ended if self.origin_of(labels) == Origin::OtherMachine => {
                 Liveness::Unknown(Uncertainty::OtherKernel)
             }

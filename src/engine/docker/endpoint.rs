@@ -126,6 +126,7 @@ impl Endpoint {
 
         match &self.source {
             EndpointSource::Context(context) => {
+                // The general hint for an unreachable engine does not mention contexts, so this error gets its own.
                 let command = context.command_to_select_default();
                 let hint = format!("start that engine, or use the default one: {command}");
                 self.error(EngineErrorKind::Other, error.to_string())

@@ -51,12 +51,13 @@ impl DockerEngine {
 
         let login_problem = match stored_login {
             Ok(Some(credentials)) => {
-                match self.pull_once(name, Some(credentials), on_progress).await {
-                    Err(error) if is_login_refusal(&error) => {
-                        format!("with your login: {}", mask(&error.message))
-                    }
-                    success_or_other_error => return success_or_other_error,
+                let Err(error) = self.pull_once(name, Some(credentials), on_progress).await else {
+                    return Ok(());
+                };
+                if !is_login_refusal(&error) {
+                    return Err(error);
                 }
+                format!("with your login: {}", mask(&error.message))
             }
             Ok(None) => "you are not logged in".to_owned(),
             Err(error) => error.to_string(),
@@ -79,6 +80,7 @@ impl DockerEngine {
             Err(error) if is_login_refusal(&error) => {
                 let command = registry.login_command();
                 let message = format!("{} ({login_problem}; to log in: {command})", error.message);
+                // A registry may refuse a missing image in the same way as a private one.
                 Err(EngineError::new(EngineErrorKind::NotFound, message))
             }
             success_or_other_error => success_or_other_error,
@@ -112,8 +114,8 @@ impl DockerEngine {
                 return Ok(());
             };
 
-            state.update_status(&message);
-            if let Some(progress) = state.update_bytes(message) {
+            state.record_activity(&message);
+            if let Some(progress) = state.sum_up_progress(message) {
                 on_progress(progress);
             }
         }
@@ -187,9 +189,9 @@ impl PullState {
             .filter_map(|report| report.status.as_deref())
     }
 
-    /// Stores the status that a message reports for its layer. If the report differs from that layer's previous one,
-    /// it counts as progress, and `last_change` is set to now.
-    fn update_status(&mut self, message: &CreateImageInfo) {
+    /// Records what a message of Docker reports about one layer of the image. If that is new, the pull has not stalled,
+    /// and `last_change` is set to now.
+    fn record_activity(&mut self, message: &CreateImageInfo) {
         let detail = message.progress_detail.as_ref();
         let report = LayerReport {
             status: message.status.clone(),
@@ -204,7 +206,7 @@ impl PullState {
 
     /// Takes a progress message of Docker about one layer of the image, and stores its byte counts. Returns the sums over all layers
     /// that have reported the same status, such as `Downloading`. `None` if the message lacks its status, layer or byte counts.
-    fn update_bytes(&mut self, message: CreateImageInfo) -> Option<PullProgress> {
+    fn sum_up_progress(&mut self, message: CreateImageInfo) -> Option<PullProgress> {
         let layer_bytes = LayerBytes::from_message(&message)?;
         let status = message.status?;
         let layer_id = message.id?;

@@ -26,7 +26,8 @@ pub(super) fn product_and_version(version: &SystemVersion) -> String {
 /// Describes the engine's machine from the answer to `docker info`. `pid` is the process that listens on the engine's socket.
 pub(super) fn host_from_info(info: SystemInfo, pid: Option<i32>) -> EngineHost {
     let data_dir = info.docker_root_dir.unwrap_or_default();
-    // containerd's image store and the storage drivers btrfs and zfs report no file system. The last resort is the driver's name.
+    // Not every storage driver reports its file system. Then `data_dir` is examined, and as a last resort the driver's
+    // name, such as `zfs`, is used.
     let filesystem = reported_filesystem(&info.driver_status.unwrap_or_default())
         .or_else(|| local_filesystem(&data_dir))
         .or(info.driver);
@@ -75,6 +76,7 @@ impl From<models::ContainerSummary> for Container {
             labels: sorted_labels(summary.labels),
             image: summary.image.unwrap_or_default(),
             state: text_or_empty(summary.state.as_ref()),
+            // Docker's list of containers has no field for the exit code.
             exit_code: None,
             address: networks.and_then(first_address),
             ports: published_ports(&summary.ports.unwrap_or_default()),
@@ -195,6 +197,7 @@ impl From<models::ImageSummary> for Image {
             tags,
             labels: summary.labels.into_iter().collect(),
             created: summary.created,
+            // Docker's list of images does not include the architecture.
             arch: String::new(),
         }
     }
