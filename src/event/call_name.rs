@@ -81,8 +81,8 @@ impl ApiRequest {
             && self.selects_name(request.name.as_deref())
     }
 
-    /// Without a name of its own, this selects all objects. A name such as `etcd-*` selects those that begin with
-    /// `etcd-`.
+    /// Whether `self.name`, a pattern, matches the object `name` of a request. The pattern `etcd-*` matches the names
+    /// that begin with `etcd-`. Without a pattern, every request matches.
     fn selects_name(&self, name: Option<&str>) -> bool {
         let Some(pattern) = &self.name else {
             return true;

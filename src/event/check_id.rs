@@ -54,7 +54,8 @@ impl CheckId {
         }
     }
 
-    /// Reads a stored name. Any text is accepted, and displaying the result gives exactly that text again.
+    /// Reads the name of a check as a record stores it, such as `members`, `I2 same-list` or `fault ID`. Any text is
+    /// accepted, and displaying the result gives exactly that text again.
     pub fn parse(name: &str) -> Self {
         if name == FAULTS_NAME {
             return Self::Faults;

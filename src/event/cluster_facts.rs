@@ -72,7 +72,8 @@ fn matches_part(part: &str, word: &str) -> bool {
     }
 }
 
-/// The facts that a source reports, with placeholders in capitals.
+/// The forms of the facts that `source` can report about a cluster, with placeholders in capitals. A source is etcd,
+/// the API server or a node.
 pub(crate) fn forms_of(source: &str) -> &'static [&'static str] {
     match source {
         ETCD => &[
@@ -88,6 +89,7 @@ pub(crate) fn forms_of(source: &str) -> &'static [&'static str] {
             "NODE has the taint KEY",
             "NODE has the annotation KEY",
         ],
+        // Any other source is the name of a node.
         _ => &[
             RUNS,
             "has FILE",

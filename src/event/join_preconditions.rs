@@ -135,12 +135,14 @@ impl ExistingMembership {
     }
 }
 
-/// Describes a member whose data was deleted, and how it stood before that. Facts that are unknown are left out.
+/// Describes an etcd member whose data was deleted, as in
+/// `a voter left by the joining node whose data is lost, known to the leader`. Facts that are unknown are left out.
 fn describe_wiped_member(
     is_learner: bool,
     followed_leader: Option<bool>,
     in_sync: Option<bool>,
 ) -> String {
+    // A member gets its name when it starts, so "named" tells this learner from one that never started.
     let role = if is_learner { "named learner" } else { "voter" };
     let mut parts = vec![format!(
         "a {role} left by the joining node whose data is lost"

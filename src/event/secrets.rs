@@ -50,8 +50,8 @@ impl CasePlan {
     }
 }
 
-/// Replaces the masks in each string under the key `kubeadm`, at any depth. A workflow's cluster, its nodes and a
-/// `join` can each have kubeadm's configuration there.
+/// Replaces `[redacted]` with `redacted` in the kubeadm configurations of a workflow, because YAML would read the
+/// brackets as a list. Those configurations are the strings under the key `kubeadm`, at any depth.
 fn replace_masks_in_documents(value: &mut Value) {
     if let Some(Value::String(documents)) = value.get_mut("kubeadm") {
         *documents = documents.replace(MASK, "redacted");

@@ -63,7 +63,7 @@ pub fn plan_write(node: &str, writer: u64, number: u64) -> PlannedWrite {
     if number.is_multiple_of(REGISTER_WRITE_INTERVAL) {
         PlannedWrite {
             key: register_key(number / REGISTER_WRITE_INTERVAL),
-            value: number * MAX_WRITERS + writer % MAX_WRITERS,
+            value: register_value(WriteOrigin { writer, number }),
         }
     } else {
         PlannedWrite {
@@ -84,6 +84,11 @@ pub fn unique_key_prefix(node: &str) -> String {
 
 pub fn is_register(key: &str) -> bool {
     key.starts_with(REGISTER_PREFIX)
+}
+
+/// Encodes a write as one number: write 15 of writer 2 gives 15002.
+fn register_value(origin: WriteOrigin) -> u64 {
+    origin.number * MAX_WRITERS + origin.writer % MAX_WRITERS
 }
 
 /// Decodes a value that [`plan_write`] has made for a register.

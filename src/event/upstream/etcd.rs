@@ -142,14 +142,17 @@ impl CallFailure {
     /// Whether the same call to the same member is worth repeating.
     pub fn is_temporary(self) -> bool {
         match self {
+            // Nothing listens there, or the certificates are wrong.
             Self::NotSent => false,
             Self::NoAnswer => true,
             Self::Refused { code, reason } => match reason {
                 Some(Refusal::UnsupportedByLearner) => false,
                 // The other known reasons are states that pass, such as a learner that has not caught up.
                 Some(_) => true,
-                // These codes mean that the request itself is wrong.
-                None => !NO_EFFECT_CODES.contains(&code),
+                None => {
+                    let is_request_wrong = NO_EFFECT_CODES.contains(&code);
+                    !is_request_wrong
+                }
             },
         }
     }

@@ -23,7 +23,7 @@ const OWN_PACKAGES: &str = "k8s.io/kubernetes/cmd/kubeadm/app/";
 pub(crate) fn find_error(output: &[(Pipe, String)]) -> Option<String> {
     let all_lines: Vec<&str> = output.iter().map(|(_pipe, line)| line.as_str()).collect();
 
-    // If kubeadm has printed an error, a crash in its output is another program's, which that error quotes.
+    // A panic only counts if there is no ordinary error, because an error may quote the panic of another program.
     let has_error = all_lines.iter().any(|line| begins_error(line));
     if !has_error && let Some(panic) = find_panic(&all_lines) {
         return Some(panic);
@@ -68,7 +68,7 @@ fn first_kubeadm_function<'a>(mut stack_trace: impl Iterator<Item = &'a str>) ->
 /// The stream, stdout or stderr, that has the last line that belongs to an error.
 fn find_pipe_with_error(output: &[(Pipe, String)]) -> Option<Pipe> {
     for (pipe, line) in output.iter().rev() {
-        if begins_error(line) || is_source_location(line) || is_hint(line) {
+        if begins_error(line) || is_source_location(line) || is_in_place_of_stack_trace(line) {
             return Some(*pipe);
         }
     }
@@ -109,10 +109,12 @@ pub(crate) fn strip_phase(error: &str) -> &str {
     }
 }
 
-/// The index of the line at which an error begins that kubeadm has printed as one message. `None` if there is no such line, or if
-/// the error is printed cause by cause, as versions before 1.34 do with `--v=5`.
+/// Finds the line at which kubeadm's error begins, if it is printed as one message, such as
+/// `error execution phase etcd-join: REASON`.
+///
+/// Returns `None` if there is no error, or if it is printed cause by cause, as kubeadm before 1.34 does with `--v=5`.
 fn start_of_single_message(lines: &[&str]) -> Option<usize> {
-    // Only that format has `error execution phase NAME` on a line of its own, without the reason.
+    // An error that is printed cause by cause has the line `error execution phase NAME`, without a reason.
     let is_printed_by_cause = lines.iter().any(|line| names_only_phase(line));
     if is_printed_by_cause {
         return None;
@@ -136,8 +138,8 @@ fn start_of_error_without_phase(lines: &[&str]) -> Option<usize> {
 
 /// The error message that begins at the first of these lines and ends before the stack trace, without the prefix `error: `.
 fn read_single_message(lines: &[&str]) -> String {
-    let second_line = 1;
-    let end = find_stack_or_hint(lines, second_line).unwrap_or(lines.len());
+    // The first line always belongs to the message, so the search starts after it.
+    let end = find_stack_trace_line(lines, 1).unwrap_or(lines.len());
     let message = lines[..end].join("\n");
 
     message
@@ -166,13 +168,13 @@ fn join_causes(lines: &[&str]) -> Option<String> {
 /// The error messages in kubeadm's output that are each followed by a Go stack trace, in the order in which they were printed. The
 /// log before the first of them, and whatever follows the last stack trace, are left out.
 fn messages_before_stack_traces(lines: &[&str]) -> Vec<String> {
-    let Some(first_stack_line) = find_stack_or_hint(lines, 0) else {
+    let Some(first_stack_line) = find_stack_trace_line(lines, 0) else {
         return Vec::new();
     };
 
     let mut messages = Vec::new();
     let mut message_start = end_of_log(&lines[..first_stack_line]);
-    while let Some(stack_line) = find_stack_or_hint(lines, message_start) {
+    while let Some(stack_line) = find_stack_trace_line(lines, message_start) {
         // Between two lines of the same stack trace, this slice is empty and adds nothing.
         messages.extend(split_into_messages(&lines[message_start..stack_line]));
         message_start = stack_line + 1;
@@ -181,21 +183,25 @@ fn messages_before_stack_traces(lines: &[&str]) -> Vec<String> {
 }
 
 /// The index of the first line from `start` on that belongs to a stack trace, or is the hint in place of a trace.
-fn find_stack_or_hint(lines: &[&str], start: usize) -> Option<usize> {
-    (start..lines.len()).find(|index| is_stack_or_hint(lines, *index))
+fn find_stack_trace_line(lines: &[&str], start: usize) -> Option<usize> {
+    (start..lines.len()).find(|index| is_stack_trace_line(lines, *index))
 }
 
-/// Go errors are nested: an outer message, the wrapper, adds context to an inner one. kubeadm prints them from the inside out, each
-/// with a stack trace. This returns the non-empty messages in the lines between two such traces.
+/// Splits the lines between two stack traces of a Go error into its non-empty messages.
 ///
-/// Usually the lines are one message. But an error from another Go library has no stack trace, so its wrapper follows directly. The
-/// last line is taken as such a wrapper if there are exactly two lines, or if it is just `error execution phase NAME`.
+/// Usually they are one message. But an error from another library has no stack trace, so the message that wraps it
+/// follows directly. These lines are two messages:
+///
+/// ```text
+/// context deadline exceeded
+/// error execution phase etcd-join
+/// ```
 fn split_into_messages(lines: &[&str]) -> Vec<String> {
     let Some((last_line, earlier_lines)) = lines.split_last() else {
         return Vec::new();
     };
 
-    let last_line_is_wrapper = earlier_lines.len() == 1 || names_only_phase(last_line);
+    let last_line_is_wrapper = lines.len() == 2 || names_only_phase(last_line);
     let messages = if last_line_is_wrapper {
         vec![earlier_lines.join("\n"), (*last_line).to_owned()]
     } else {
@@ -249,17 +255,17 @@ fn names_only_phase(line: &str) -> bool {
     line.starts_with(PHASE_PREFIX) && !line.contains(':')
 }
 
-/// Whether the line at `index` belongs to a Go stack trace, or is the hint that kubeadm prints in place of one. In a stack trace,
-/// lines with a function's name alternate with lines that give its place in the source.
-fn is_stack_or_hint(lines: &[&str], index: usize) -> bool {
+/// Whether the line at `index` belongs to a Go stack trace, in which a line with a function's name is followed by a
+/// line with its place in the source. A line such as `no stack trace`, which kubeadm prints instead, counts too.
+fn is_stack_trace_line(lines: &[&str], index: usize) -> bool {
     let line = lines[index];
     let is_before_location = lines
         .get(index + 1)
         .is_some_and(|next| is_source_location(next));
-    let is_function =
-        !line.contains(' ') && (is_before_location || line.starts_with("k8s.io/kubernetes/"));
+    let is_one_word = !line.contains(' ');
+    let is_function = is_one_word && (is_before_location || line.starts_with("k8s.io/kubernetes/"));
 
-    is_function || is_source_location(line) || is_hint(line)
+    is_function || is_source_location(line) || is_in_place_of_stack_trace(line)
 }
 
 /// Whether the line gives a place in Go or assembly source, as in a stack trace: a tab, then `cmd/kubeadm/app/kubeadm.go:47`.
@@ -275,7 +281,7 @@ fn is_source_location(line: &str) -> bool {
     matches!(extension, Some("go" | "s")) && line_number.parse::<u32>().is_ok()
 }
 
-fn is_hint(line: &str) -> bool {
+fn is_in_place_of_stack_trace(line: &str) -> bool {
     HINTS.iter().any(|hint| line.starts_with(hint))
 }
 
