@@ -139,10 +139,9 @@ impl Cluster {
         all_objects: &[NodeObject],
     ) -> Option<&Arc<Node>> {
         for node in &self.nodes {
-            if let Some(object_of_node) =
-                NodeObject::find_for_container(all_objects, &node.name, node.address)
-                && object_of_node.name == object.name
-            {
+            let object_of_node =
+                NodeObject::find_for_container(all_objects, &node.name, node.address);
+            if object_of_node.is_some_and(|found| found.name == object.name) {
                 return Some(node);
             }
         }

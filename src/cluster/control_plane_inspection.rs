@@ -43,19 +43,16 @@ impl NewControlPlane<'_> {
             inspection = self.collect(events) => inspection,
         };
 
-        let init_or_join = self.operation;
         events.publish(Event::Inspected {
             node: self.node.name.clone(),
-            after: init_or_join,
+            after: self.operation,
             began,
             inspection,
         });
     }
 
-    /// Asks joinder's agent in the node what kubeadm has set up there.
-    ///
-    /// After a join, the result also has `probes`, which are tests of whether the node works. For these, the other
-    /// control planes try to connect to the URLs that the node advertises.
+    /// Asks joinder's agent in the node what kubeadm has set up there. After a join, the other control planes also try
+    /// to connect to the URLs that the node advertises.
     async fn collect(&self, events: &Bus) -> Collected<Box<Inspection>> {
         let retry_for = choose_retry_time(events);
         let options = self.inspect_options(retry_for);
@@ -65,6 +62,7 @@ impl NewControlPlane<'_> {
             return Err(unexpected_reply(self.node));
         };
 
+        // only the inspection after a join has probes, which test whether the node works
         if let Some(probes) = &mut inspection.probes {
             let urls = probes.advertised.clone().unwrap_or_default();
             probes.neighbours = self.probe_from_neighbours(&urls, retry_for, events).await;

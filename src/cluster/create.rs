@@ -49,7 +49,7 @@ impl PartialCluster {
         Ok(Self { cluster, began })
     }
 
-    /// Creates the other nodes, and returns the complete cluster.
+    /// Creates all nodes but the first, which exists already, and returns the complete cluster.
     ///
     /// # Errors
     /// As [`create`].
@@ -216,6 +216,7 @@ async fn create_containers(
     let external_etcd_url = external_etcd_result?;
 
     let first_node = nodes.first().ok_or(CreateError::Stopped)?;
+    // the host reaches the API servers through the load balancer, or else through the first node
     let host_port = match &load_balancer {
         Some(started) => started.host_port,
         None => first_node.host_port,

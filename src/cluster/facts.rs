@@ -198,7 +198,7 @@ async fn file_facts(node: &Node, etcd_data_dir: &str) -> Collected<Facts> {
         .await
         .map_err(NotCollected::from_error)?;
 
-    // The script prints `RUNS` last, which shows that its output is complete.
+    // The script ends with the fact that the node runs (`RUNS`). Without that line, its output was cut off.
     if output.lines().last() != Some(RUNS) {
         return Err(NotCollected::from_error("its list of files is incomplete"));
     }

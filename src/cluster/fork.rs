@@ -227,6 +227,7 @@ impl SavedCluster {
             .collect();
         let saved_at = read_node_time(cluster).await?;
         let network_address = cluster.subnet().address(0);
+        // the oldest possible file format lets older versions of joinder start the saved cluster too
         let format = match &spec {
             Some(spec) => oldest_format_for(spec),
             None => FORMAT_WITHOUT_SPEC,
@@ -267,8 +268,8 @@ impl SavedCluster {
             .map_err(|error| ForkError::File(file, error))
     }
 
-    /// Restarts the nodes so that they pack their files, waits until the cluster works again, copies each node's archive to `dir`, and
-    /// records its size.
+    /// Saves the files of each node to an archive in `dir`, and records its size. The nodes can only pack their files
+    /// early in a boot, so the cluster is restarted for that.
     async fn save_node_files(
         &mut self,
         cluster: &Cluster,
@@ -276,7 +277,7 @@ impl SavedCluster {
         dir: &Path,
         stop: &Stop,
     ) -> Result<()> {
-        pack_node_files(cluster, stop).await?;
+        restart_and_pack_node_files(cluster, stop).await?;
         self.wait_until_ready(cluster, stop).await?;
 
         let archive_in_node = format!("{}/node.tar", path::SAVE_DIR);
@@ -321,8 +322,8 @@ impl SavedCluster {
         Ok(saved)
     }
 
-    /// Rebuilds the saved cluster's node image if it is missing, and was an unpacked copy of another image. Such a copy
-    /// can be made again from its original.
+    /// If the saved cluster's node image is missing, tries to make it again. That is only possible for an image that
+    /// joinder has unpacked from another one.
     pub(crate) async fn restore_node_image(
         &self,
         provider: &ImageProvider<'_>,
@@ -450,8 +451,9 @@ impl SavedCluster {
     }
 }
 
-/// Returns the format version in which to save a cluster with these settings. The older format is used if a joinder that
-/// ignores the saved settings would still create the right containers.
+/// The oldest format of `cluster.json` that can hold a cluster with these settings. Versions of joinder that only know
+/// `FORMAT_WITHOUT_SPEC` ignore the settings, so that format only fits if no setting changes the containers or their
+/// network.
 fn oldest_format_for(spec: &ClusterSpec) -> u32 {
     let has_plain_containers = spec
         .nodes
@@ -470,7 +472,8 @@ fn check_can_be_saved(cluster: &Cluster, first_container: &Container) -> Result<
     if cluster.is_etcd_only() || cluster.external_etcd.is_some() {
         return Err(SaveRefusal::NoStackedEtcd);
     }
-    if first_container.labels.contains_key(label::OWNER) {
+    let is_owned_by_run = first_container.labels.contains_key(label::OWNER);
+    if is_owned_by_run {
         return Err(SaveRefusal::BelongsToRun);
     }
     if let Some(absent) = cluster.absent.first() {
@@ -481,8 +484,8 @@ fn check_can_be_saved(cluster: &Cluster, first_container: &Container) -> Result<
 
 /// The image that a container was made from; `None` if it was removed.
 async fn find_image(engine: &dyn ContainerEngine, inspected: Container) -> Result<Option<Image>> {
-    // An inspected container names its image by a tag, which may have moved to another image since. In that case the engine's list of
-    // containers has the id of the original image.
+    // `inspected.image` is a tag, which may name another image by now. If so, the engine's list of containers shows the
+    // id of the original image instead, so the container is looked up there.
     let containers = engine.list_containers(&[]).await?;
     let container = containers
         .into_iter()
@@ -496,7 +499,7 @@ async fn find_image(engine: &dyn ContainerEngine, inspected: Container) -> Resul
 ///
 /// That must happen while nothing else runs there. So a script is installed that the node runs early in its next boot, and the nodes are
 /// restarted.
-async fn pack_node_files(cluster: &Cluster, stop: &Stop) -> Result<()> {
+async fn restart_and_pack_node_files(cluster: &Cluster, stop: &Stop) -> Result<()> {
     let script_path = format!("{}/pack", path::SAVE_DIR);
     let script = include_bytes!("../../images/node/pack");
     on_each_node(cluster, async |node| {

@@ -65,6 +65,7 @@ impl RestartedCluster<'_> {
         .await?;
         let api_ready_at = Stamp::now();
 
+        // without the leases from before the restart, the controllers elect their leaders at once
         delete_leader_leases(control_plane).await;
         wait(format!("cluster {}", self.name), &wait_options, || async {
             retry_on_error(self.check_ready().await)

@@ -34,8 +34,10 @@ pub struct UncertainRun {
     pub reason: Uncertainty,
 }
 
-/// Removes the containers, volumes and networks of each run whose joinder process has certainly ended. Runs whose process cannot be seen
-/// from here are only reported. Objects without an owner label, which are meant to outlive their process, are kept.
+/// Removes what ended runs of joinder have left behind: their containers, volumes and networks.
+///
+/// A run whose process cannot be seen from here may still be alive, so it is only reported. Objects without an owner
+/// label are meant to outlive their process, and are kept.
 ///
 /// # Errors
 /// If the engine cannot list the objects.

@@ -24,12 +24,12 @@ impl HostPort {
         }
     }
 
-    /// Prepares another attempt to start a container after `error`: if the error says that this port is taken, removes the container and
-    /// chooses another port.
+    /// Handles an `error` from starting a container. If it says that this port is taken, removes the container and
+    /// switches to another port, so that the caller can try again.
     ///
     /// # Errors
     /// `error` itself if it has another cause, or if too many ports were tried.
-    pub(super) async fn prepare_retry_or_fail(
+    pub(super) async fn switch_if_taken_or_fail(
         &mut self,
         error: CreateError,
         container: &str,

@@ -110,6 +110,7 @@ impl ExistingCluster {
         let load_balancer = self.inspect_reachable_load_balancer(engine).await?;
 
         let mut options = NetworkOptions::from_spec(&self.spec());
+        // if the cluster's load balancer is gone or has no address, the first node takes its place
         if load_balancer.is_none() && options.endpoint.has_load_balancer() {
             options.endpoint = Endpoint::FirstNode;
             options.endpoint_port = options.api_port;
@@ -276,8 +277,11 @@ pub async fn attach(
     let endpoint = network.endpoint(first_node.index);
     let kubernetes = read_kubernetes_version_or_empty(first_node).await;
     let etcd_tag = existing.find_etcd_tag(engine.as_ref()).await?;
-    let has_external_etcd = existing.external_etcd.is_some();
-    let external_etcd = has_external_etcd.then(|| external_etcd_url(&network));
+    let external_etcd = if existing.external_etcd.is_some() {
+        Some(external_etcd_url(&network))
+    } else {
+        None
+    };
     let load_balancer = existing
         .load_balancer
         .map(|container| Arc::new(LoadBalancer::existing(container.name, engine.clone())));

@@ -92,7 +92,7 @@ pub(super) async fn create(
 ) -> Result<ClusterNetwork, EngineError> {
     let spec = NetworkSpec {
         name: topology.name.clone(),
-        // a placeholder if no subnet is requested; `create_in_subnet` sets the real one
+        // each attempt to create the network replaces this with the subnet that it tries
         subnet: topology.subnet.unwrap_or(nth_subnet(0)),
         has_ipv6: topology.network.ip_family.has_ipv6(),
         labels,

@@ -49,7 +49,7 @@ impl NodeObject {
         container_name: &str,
         address: IpAddr,
     ) -> Option<&'a Self> {
-        // An object from an earlier join may have the same address. Being Ready counts first, then the name.
+        // An object from an earlier join may have the same address. Prefer one that is Ready, then one with this name.
         let by_address = objects
             .iter()
             .filter(|object| object.addresses.contains(&address))

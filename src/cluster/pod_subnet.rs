@@ -73,6 +73,7 @@ impl PodSubnets {
         let Self(subnets) = self;
 
         let mut assigned = PodRanges::new();
+        // `subnets` and each node's ranges are in the same order, such as IPv4 and then IPv6
         for (version_position, subnet) in subnets.iter().enumerate() {
             let old_ranges = ranges_of_version(existing, version_position);
             let new_ranges = subnet.assign(node_indexes, node_network, &old_ranges)?;
@@ -211,6 +212,7 @@ impl PodSubnet {
         self.validate()?;
         let all_ranges = self.split_for_nodes(node_indexes.len())?;
 
+        // existing nodes keep their ranges, and those of removed nodes become free
         let mut assigned = existing.clone();
         assigned.retain(|index, _| node_indexes.contains(index));
         for &index in node_indexes {
@@ -245,8 +247,8 @@ impl PodSubnet {
         Ok(ranges)
     }
 
-    /// Checks that the pod subnet can be routed, and that it can be divided into ranges with the prefix length `node_prefix`, one for the
-    /// pods of each node.
+    /// Checks that the pod subnet can be routed, and that it can be divided among the nodes. A /16 with a `node_prefix`
+    /// of 24, for example, gives each node a /24.
     fn validate(&self) -> Result<(), PodSubnetError> {
         for reserved in UNROUTABLE {
             if overlaps(reserved, self.pods) {
@@ -257,7 +259,7 @@ impl PodSubnet {
             }
         }
 
-        // a longer prefix leaves no address for a pod
+        // a prefix longer than `max` leaves no address for a pod
         let max = self.max_node_prefix();
         if !(1..=max).contains(&self.node_prefix) {
             let given = self.node_prefix.to_string();
@@ -278,24 +280,21 @@ impl PodSubnet {
             && !assigned.values().any(|used| *used == range)
     }
 
-    /// The error for when no range of the pod subnet is left for a node, because the remaining ones overlap with other addresses.
-    ///
-    /// It blames the network of the node containers if only that overlaps with the pod subnet, and otherwise the subnet of the Services.
+    /// The error for a pod subnet that has no range left for a node. It names what is in the way: the subnet of the
+    /// Services, or else the network of the node containers.
     fn overlap_error(&self, node_network: Option<Subnet>) -> PodSubnetError {
-        if let Some(node_addresses) = overlapping_network(node_network, self.pods)
-            && !overlaps(self.services, self.pods)
-        {
-            return PodSubnetError::Overlap {
+        let overlaps_services = overlaps(self.services, self.pods);
+        match overlapping_network(node_network, self.pods) {
+            Some(node_addresses) if !overlaps_services => PodSubnetError::Overlap {
                 pods: self.pods,
                 purpose: "the nodes' network",
                 other: node_addresses,
-            };
-        }
-
-        PodSubnetError::Overlap {
-            pods: self.pods,
-            purpose: "serviceSubnet",
-            other: self.services,
+            },
+            _ => PodSubnetError::Overlap {
+                pods: self.pods,
+                purpose: "serviceSubnet",
+                other: self.services,
+            },
         }
     }
 }

@@ -181,8 +181,10 @@ impl<'a> Provisioner<'a> {
             env.push(format!("{name}={value}"));
         }
 
-        // The cluster's own network comes first, followed by its second network if it has one.
         let mut attachments = self.network.attachments(node.host()).into_iter();
+        let network = attachments.next();
+        let second_network = attachments.next();
+
         ContainerSpec {
             name: node.name.clone(),
             hostname: settings.hostname,
@@ -191,8 +193,8 @@ impl<'a> Provisioner<'a> {
             labels: self.node_labels(node),
             env,
             binds: settings.mounts,
-            network: attachments.next(),
-            second_network: attachments.next(),
+            network,
+            second_network,
             ..ContainerSpec::default()
         }
     }
@@ -271,14 +273,13 @@ impl<'a> Provisioner<'a> {
         let engine = self.options.engine.as_ref();
         let mut host_port = HostPort::new(preferred_port);
         loop {
-            match self.start_load_balancer(host_port.number).await {
+            let error = match self.start_load_balancer(host_port.number).await {
                 Ok(started) => return Ok(Some(started)),
-                Err(error) => {
-                    host_port
-                        .prepare_retry_or_fail(error, &name, engine)
-                        .await?;
-                }
-            }
+                Err(error) => error,
+            };
+            host_port
+                .switch_if_taken_or_fail(error, &name, engine)
+                .await?;
         }
     }
 
@@ -401,7 +402,7 @@ impl NodeJob {
                 return Ok(());
             };
             self.host_port
-                .prepare_retry_or_fail(error.into(), &self.plan.name, self.engine.as_ref())
+                .switch_if_taken_or_fail(error.into(), &self.plan.name, self.engine.as_ref())
                 .await?;
         }
     }

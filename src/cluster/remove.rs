@@ -113,12 +113,12 @@ enum CallError {
 
 /// The latest rounds in a row in which the engine has listed no object.
 #[derive(Default)]
-struct EmptyStreak {
+struct RoundsWithoutObjects {
     /// `None` if the last round has found something to remove.
     began: Option<Instant>,
 }
 
-impl EmptyStreak {
+impl RoundsWithoutObjects {
     /// Records a round that has just ended. A round only has no outcomes if the engine has listed nothing.
     fn record_round(&mut self, outcomes: &[Outcome], now: Instant) {
         if outcomes.is_empty() {
@@ -128,7 +128,7 @@ impl EmptyStreak {
         }
     }
 
-    fn has_lasted(&self, duration: Duration, now: Instant) -> bool {
+    fn have_lasted(&self, duration: Duration, now: Instant) -> bool {
         self.began.is_some_and(|began| now - began >= duration)
     }
 }
@@ -144,17 +144,17 @@ impl Removal<'_> {
         hard_stop: &CancellationToken,
     ) -> Leftovers {
         let deadline = Instant::now() + extend_by_patience(limit);
-        let mut empty_streak = EmptyStreak::default();
+        let mut empty_rounds = RoundsWithoutObjects::default();
 
         loop {
             let Some(outcomes) = self.run_round_unless_stopped(hard_stop).await else {
                 return self.list_leftovers().await;
             };
             let now = Instant::now();
-            empty_streak.record_round(&outcomes, now);
+            empty_rounds.record_round(&outcomes, now);
             let leftovers = self.record_outcomes(outcomes);
 
-            let is_all_gone = empty_streak.has_lasted(self.required_time_without_objects(), now);
+            let is_all_gone = empty_rounds.have_lasted(self.required_time_without_objects(), now);
             if is_all_gone || now >= deadline {
                 return leftovers;
             }
@@ -275,15 +275,17 @@ impl Removal<'_> {
         leftovers
     }
 
-    /// Removes the kubeconfig files that the labels of the removed objects have named. Returns those that could not be removed.
+    /// Removes the kubeconfig files that were written for the removed clusters. Returns those that could not be
+    /// removed.
     fn remove_kubeconfigs(&mut self) -> Leftovers {
         let mut leftovers = Leftovers::new();
         for file in &self.kubeconfigs {
             match file.remove() {
-                Ok(was_removed) if was_removed => {
+                Ok(true) => {
                     self.removed.insert(file.describe());
                 }
-                Ok(_missing_or_replaced) => {}
+                // the file is missing, or was replaced by someone else
+                Ok(false) => {}
                 Err(error) => {
                     leftovers.insert(file.describe(), error.to_string());
                 }

@@ -78,8 +78,8 @@ impl Cluster {
         Self::with_single_node(started, network, pod_ranges, options).await
     }
 
-    /// Builds the description of a new cluster whose only container is this control plane, after which it is named. It has new secrets and
-    /// default settings.
+    /// Builds the description of a new cluster that consists of this one control plane. The cluster has the node's
+    /// name, new secrets and default settings.
     async fn with_single_node(
         started: StartedNode,
         network: ClusterNetwork,

@@ -158,10 +158,10 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.role.has_member())
     }
 
-    /// Asks the engine for the current state of each node's container.
+    /// Asks the engine which nodes still run, and adds those that have stopped to the absent ones.
     ///
-    /// Of the connected nodes, only those with an etcd member can become absent. Workers, and nodes that the engine cannot inspect,
-    /// count as running.
+    /// Only nodes with an etcd member can become absent. Workers, and nodes that the engine cannot inspect, count as
+    /// running.
     pub async fn running_and_absent_nodes(&self) -> NodesByState {
         let mut running = Vec::new();
         let mut absent = self.absent.clone();

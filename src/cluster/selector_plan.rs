@@ -112,9 +112,9 @@ impl EmptySelection {
     }
 }
 
-/// Evaluates a selector such as `[cp2, workers]` against the planned cluster, before the run, and returns what it selects.
+/// Returns the planned nodes that a selector such as `[cp2, workers]` selects, and checks it before the run.
 ///
-/// Each of its terms that selects no node is reported in `findings` as a mistake at `path` in the workflow file, unless the step has
+/// A term that selects no node is reported as a mistake at `path` in the workflow file, unless the step has
 /// `allowEmpty: true`.
 pub(crate) fn check_selector(
     selector: &Selector,

@@ -254,7 +254,8 @@ impl Topology {
         let mut problems = counts.find_problems(etcd_only.as_ref());
         problems.extend(check_name(name).err());
         problems.extend(check_subnet(spec).err());
-        problems.extend(apply_version_entries(&mut nodes, &spec.versions));
+        let version_problems = apply_version_entries(&mut nodes, &spec.versions);
+        problems.extend(version_problems);
         problems.extend(check_name_length(name, &nodes).err());
         if !problems.is_empty() {
             return Err(problems.into_iter().map(TopologyError::from).collect());
@@ -428,8 +429,8 @@ impl Topology {
     }
 }
 
-/// The numbers of the nodes that must be added to have `wanted_count` of this role. They follow the highest
-/// number of a kept node.
+/// The numbers of the nodes that must be added to have `wanted_count` of this role. They follow the highest number of a
+/// kept node: with workers 1 and 3 kept and four wanted, they are 4 and 5.
 fn numbers_for_new_nodes(
     kept_nodes: &[PlannedNode],
     role: Role,
@@ -493,8 +494,8 @@ impl NodeCounts {
         let mut nodes = Vec::new();
         for (role, count) in self.by_role() {
             for number in 1..=count {
-                // `check_maximum` reports a cluster with that many nodes
                 let Some(index) = unused_indexes.next() else {
+                    // there are too many nodes, which `check_maximum` reports to the user
                     return nodes;
                 };
                 nodes.push(PlannedNode::new(cluster_name, role, number, index));

@@ -165,9 +165,9 @@ impl ClusterTracker {
         }
     }
 
-    /// Records how an attempt to connect to a node has ended. Returns the node if it is connected for the first time, and `None` after a
-    /// reconnection or a failure, or if the node was removed during the attempt.
+    /// Records how an attempt to connect to a node has ended. Returns the node only if this is its first connection.
     fn record_attempt(&mut self, attempt: FinishedAttempt) -> Option<Arc<Node>> {
+        // the node may have been removed during the attempt
         let tracked = self.nodes.get_mut(&attempt.node_name)?;
         tracked.is_connecting = false;
         tracked.connect_error = None;

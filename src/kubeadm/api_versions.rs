@@ -26,7 +26,7 @@ pub(super) fn convert(document: &mut Value, api_version: &str) {
         V1BETA3 => write_flags_as_maps(document),
         V1BETA4 => {
             write_flags_as_lists(document);
-            // v1beta4 has this timeout in the documents of the nodes, where `apply_node_settings` sets it.
+            // v1beta4 has this timeout in each node's document, to which `copy_control_plane_timeout` copies it.
             remove_value(document, CONTROL_PLANE_TIMEOUT);
             if let Some(timeout) = remove_value(document, "/discovery/timeout") {
                 set_value(document, "/timeouts/discovery", timeout);

@@ -87,12 +87,14 @@ pub(crate) struct ConfiguredNode {
 
 impl ConfiguredNode {
     /// Collects what kubeadm's configuration needs to know about a node. The node is named after its container, unless
-    /// the workflow gives it a host name, which kubeadm then uses.
+    /// the workflow gives it a host name.
     pub(crate) fn new(cluster: &Cluster, node: &Node) -> Self {
         let settings = cluster.settings_of(node);
-        let name = match settings.hostname {
-            Some(_) => None,
-            None => Some(node.name.clone()),
+        let name = if settings.hostname.is_some() {
+            // without a name in its configuration, kubeadm uses the host name
+            None
+        } else {
+            Some(node.name.clone())
         };
         Self {
             name,
@@ -310,6 +312,7 @@ pub(crate) fn upgrade_document(
         },
         "diff": {"kubernetesVersion": version},
     });
+    // the patches for the static pods are the user's, or joinder's own for a slow machine
     if cluster_settings.kubeadm_overrides.has_patches_dir || cluster_settings.is_slow_machine() {
         for subcommand in ["apply", "node"] {
             upgrade[subcommand]["patches"] = json!({"directory": path::PATCHES_DIR});
@@ -343,16 +346,15 @@ fn set_timeouts(
     let writes_defaults = cluster_settings.is_slow_machine() && rules.has_timeouts();
 
     for timeout in list_timeouts(&cluster_settings.from_workflow) {
-        let duration = match timeout.from_workflow {
-            Some(duration) => {
-                rules.check_has_timeouts()?;
-                duration
-            }
-            None if writes_defaults => timeout.default,
-            None => continue,
-        };
-        let millis = (duration * cluster_settings.timeout_factor).as_millis();
-        document["timeouts"][timeout.key] = json!(format!("{millis}ms"));
+        let is_set_by_workflow = timeout.from_workflow.is_some();
+        if is_set_by_workflow {
+            rules.check_has_timeouts()?;
+        }
+        if is_set_by_workflow || writes_defaults {
+            let duration = timeout.from_workflow.unwrap_or(timeout.default);
+            let millis = (duration * cluster_settings.timeout_factor).as_millis();
+            document["timeouts"][timeout.key] = json!(format!("{millis}ms"));
+        }
     }
     Ok(())
 }

@@ -90,7 +90,8 @@ impl Kubeadm {
         .await
     }
 
-    /// Runs `kubeadm COMMAND ARGS` in a node, and publishes its start, its lines and phases, and its end.
+    /// Runs `kubeadm COMMAND ARGS` in a node without writing a configuration file first. Publishes its start, its lines
+    /// and phases, and its end.
     ///
     /// # Errors
     /// [`KubeadmError::Failed`] has kubeadm's own error message, and the phase in which it failed.
@@ -107,19 +108,19 @@ impl Kubeadm {
         });
 
         // The nodes need the wall-clock time of the start, and the duration is measured with the monotonic clock.
-        let start_time = Stamp::now();
-        let began = Instant::now();
+        let wall_clock_start = Stamp::now();
+        let monotonic_start = Instant::now();
         let mut transcript = Transcript::default();
         let exit_result = self.follow_process(node, argv, &mut transcript).await;
 
-        // the end is published even if the connection to the node was lost, so that the exit is not known
+        // the end is published even if the connection to the node was lost; the exit is unknown then
         let known_exit = exit_result.as_ref().ok().copied();
-        self.publish_end(node, known_exit, &transcript, began);
+        self.publish_end(node, known_exit, &transcript, monotonic_start);
 
         let exit = exit_result?;
         if exit.has_error_code() {
             // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
-            Box::pin(self.inspect_failure(node, start_time, exit, &transcript)).await;
+            Box::pin(self.inspect_failure(node, wall_clock_start, exit, &transcript)).await;
         }
 
         check_exit(exit, &transcript, command, node)
@@ -135,11 +136,10 @@ impl Kubeadm {
         transcript: &Transcript,
     ) {
         let error = transcript.find_error(Some(exit));
-        let collect = self
-            .witnesses
-            .collect(node, began, transcript.folded_lines(), error);
+        let output = transcript.folded_lines();
+        let collect_facts = self.witnesses.collect_facts(node, began, output, error);
 
-        if let Some(facts) = self.stop.soft.run_until_cancelled(collect).await {
+        if let Some(facts) = self.stop.soft.run_until_cancelled(collect_facts).await {
             self.events.publish(Event::FailureInspected {
                 node: node.name.clone(),
                 facts: Box::new(facts),
@@ -198,7 +198,7 @@ impl Kubeadm {
                     continues,
                 } => {
                     let redacted_text = line_redactor.apply_to_piece(&raw_text, continues);
-                    // phases such as `[certs]` are read from the raw text, because `[redacted]` would look like one
+                    // phases look like `[certs]`, so the raw text is used: `[redacted]` would be taken for a phase
                     self.publish_new_phase(node, &raw_text, time, transcript);
                     self.publish_line(node, &redacted_text, time);
                     transcript.append(pipe, redacted_text, continues);

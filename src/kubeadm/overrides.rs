@@ -282,7 +282,7 @@ impl KubeadmOverrides {
         let is_controller_manager_patched =
             cluster.get("controllerManager") != unpatched_controller_manager.as_ref();
         if is_controller_manager_patched {
-            // joinder assigns the nodes' pod ranges itself, whatever the patches say
+            // the patch may have turned `--allocate-node-cidrs` on, but joinder assigns the nodes' pod ranges itself
             keep_node_cidr_allocation_off(cluster);
         }
     }
@@ -303,6 +303,7 @@ impl KubeadmOverrides {
         }
         self.apply_node_settings(init);
 
+        // a patch of `bootstrapTokens` replaces the whole list, and may drop the token that joining nodes use
         let joinder_token = init["bootstrapTokens"][0]["token"].clone();
         self.merge_patches(init, INIT_CONFIGURATION);
         restore_bootstrap_token(init, joinder_token);

@@ -61,7 +61,7 @@ impl SubnetList {
     }
 
     /// Checks that the list has a subnet for this version of IP. An empty list passes, because the default is used then.
-    fn check_has(&self, version: IpVersion) -> Result<(), PodSubnetError> {
+    fn check_has_subnet_for(&self, version: IpVersion) -> Result<(), PodSubnetError> {
         if self.subnets.is_empty() || self.find(version).is_some() {
             return Ok(());
         }
@@ -73,7 +73,7 @@ impl SubnetList {
     }
 
     /// Returns a warning for each subnet that cannot be routed, because the nodes do not have its version of IP.
-    fn describe_unrouted(&self, family: IpFamily) -> Vec<String> {
+    fn describe_unrouted_subnets(&self, family: IpFamily) -> Vec<String> {
         let key = self.key;
         let version_of_nodes = family.primary().name();
 
@@ -103,23 +103,23 @@ impl KubeadmOverrides {
         let pods = self.subnet_list("podSubnet")?;
         let services = self.subnet_list("serviceSubnet")?;
         // Even in a dual-stack cluster, Services only need a subnet for the primary version of IP.
-        services.check_has(family.primary())?;
+        services.check_has_subnet_for(family.primary())?;
 
         let mut subnet_of_each_version = Vec::new();
         for &version in family.versions() {
-            pods.check_has(version)?;
+            pods.check_has_subnet_for(version)?;
             let default = PodSubnet::default_for(version);
             subnet_of_each_version.push(PodSubnet {
                 pods: pods.find(version).unwrap_or(default.pods),
                 services: services.find(version).unwrap_or(default.services),
-                node_prefix: self.node_prefix(&default, family)?,
+                node_prefix: self.node_prefix_or_default(&default, family)?,
             });
         }
         let subnets = PodSubnets(subnet_of_each_version);
 
         let mut warnings = Vec::new();
-        warnings.extend(pods.describe_unrouted(family));
-        warnings.extend(services.describe_unrouted(family));
+        warnings.extend(pods.describe_unrouted_subnets(family));
+        warnings.extend(services.describe_unrouted_subnets(family));
         warnings.extend(self.describe_ignored_cidr_allocation(&subnets));
 
         Ok(PodSettings { subnets, warnings })
@@ -145,7 +145,7 @@ impl KubeadmOverrides {
     /// If the value is not a list of subnets, or has two of one version of IP.
     pub(crate) fn subnet_list(&self, key: &'static str) -> Result<SubnetList, PodSubnetError> {
         let value = match self.cluster_setting(&format!("/networking/{key}")) {
-            Some(value) if *value != "" => value,
+            Some(value) if value.as_str() != Some("") => value,
             _ => return Ok(SubnetList::unset(key)),
         };
 
@@ -165,7 +165,11 @@ impl KubeadmOverrides {
 
     /// The prefix length of each node's pod range, such as 24. The user's patches can set it with a flag of the
     /// controller manager; otherwise it is taken from `default`.
-    fn node_prefix(&self, default: &PodSubnet, family: IpFamily) -> Result<u8, PodSubnetError> {
+    fn node_prefix_or_default(
+        &self,
+        default: &PodSubnet,
+        family: IpFamily,
+    ) -> Result<u8, PodSubnetError> {
         let Some(text) = self.node_cidr_mask_size(version_of(&default.pods), family) else {
             return Ok(default.node_prefix);
         };

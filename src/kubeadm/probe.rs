@@ -73,11 +73,10 @@ async fn wait_for_fresh_samples(nodes: &[Arc<Node>], observer: &Observer) {
     let began = Stamp::now();
     let wait_options = WaitOptions::without_stop(MAX_SAMPLE_AGE, POLL_INTERVAL);
 
-    // repeats the first closure until the second one accepts its result
     sample_until(
         &wait_options,
         async || observer.read_state(|state| are_samples_newer(state, nodes, began)),
-        |are_fresh| *are_fresh,
+        |all_are_newer| *all_are_newer,
     )
     .await;
 }

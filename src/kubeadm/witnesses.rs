@@ -56,7 +56,7 @@ impl Witnesses {
 
     /// Collects the facts that may explain why kubeadm has failed on `failed_node`. That node and all control planes are
     /// asked in parallel. `kubeadm_start` is the time at which the failed command began.
-    pub(super) async fn collect(
+    pub(super) async fn collect_facts(
         &self,
         failed_node: &Node,
         kubeadm_start: Stamp,

@@ -84,10 +84,7 @@ impl ClusterState {
                     task_index: *task_index,
                     id: id.clone(),
                 };
-                self.faults
-                    .record_status(&fault, description, status, entry.time);
-                self.track_active_faults(id, status);
-                self.track_fault_downtimes(&fault, status);
+                self.apply_fault_change(&fault, description, status);
             }
             _ => {}
         }
@@ -145,7 +142,9 @@ impl ClusterState {
     /// Applies an event of a kubeadm command to the last command of its node; other events are ignored.
     fn apply_kubeadm_event(&mut self, entry: &EventRecord) {
         match &entry.event {
-            Event::KubeadmStarted { node, argv } => self.start_kubeadm(entry.seq, node, argv),
+            Event::KubeadmStarted { node, argv } => {
+                self.record_kubeadm_start(entry.seq, node, argv);
+            }
             Event::KubeadmPhase {
                 node,
                 observed_at,
@@ -195,7 +194,7 @@ impl ClusterState {
     fn apply_etcd_event(&mut self, entry: &EventRecord) -> Vec<Event> {
         match &entry.event {
             Event::EtcdSampled { node, sample } => {
-                self.record_sample_on_node(entry.seq, node, sample);
+                self.track_answers_of_node(entry.seq, node, sample);
                 if let Some(members) = &sample.members {
                     self.track_max_voters(members);
                     self.track_unstarted_voters(members, sample.observed_at);
@@ -247,10 +246,11 @@ impl ClusterState {
         events
     }
 
-    /// Forgets the leader when a new etcd cluster begins. That cluster counts its terms from the start, and its leaders would otherwise
-    /// be taken for older than the last one.
+    /// Forgets the leader when a new etcd cluster begins. That cluster counts its Raft terms from the start, so its
+    /// leaders would otherwise be ignored as outdated.
     fn forget_leader(&mut self) {
         self.leader_reports.clear();
+        // the history of leaders is kept, and goes on with a period without a leader
         if !self.terms.is_empty() {
             self.terms.push(LeaderTerm {
                 start: self.now,
@@ -319,10 +319,17 @@ impl ClusterState {
         }
     }
 
-    /// Keeps track of which injected faults are in effect, and of when one last began, showed its effect or was healed.
+    fn apply_fault_change(&mut self, fault: &FaultKey, description: &str, status: &FaultStatus) {
+        self.faults
+            .record_status(fault, description, status, self.now);
+        self.track_active_faults(&fault.id, status);
+        self.track_fault_downtimes(fault, status);
+    }
+
+    /// Keeps track of which injected faults are in effect, and of when one last disturbed etcd.
     ///
-    /// A fault "interrupts" if it stops processes or disturbs the network. Those faults are also kept in a set of their own, because
-    /// only they excuse a member that does not answer.
+    /// Faults that stop processes or disturb the network are also kept in `interrupting_faults`, because only they
+    /// excuse a member that does not answer.
     fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered { interrupts, .. } => {
@@ -330,9 +337,11 @@ impl ClusterState {
                 if *interrupts {
                     self.interrupting_faults.insert(id.to_owned());
                 }
+                self.disturbed_at = Some(self.now);
             }
             FaultStatus::Confirmed { .. } => {
                 self.active_faults.insert(id.to_owned());
+                self.disturbed_at = Some(self.now);
             }
             FaultStatus::Healed => {
                 self.active_faults.remove(id);
@@ -340,13 +349,14 @@ impl ClusterState {
                 if was_interrupting {
                     self.interrupted_until = Some(self.now);
                 }
+                self.disturbed_at = Some(self.now);
             }
-            _ => return,
+            _ => {}
         }
-        self.disturbed_at = Some(self.now);
     }
 
-    /// Begins a downtime for each member that a fault takes down, and records when the member is free to come back.
+    /// Begins a downtime for each member that a fault takes down. A downtime is released as soon as nothing keeps the
+    /// member from coming back.
     fn track_fault_downtimes(&mut self, fault: &FaultKey, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered {
@@ -389,12 +399,12 @@ impl ClusterState {
             NodeChange::EtcdStopped { began } => {
                 self.downtimes.push(Downtime::caused_by_step(node, *began));
             }
-            NodeChange::EtcdStarted => self.release_stopped_member(node),
+            NodeChange::EtcdStarted => self.record_start_by_step(node),
         }
     }
 
     /// Records that a step has started the member on `node` again. A fault may still keep the member down.
-    fn release_stopped_member(&mut self, node: &str) {
+    fn record_start_by_step(&mut self, node: &str) {
         for downtime in &mut self.downtimes {
             let was_stopped_by_step = downtime.fault.is_none();
             if downtime.node == node && was_stopped_by_step {
@@ -428,7 +438,7 @@ impl ClusterState {
     }
 
     /// Records that kubeadm has started on a node with the command line `argv`. `seq` is the number of the event.
-    fn start_kubeadm(&mut self, seq: u64, node: &str, argv: &[String]) {
+    fn record_kubeadm_start(&mut self, seq: u64, node: &str, argv: &[String]) {
         let command = subcommand_of(argv).unwrap_or("kubeadm");
         let now = self.now;
         self.node_mut(node).record_kubeadm_start(command, now, seq);
@@ -451,7 +461,7 @@ impl ClusterState {
         milestone: MemberMilestone,
         observation: Observation,
     ) {
-        self.count_join_without_kubeadm(milestone);
+        self.count_as_join_if_etcd_only(milestone);
 
         let member = self.members.entry(id).or_default();
         if !name.is_empty() {
@@ -462,7 +472,7 @@ impl ClusterState {
 
     /// A cluster without kubeadm has no `kubeadm join` to count. There, adding a learner (`Announced`) and promoting it
     /// count as one join each.
-    fn count_join_without_kubeadm(&mut self, milestone: MemberMilestone) {
+    fn count_as_join_if_etcd_only(&mut self, milestone: MemberMilestone) {
         let changes_membership = matches!(
             milestone,
             MemberMilestone::Announced | MemberMilestone::Promoted
@@ -474,7 +484,7 @@ impl ClusterState {
 
     /// Adds a sample to its node. If the node's member has just stopped answering, or answers again, etcd counts as disturbed, since
     /// an election may follow in both cases.
-    fn record_sample_on_node(&mut self, seq: u64, node: &str, sample: &EtcdSample) {
+    fn track_answers_of_node(&mut self, seq: u64, node: &str, sample: &EtcdSample) {
         let node_state = self.node_mut(node);
         let stopped_or_resumed = node_state.stops_or_resumes_answering(sample);
         node_state.record_sample(sample, seq);

@@ -164,14 +164,12 @@ impl Stream {
     /// `None` has finished, and is removed.
     fn call_watchers(&mut self, entry: &EventRecord) -> Vec<Event> {
         let mut responses = Vec::new();
-        self.watchers
-            .retain_mut(|watcher| match watcher(entry, &self.state) {
-                Some(events) => {
-                    responses.extend(events);
-                    true
-                }
-                None => false,
-            });
+        self.watchers.retain_mut(|watcher| {
+            let response = watcher(entry, &self.state);
+            let keeps_watching = response.is_some();
+            responses.extend(response.unwrap_or_default());
+            keeps_watching
+        });
         responses
     }
 

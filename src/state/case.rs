@@ -137,7 +137,7 @@ impl Case {
         };
 
         let customizations = describe_customizations(&plan);
-        // only newer versions of joinder write this flag into their records
+        // current versions of joinder always set this flag
         let is_old_record = !plan.requires_evidence;
 
         Some(Self {
@@ -180,6 +180,7 @@ impl Case {
         } else if has_failed {
             CaseStatus::Failed
         } else if has_unfinished_task {
+            // the case still runs, or its record breaks off
             CaseStatus::Stopped
         } else if self.is_inconclusive() {
             CaseStatus::Inconclusive
@@ -345,9 +346,10 @@ impl Case {
         self.invariants.push(verdict);
     }
 
-    /// Adds the duration of an operation on the whole cluster to the total for its kind. `target` is the name of the cluster or of the
-    /// node that the operation was about; the cluster's name is learnt here.
+    /// Adds the duration of an operation on the whole cluster to the total for its kind. `target` is the name of the
+    /// cluster or of the node that the operation was about.
     fn record_operation(&mut self, operation: Operation, target: &str, duration: Duration) {
+        // the target of this operation is always the cluster, which tells its name
         if operation == Operation::CreateNodes {
             self.cluster_name = Some(target.to_owned());
         }

@@ -120,9 +120,10 @@ struct WriteId {
 }
 
 impl WriteId {
-    /// Identifies the write that has put `value` into the register (a key that is overwritten again and again) `key`. etcd's writers
-    /// share their registers and encode themselves in the value. Any other key belongs to the one writer that goes through the API
-    /// server, whose values are just the numbers of its writes.
+    /// Decodes the value of a key into the writer that has written it, and the number of that write.
+    ///
+    /// The registers are keys that all of etcd's writers overwrite, so their values encode both. The only other key
+    /// belongs to the writer that calls the API server, and its value is just the number.
     fn from_value(key: &str, value: u64) -> Self {
         if write_ids::is_register(key) {
             let origin = write_ids::origin_of(value);
@@ -183,7 +184,7 @@ impl ClientHistory {
         if let Some(key) = UniqueKey::parse(&call.key) {
             self.record_unique_key_call(seq, key, call);
         } else {
-            self.track_last_write(call);
+            self.track_highest_write_number(call);
             self.record_register_call(seq, call);
         }
     }
@@ -220,11 +221,11 @@ impl ClientHistory {
         }
     }
 
-    /// For a value that was read from `key` although no client has reported writing it: the earliest time at which that write can
-    /// have begun. Returns `None` if no client can have written the value.
+    /// The earliest time at which a write of `value` to `key` can have begun, given that no client has reported that
+    /// write. Returns `None` if no client can have written the value.
     ///
-    /// Each writer numbers its writes from 1, and the value holds that number. A writer that is stopped does not report the calls
-    /// that it has in flight, so numbers a little above its last reported one are possible.
+    /// Each writer numbers its writes from 1, and the value holds that number. A writer that is stopped does not report
+    /// the calls that it has in flight, so numbers a little above its last reported one are possible.
     pub fn earliest_unreported_write(&self, key: &str, value: u64) -> Option<Stamp> {
         let write = WriteId::from_value(key, value);
         let last_reported = self.last_writes.get(&write.writer)?;
@@ -233,7 +234,8 @@ impl ClientHistory {
         if !(1..=max_possible_number).contains(&write.number) {
             return None;
         }
-        if write.number > last_reported.number {
+        let came_after_last_reported = write.number > last_reported.number;
+        if came_after_last_reported {
             return Some(last_reported.began);
         }
 
@@ -311,9 +313,9 @@ impl ClientHistory {
         *next = (*next).max(number + 1);
     }
 
-    /// Remembers each writer's write with the highest number, which is part of the written value. Results can arrive
-    /// out of order, so the latest call need not have the highest number.
-    fn track_last_write(&mut self, call: &ClientCall) {
+    /// Remembers each writer's write with the highest number. A writer counts its writes, and puts the count into the
+    /// value. Results can arrive out of order, so the latest call need not have the highest number.
+    fn track_highest_write_number(&mut self, call: &ClientCall) {
         if call.kind != CallKind::Write {
             return;
         }
@@ -363,8 +365,8 @@ impl ClientHistory {
         });
     }
 
-    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. Gaps between acknowledged
-    /// writes can still be found in that half if they are longer than the resolution.
+    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. The resolution is the
+    /// length above which a gap between acknowledged writes can still be found in that half.
     fn thin_out_older_writes(&mut self) {
         self.etcd_writes.sort_by_key(|write| write.ended);
         let (older, newer) = self.etcd_writes.split_at(MAX_WRITES / 2);
@@ -398,8 +400,9 @@ impl ClientHistory {
     }
 }
 
-/// Drops most writes, but so that every gap (a time without an acknowledged write) longer than `min_gap` can still be found, and no
-/// false one appears. `writes` must be sorted by their ends.
+/// Picks the few writes that still show every gap (a time without an acknowledged write) longer than `min_gap`. These
+/// are the writes next to such a gap, and one acknowledged write per `min_gap` in between. `writes` must be sorted by
+/// their ends.
 fn thin_out(writes: &[WriteAttempt], min_gap: Duration) -> Vec<WriteAttempt> {
     let acknowledgement_times = acknowledgement_times(writes);
 
@@ -433,8 +436,8 @@ fn prevents_false_gap(write: &WriteAttempt, kept: &[WriteAttempt], min_gap: Dura
     }
 }
 
-/// Whether no write was acknowledged for longer than `min_gap` right before `time`, or right after it. `acknowledgements` are the
-/// sorted times of all acknowledged writes; one at `time` itself does not count.
+/// Whether a gap longer than `min_gap` lies between `time` and the previous acknowledged write, or the next one. If
+/// there is no such write, that counts as a gap too. `acknowledgements` must be sorted.
 fn is_next_to_gap(time: Stamp, acknowledgements: &[Stamp], min_gap: Duration) -> bool {
     let earlier_count = acknowledgements.partition_point(|other| *other < time);
     let (earlier, same_or_later) = acknowledgements.split_at(earlier_count);

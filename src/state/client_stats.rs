@@ -123,6 +123,8 @@ impl ClientStats {
         }
     }
 
+    /// How long this client must go without a successful call for that to be listed as a gap. The first few calls say
+    /// little about its normal pauses, so the lower bound is higher at first.
     fn shortest_unusual_gap(&self, latest_call_began: Stamp) -> Duration {
         let is_call_rate_known = self.call_count >= MIN_CALLS_FOR_AVERAGE;
         let lower_bound = if is_call_rate_known {
@@ -196,7 +198,8 @@ impl LongestWriteGap {
         }
     }
 
-    /// Records a finished write: an acknowledged write ends the current gap, and any other write extends it.
+    /// Updates the current gap, the time without an acknowledged write, with a finished write. An acknowledged write
+    /// ends the gap, and any other write extends it.
     pub(super) fn record_write(&mut self, call: &ClientCall) {
         // results can arrive out of order, so this write may be the earliest of the gap
         let first_attempt = match self.first_attempt {
@@ -205,20 +208,22 @@ impl LongestWriteGap {
         };
 
         if call.outcome == CallOutcome::Ok {
-            self.end_gap(TimeRange::new(self.gap_start(first_attempt), call.ended));
+            let gap = TimeRange::new(self.gap_start(first_attempt), call.ended);
+            self.end_gap(gap);
         } else {
             self.first_attempt = Some(first_attempt);
             self.last_failure = self.last_failure.max(Some(call.ended));
         }
     }
 
-    /// Keeps a gap that has just ended if it is the longest so far, and starts to measure the next gap.
+    /// Ends a time without an acknowledged write, and keeps it if it is the longest so far.
     fn end_gap(&mut self, gap: TimeRange) {
         let longest_so_far = self.longest.map_or(Duration::ZERO, TimeRange::duration);
         if gap.duration() > longest_so_far {
             self.longest = Some(gap);
         }
 
+        // the next gap is measured from here
         self.last_acknowledged = self.last_acknowledged.max(Some(gap.end));
         self.first_attempt = None;
         self.last_failure = None;

@@ -220,7 +220,7 @@ impl ClusterState {
             .iter()
             .filter(|(_name, node)| node.has_address_of(member));
 
-        // A removed node may have had the same address.
+        // A removed node may have had the same address. Prefer a node with the member's name, then one that exists.
         let (best_name, _node) = nodes_at_address.max_by_key(|(name, node)| {
             let is_named_like_member = **name == member.name;
             let still_exists = !node.is_removed;
@@ -275,8 +275,8 @@ impl ClusterState {
         self.nodes.get(node)?.lost_reason.as_deref()
     }
 
-    /// The first node with an etcd member that joinder has lost access to, and the reason for that. Nodes whose members the workflow
-    /// has ever taken down on purpose do not count.
+    /// Finds a node with an etcd member that joinder has lost access to, and returns its name and the reason. A node
+    /// whose member the workflow has ever taken down does not count, because that may explain the loss.
     pub fn unwatched_member(&self) -> Option<(&str, &str)> {
         for (name, node) in &self.nodes {
             let Some(reason) = &node.lost_reason else {
@@ -360,14 +360,10 @@ impl ClusterState {
             .max_by_key(|list| list.since)
     }
 
-    /// The most up-to-date member list: that of the member whose Raft log has come furthest. While no member returns a list, this is
-    /// the last known one; `None` if there never was one.
+    /// The most up-to-date member list. While no member returns a list, this is the last known one; `None` if there
+    /// never was one.
     pub fn newest_member_list(&self) -> Option<&Vec<Member>> {
-        // if the nodes have split into several etcd clusters, the largest of them counts
-        let furthest_node = self
-            .nodes_with_member_list()
-            .max_by_key(|node| (self.cluster_size(node.cluster_id()), node.raft_position()));
-        if let Some(node) = furthest_node {
+        if let Some(node) = self.most_up_to_date_node() {
             return node.last_list.as_ref();
         }
 
@@ -376,6 +372,13 @@ impl ClusterState {
         } else {
             Some(&self.last_known_list)
         }
+    }
+
+    /// Of the nodes that return a member list, the one whose Raft log has come furthest. If the nodes have split into
+    /// several etcd clusters, it is taken from the largest cluster.
+    fn most_up_to_date_node(&self) -> Option<&NodeState> {
+        self.nodes_with_member_list()
+            .max_by_key(|node| (self.cluster_size(node.cluster_id()), node.raft_position()))
     }
 
     fn nodes_with_member_list(&self) -> impl Iterator<Item = &NodeState> {
@@ -413,7 +416,10 @@ impl ClusterState {
             .values()
             .filter(|node| node.lost_reason.is_none())
             .filter_map(|node| node.last_sample.as_ref())
-            .filter(|sample| sample.observed_at.after(max_age) >= time)
+            .filter(|sample| {
+                let expiry = sample.observed_at.after(max_age);
+                time <= expiry
+            })
             .filter_map(|sample| sample.status.as_ref())
             .any(MemberStatus::knows_leader)
     }

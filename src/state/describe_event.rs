@@ -106,7 +106,7 @@ fn describe_successful_call(call: &ClientCall) -> String {
     };
 
     match call.kind {
-        // There are very many unique keys. Without key and value, their texts are equal and are stored only once.
+        // Key and value are left out to save memory: there are very many such writes, and equal texts are shared.
         CallKind::Write if UniqueKey::parse(key).is_some() => {
             format!("{client}: a write is acknowledged")
         }

@@ -68,6 +68,7 @@ impl EvidenceLog {
         self.descriptions_by_seq
             .insert(entry.seq, (observation_time(entry), text));
 
+        // a verdict about the members that cites no event is shown with the last member list
         if let Event::EtcdSampled { sample, .. } = &entry.event
             && sample.members.is_some()
         {

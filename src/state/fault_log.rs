@@ -128,10 +128,11 @@ impl FaultHistory {
         }
     }
 
+    /// Updates the times at which the fault began and ended, from the status that it got at `time`.
     fn update_begin_and_end(&mut self, status: &FaultStatus, time: Stamp) {
         match status {
             FaultStatus::Triggered { began, .. } => self.began = Some(*began),
-            // the healing has failed, so the fault stays active
+            // after the fault has begun, a failure means that it could not be healed, so it stays active
             FaultStatus::Failed { .. } if self.began.is_some() => self.ended = None,
             FaultStatus::Failed { .. }
             | FaultStatus::Healed

@@ -87,7 +87,7 @@ impl JoinTimeline {
 
     /// The moments at which the join went on to another span (a named part of its time), sorted by time.
     fn span_starts(&self) -> Vec<SpanStart> {
-        // The order matters: the sort is stable, so of two spans that start at the same time, the one added later gets that time.
+        // The order of these calls matters: if two spans start at the same time, the one that was added later wins.
         let mut starts = Vec::new();
         self.add_spans_at_command_starts(&mut starts);
         self.add_spans_at_command_ends(&mut starts);
@@ -136,7 +136,8 @@ impl JoinTimeline {
         Some(TimeRange::new(began, ended))
     }
 
-    /// Adds a span at the start of each kubeadm command. An ordinary join is one command; a staged join has three.
+    /// Adds a span at the start of each kubeadm command of the join. The first command begins with the preflight
+    /// checks. If the join is split into several commands, the later ones continue to prepare the node.
     fn add_spans_at_command_starts(&self, starts: &mut Vec<SpanStart>) {
         let Some((first_start, later_starts)) = self.command_starts.split_first() else {
             return;
@@ -148,10 +149,8 @@ impl JoinTimeline {
         }
     }
 
-    /// Adds a span at the end of each kubeadm command, named after what the join waits for next.
-    ///
-    /// A staged join has three commands. After the first, it waits for its turn, since etcd has only one slot for a
-    /// learner. The pause after the second has no name of its own, and counts as `Rest`.
+    /// Adds a span at the end of each kubeadm command, named after what the join waits for next. A join is one command,
+    /// or is split into three.
     fn add_spans_at_command_ends(&self, starts: &mut Vec<SpanStart>) {
         for (index, time) in self.command_ends.iter().enumerate() {
             let is_first_command = index == 0;
@@ -159,8 +158,10 @@ impl JoinTimeline {
             let kind = if is_last_command {
                 SpanKind::WaitForNodeReady
             } else if is_first_command {
+                // etcd takes one learner at a time, so the join waits for its turn
                 SpanKind::SlotWait
             } else {
+                // time that has no name of its own
                 SpanKind::Rest
             };
             starts.push(SpanStart::new(*time, kind));
@@ -186,31 +187,30 @@ impl JoinTimeline {
         }
     }
 
-    /// Adds the spans (named parts of the join's time) that begin with the progress of the node's etcd member, which is added, starts,
-    /// is promoted, and then serves clients. Each span is named after what the join waits for in it.
+    /// Adds the spans in which the join waits for its etcd member: for the promotion once the member has started, and
+    /// then for the member to serve clients.
     fn add_member_spans(&self, starts: &mut Vec<SpanStart>) {
-        // No span can begin before kubeadm has added the member, which is when it begins to wait for etcd's start.
+        // kubeadm begins to wait for etcd's start when it has added the member
         let Some(added) = self.first_shown_in_output(SpanKind::EtcdStart) else {
             return;
         };
         let promoted = self.promotion_time();
 
-        // The member's start may not have been seen, but it was no later than the promotion.
+        // if the member's start was not observed, it was at the promotion at the latest
         if let Some(started) = earliest(self.member_started, promoted) {
             starts.push(SpanStart::new(started.max(added), SpanKind::Promotion));
         }
 
-        let Some(promoted) = promoted else {
-            return;
-        };
-        // A promoted member must publish its name and URLs to the cluster before it serves clients.
-        starts.push(SpanStart::new(promoted.max(added), SpanKind::EtcdPublish));
+        if let Some(promoted) = promoted {
+            // a promoted member publishes its name and URLs to the cluster before it serves clients
+            starts.push(SpanStart::new(promoted.max(added), SpanKind::EtcdPublish));
 
-        // The time until kubeadm notices that the member serves has no name of its own.
-        if let Some(serving) = self.member_serving
-            && self.was_waiting_for_member_at(serving, promoted)
-        {
-            starts.push(SpanStart::new(serving, SpanKind::Rest));
+            if let Some(serving) = self.member_serving
+                && self.was_waiting_for_member_at(serving, promoted)
+            {
+                // the time until kubeadm notices that the member serves has no name of its own
+                starts.push(SpanStart::new(serving, SpanKind::Rest));
+            }
         }
     }
 
@@ -220,8 +220,8 @@ impl JoinTimeline {
         earliest(according_to_output, self.member_promoted)
     }
 
-    /// Splits kubeadm's wait for the kubelet's certificate in two if the node's API server restarted after the wait had
-    /// begun. The time up to the last restart becomes the span `ApiServerRestarts`.
+    /// If the node's API server restarted while kubeadm waited for the kubelet's certificate, splits that wait in two:
+    /// `ApiServerRestarts` until the last restart, and `KubeletCertificate` from then on.
     fn add_api_server_restarts(&self, starts: &mut Vec<SpanStart>) {
         let Some(wait_began) = self.last_shown_in_output(SpanKind::KubeletCertificate) else {
             return;
@@ -230,10 +230,9 @@ impl JoinTimeline {
             return;
         };
 
+        // the wait for the certificate now only starts with the last restart
         starts.retain(|start| {
-            let is_replaced =
-                start.kind == SpanKind::KubeletCertificate && start.time < last_restart;
-            !is_replaced
+            start.kind != SpanKind::KubeletCertificate || start.time >= last_restart
         });
         starts.push(SpanStart::new(wait_began, SpanKind::ApiServerRestarts));
         starts.push(SpanStart::new(last_restart, SpanKind::KubeletCertificate));

@@ -140,8 +140,8 @@ impl OpenJoin {
         }
     }
 
-    /// Whether this event, which has already been applied, ends the join. A join ends when kubeadm fails, or when both the join has
-    /// succeeded and the node is Ready, which can happen in either order.
+    /// Whether this event, which has already been applied, ends the join. A join ends when kubeadm fails, or with the
+    /// last of two events that can come in either order: the join has succeeded, and the node is Ready.
     fn is_finished_by(&self, event: &Event) -> bool {
         let is_complete = self.has_succeeded && self.timeline.node_ready.is_some();
         match event {

@@ -89,7 +89,7 @@ impl KubeadmRun {
         }
     }
 
-    /// Records the end of the command, which `entry` has published. The last lines are only kept to explain a failure.
+    /// Records the end of the command. `entry` is the event that reports it.
     pub(super) fn finish(
         &mut self,
         entry: &EventRecord,
@@ -103,6 +103,7 @@ impl KubeadmRun {
         self.error = error;
         self.duration = duration;
 
+        // the last lines are only needed to explain a failure
         if self.passed() {
             self.last_lines = FoldedLog::default();
         }
@@ -119,14 +120,14 @@ impl KubeadmRun {
         }
 
         if Refusal::find_in(line) == Some(Refusal::TooManyLearners) {
-            self.count_slot_refusal(time);
+            self.count_too_many_learners_refusal(time);
         }
         if !is_stack_trace_line(line) {
             self.last_lines.push(line, MAX_LAST_LINES);
         }
     }
 
-    fn count_slot_refusal(&mut self, time: Stamp) {
+    fn count_too_many_learners_refusal(&mut self, time: Stamp) {
         let refusals = self.slot_refusals.get_or_insert(SlotRefusals {
             first: time,
             count: 0,

@@ -28,7 +28,9 @@ pub(super) fn describe_waits(
 ) -> Vec<String> {
     spans
         .iter()
-        .filter(|span| span.kind == SpanKind::SlotWait && span.duration >= KUBEADM_RETRY_INTERVAL)
+        .filter(|span| span.kind == SpanKind::SlotWait)
+        // a join that etcd has really refused pauses at least this long before it retries
+        .filter(|wait| wait.duration >= KUBEADM_RETRY_INTERVAL)
         .map(|wait| describe_wait(members, node, wait))
         .collect()
 }
@@ -41,7 +43,7 @@ fn describe_wait(
     wait: &JoinSpan,
 ) -> String {
     let wait_time = TimeRange::new(wait.began, wait.began.after(wait.duration));
-    let holders = find_holders(members, node, wait_time);
+    let holders = find_learners_during(members, node, wait_time);
     let occupied_time = holders.iter().map(|holder| holder.duration).sum();
     let free_time = wait.duration.saturating_sub(occupied_time);
 
@@ -66,7 +68,7 @@ fn describe_wait(
 }
 
 /// The members of other nodes that were learners during a part of `wait`, in the order in which they were added.
-fn find_holders(
+fn find_learners_during(
     members: &BTreeMap<MemberId, MemberHistory>,
     waiting_node: &str,
     wait: TimeRange,
@@ -90,6 +92,7 @@ fn find_holders(
         }
     }
 
+    // `SlotHolder` sorts by `announced`, the time at which the member was added
     holders.sort();
     holders
 }

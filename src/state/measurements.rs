@@ -87,7 +87,7 @@ impl SampleCounts {
 impl LatestUsage {
     /// How many cores the component used on average from this measurement to the `next`, taken at `time`. `None` if no time has passed,
     /// or if the CPU counter went down because the component restarted.
-    fn cores_until(&self, time: Stamp, next: &ResourceUsage) -> Option<f64> {
+    fn average_cores_until(&self, time: Stamp, next: &ResourceUsage) -> Option<f64> {
         if time <= self.observed_at {
             return None;
         }
@@ -139,6 +139,7 @@ impl Measurements {
         }
     }
 
+    /// Replaces a component's latest reading, and works out how many cores it has used since the previous one.
     fn update_latest_usage(
         &mut self,
         node: &str,
@@ -148,7 +149,7 @@ impl Measurements {
     ) {
         let usage_by_component = self.latest_usage.entry(node.to_owned()).or_default();
         let cores = match usage_by_component.get(component) {
-            Some(previous) => previous.cores_until(time, usage),
+            Some(previous) => previous.average_cores_until(time, usage),
             None => None,
         };
         let latest = LatestUsage {
@@ -178,20 +179,18 @@ impl Measurements {
         }
     }
 
-    /// Adds up how many samples of a node's member were taken and how many could not start in time. Many missed samples show a busy
-    /// machine, on which measured times are unreliable.
-    ///
-    /// A sample with an error is not counted, since the member may simply be stopped. Neither is the first answer after it, which may
-    /// have waited until the member served again.
+    /// Adds up how many samples of a node's member were taken, and how many were missed because the machine was busy.
     pub fn count_samples(&mut self, node: &str, sample: &EtcdSample) {
         let counts = self.sample_counts.entry(node.to_owned()).or_default();
-        let previous_failed = counts.last_sample_failed;
-        counts.last_sample_failed = sample.error.is_some();
-        if previous_failed || sample.error.is_some() {
+        let has_failed = sample.error.is_some();
+        let follows_failure = counts.last_sample_failed;
+        counts.last_sample_failed = has_failed;
+        // A stopped member delays samples too, up to its first answer. That says nothing about the machine.
+        if has_failed || follows_failure {
             return;
         }
 
-        // unchanged samples are not all published, so this one also counts those since the last
+        // a published sample also stands for the unchanged ones before it, which were not published
         counts.total_taken += sample.samples_taken;
         counts.total_missed += sample.samples_missed;
 
@@ -277,8 +276,8 @@ impl Measurements {
         })
     }
 
-    /// Why durations measured in that time are unreliable: too many samples were missed in it, or the disk was already slow before
-    /// it. `None` if they are reliable.
+    /// Why durations that were measured during `range` are unreliable: the machine was busy, the disk was slow, or
+    /// both. `None` if they are reliable.
     pub fn noise(&self, range: TimeRange) -> Option<Noise> {
         let busy_machine = self.detect_busy_machine(range);
         let Some(slow_disk) = self.describe_slow_disk(range.start) else {

@@ -29,7 +29,7 @@ impl ClusterState {
         self.keep_last_sample(node, sample);
         self.detect_lost_leader(sample.observed_at);
 
-        // what a sample shows may have been true since the previous one, which is its uncertainty
+        // what a sample shows may have happened at any time since the previous sample
         let observation = Observation {
             time: sample.observed_at,
             uncertainty: SAMPLE_INTERVAL,
@@ -55,8 +55,8 @@ impl ClusterState {
         milestones
     }
 
-    /// Keeps a sample of the etcd member on `node` as its last one. If the member has not answered, forgets what it reported earlier
-    /// and may no longer be true.
+    /// Stores the newest sample of the etcd member on `node`. If the member has not answered, its earlier member list
+    /// and connections are forgotten.
     fn keep_last_sample(&mut self, node: &str, sample: &EtcdSample) {
         let node_state = self.node_mut(node);
         // any sample shows that joinder can reach the node
@@ -66,7 +66,7 @@ impl ClusterState {
             return;
         }
 
-        // the member may have been removed, and its old member list would keep it alive
+        // the member may have been removed, and would still count as listed because of its own old list
         if sample.members.is_none() {
             node_state.last_list = None;
         }
@@ -76,8 +76,9 @@ impl ClusterState {
         }
     }
 
-    /// Updates a member's connections to its peers from its metrics, which were published as event `seq`. Returns an event for each
-    /// new member to which all voters are now connected, or have been for long enough that etcd accepts the next one.
+    /// Stores the metrics of the etcd member on `node`, which show the peers that it is connected to. Returns an event
+    /// for each milestone that a new member has reached by that, such as being connected to all voters. `seq` is the
+    /// number of the metrics' event.
     pub fn apply_metrics(
         &mut self,
         seq: u64,
@@ -109,13 +110,13 @@ impl ClusterState {
         member.record_milestone(id, reached.milestone, observation)
     }
 
-    /// Ends the current leader's term if the members no longer know a leader.
+    /// If the members no longer know a leader, begins a period without one in `terms`, the history of leaders.
     fn detect_lost_leader(&mut self, time: Stamp) {
         let Some(&current) = self.terms.last() else {
             return;
         };
 
-        if current.leader.is_some() && self.do_members_report_no_leader() {
+        if current.leader.is_some() && self.are_answering_members_leaderless() {
             self.terms.push(LeaderTerm {
                 start: time,
                 leader: None,
@@ -124,8 +125,8 @@ impl ClusterState {
         }
     }
 
-    /// Whether at least one member has answered its last sample, and no such answer names a leader.
-    fn do_members_report_no_leader(&self) -> bool {
+    /// Whether some members have answered their last sample, and none of these knows a leader.
+    fn are_answering_members_leaderless(&self) -> bool {
         let answers: Vec<&MemberStatus> = self
             .nodes
             .values()
@@ -143,7 +144,8 @@ impl ClusterState {
         self.end_downtimes(node, observation.time);
     }
 
-    /// Adds an entry to `terms` if a member names a leader of a higher Raft term than the last entry, or another leader in the same term.
+    /// Adds an entry to `terms`, the history of leaders, if this status shows a new leader or a new Raft term. A status
+    /// from an older term is ignored.
     fn detect_new_term(&mut self, status: &MemberStatus, time: Stamp) {
         let is_new = match self.terms.last() {
             Some(current) if status.term == current.term => status.leader != current.leader,
@@ -220,8 +222,8 @@ impl ClusterState {
             .max()
     }
 
-    /// Takes the member list that the member on `node` has returned. Returns an event for each member that it is the first to show as
-    /// added, started, promoted or removed.
+    /// Applies the member list that the member on `node` has returned. Returns an event for each new milestone in it: a
+    /// member was added, started, promoted or removed.
     fn apply_member_list(
         &mut self,
         node: &str,
@@ -234,6 +236,7 @@ impl ClusterState {
         }
 
         self.node_mut(node).last_list = Some(list.to_vec());
+        // the best list of all nodes is kept for times in which no member answers
         self.last_known_list = self.newest_member_list().cloned().unwrap_or_default();
 
         milestones.extend(self.detect_removals(observation));
@@ -245,17 +248,19 @@ impl ClusterState {
     fn apply_list_entry(&mut self, member: &Member, observation: Observation) -> Vec<Event> {
         let node = self.guess_node_of(member).map(str::to_owned);
         let history = self.members.entry(member.id).or_default();
-        if node.is_some() {
-            history.node = node;
+        if let Some(node) = node {
+            history.node = Some(node);
         }
         if member.has_started() {
             history.set_name(&member.name);
         }
 
-        milestones_shown_by(member, history)
-            .into_iter()
-            .filter_map(|milestone| history.record_milestone(member.id, milestone, observation))
-            .collect()
+        let mut events = Vec::new();
+        for milestone in milestones_shown_by(member, history) {
+            let event_if_new = history.record_milestone(member.id, milestone, observation);
+            events.extend(event_if_new);
+        }
+        events
     }
 
     /// Marks the members that are no longer in the list of any node as removed. Returns an event for each that was not marked before.
@@ -283,6 +288,7 @@ impl ClusterState {
 
     /// Records that the member `id` is connected to exactly these `peers` at `time`. Connections that it had before keep their start time.
     fn update_connections(&mut self, id: MemberId, peers: &[MemberId], time: Stamp) {
+        // unlike `connections`, this list is kept when the member stops answering
         self.active_peers.insert(id, peers.to_vec());
 
         // in a member's first report, a connection may already be of any age
@@ -299,11 +305,10 @@ impl ClusterState {
         }
     }
 
-    /// Returns the milestone that the connections to a new etcd member show, and when it was reached. `None` if they show nothing yet,
-    /// if the member was not added as a learner, or if it has been removed.
+    /// The milestone that a new etcd member has reached by its connections, if any.
     ///
-    /// There are two such milestones. First all voters connect to the member. Once it is promoted and those connections are 5 s old,
-    /// etcd considers the cluster healthy enough to add the next member.
+    /// First all voters connect to the member. Once it is promoted and those connections are 5 s old, etcd considers
+    /// the cluster healthy enough to add the next member.
     fn connection_milestone(&self, id: MemberId, now: Stamp) -> Option<TimedMilestone> {
         let member = self.members.get(&id)?;
         let was_added_as_learner = member.has_reached(MemberMilestone::Announced);
@@ -311,24 +316,20 @@ impl ClusterState {
             return None;
         }
 
-        let Some(connected) = member.observation_of(MemberMilestone::ConnectedToVoters) else {
-            if self.are_all_voters_connected_to(id) {
-                return Some(TimedMilestone {
-                    milestone: MemberMilestone::ConnectedToVoters,
-                    time: now,
-                });
-            }
-            return None;
-        };
-
         let is_promoted = member.has_reached(MemberMilestone::Promoted);
-        if !is_promoted || now.since(connected.time) < MIN_CONNECTION_AGE {
-            return None;
+        match member.observation_of(MemberMilestone::ConnectedToVoters) {
+            None if self.are_all_voters_connected_to(id) => Some(TimedMilestone {
+                milestone: MemberMilestone::ConnectedToVoters,
+                time: now,
+            }),
+            Some(connected) if is_promoted && now.since(connected.time) >= MIN_CONNECTION_AGE => {
+                Some(TimedMilestone {
+                    milestone: MemberMilestone::ConnectionsOldEnough,
+                    time: connected.time.after(MIN_CONNECTION_AGE),
+                })
+            }
+            _ => None,
         }
-        Some(TimedMilestone {
-            milestone: MemberMilestone::ConnectionsOldEnough,
-            time: connected.time.after(MIN_CONNECTION_AGE),
-        })
     }
 
     /// Whether every other voter has last reported a connection to the member `peer`.

@@ -32,8 +32,9 @@ pub struct StableValue<T> {
 }
 
 impl<T> StableValue<T> {
-    /// The state after the sample in event `seq` has reported `value` at `time`. If `is_same` finds it unchanged from `previous`, it
-    /// keeps the time since which it is stable; otherwise that time starts again.
+    /// Combines a newly reported `value` with the `previous` state. The value stays stable since the same time if
+    /// `is_same` finds it unchanged, and is stable since `time` otherwise. `seq` is the number of the event that
+    /// reports it.
     fn update(
         previous: Option<Self>,
         value: T,
@@ -347,6 +348,7 @@ impl NodeState {
                     serving_since: None,
                 });
             }
+            // before it serves, a member must publish its name and URLs to the cluster
             EtcdLogMessage::PublishFailed => {
                 if let Some(process) = self.etcd_processes.last_mut() {
                     process.had_publish_timeout = true;
@@ -366,8 +368,8 @@ impl NodeState {
         self.has_ever_answered && self.status.is_some() != sample.status.is_some()
     }
 
-    /// Takes a sample of the node's etcd member, published as event `seq`. It replaces the member list and the status; what the sample
-    /// lacks becomes `None`. Each of the two keeps the time since which it is unchanged.
+    /// Replaces the member list and the status of the node's etcd member with those in `sample`; what the sample lacks
+    /// becomes `None`. `seq` is the number of the sample's event.
     pub(super) fn record_sample(&mut self, sample: &EtcdSample, seq: u64) {
         self.has_member = true;
         self.track_outages(sample);

@@ -41,7 +41,7 @@ pub struct RunState {
     pub finished_cases: Vec<Case>,
     pub current_case: Option<Case>,
     /// The index among the finished cases of the one that the last event ended.
-    just_ended_index: Option<usize>,
+    just_ended_case_index: Option<usize>,
     pub finished: Option<RunEnd>,
     /// Whether its cases have run apart, so that their times cannot be compared with the run's.
     pub is_merged: bool,
@@ -66,8 +66,8 @@ impl RunState {
         let run_began = *self.began.get_or_insert(entry.time);
         // the moment that is displayed as `0.0s`
         let time_origin = *self.time_origin.get_or_insert(run_began);
-        // set again below if this event ends a case
-        self.just_ended_index = None;
+        // a case only counts as just ended until the next event
+        self.just_ended_case_index = None;
 
         if let Some(case) = &mut self.current_case {
             case.apply(entry, time_origin);
@@ -122,7 +122,7 @@ impl RunState {
 
     /// The case that the last event ended.
     pub fn just_ended(&self) -> Option<&Case> {
-        self.finished_cases.get(self.just_ended_index?)
+        self.finished_cases.get(self.just_ended_case_index?)
     }
 
     /// All cases, the current one last.
@@ -143,8 +143,8 @@ impl RunState {
         self.earlier_clusters.iter().chain([&self.cluster])
     }
 
-    /// Ends the previous case, and starts the one that `entry` announces with an empty cluster. Its times are displayed relative to
-    /// `time_origin`.
+    /// Ends the previous case, and starts the one that `entry` announces, with an empty cluster. `time_origin` is the
+    /// moment that is displayed as `0.0s` from now on.
     fn begin_case(&mut self, entry: &EventRecord, time_origin: Stamp) {
         self.close_case(entry.time);
 
@@ -169,7 +169,7 @@ impl RunState {
             return;
         };
         case.close(time);
-        self.just_ended_index = Some(self.finished_cases.len());
+        self.just_ended_case_index = Some(self.finished_cases.len());
         self.finished_cases.push(case);
     }
 

@@ -112,6 +112,7 @@ impl Series {
                 start: first.start,
                 end: second.end,
                 max: first.max.max(second.max),
+                // a running total, which includes the growth of `first`
                 total_growth: second.total_growth,
             });
         }

@@ -97,15 +97,16 @@ impl Node {
     /// Returns a path at which the engine can read the node's file or folder `path`. The engine cannot read what is
     /// mounted inside the node, such as `/tmp`, so such files are copied to `staging_dir` first.
     async fn make_readable_for_engine(&self, path: &str, staging_dir: &str) -> Result<String> {
-        let path_line = match self.role {
+        let output = match self.role {
             // such a node has no shell for the script, and no mounts that need it
             Role::Etcd => path.to_owned(),
+            // the script prints the readable path, followed by a newline
             Role::ControlPlane | Role::Worker => {
                 self.run_script(FETCH_SCRIPT, &[path, staging_dir], MOVE_TIMEOUT)
                     .await?
             }
         };
-        Ok(path_line.trim_end_matches('\n').to_owned())
+        Ok(output.trim_end_matches('\n').to_owned())
     }
 
     /// Chooses a random path in the node for a folder in which to stage a copy. The folder is not created.

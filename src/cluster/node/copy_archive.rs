@@ -341,7 +341,8 @@ impl Unpacker<'_> {
         Ok(self.skipped)
     }
 
-    /// Creates a symbolic link of the archive, unless a link that was created before it is one of its parent folders.
+    /// Creates a symbolic link of the archive. It is skipped if its path leads through another link, which could point
+    /// anywhere.
     fn create_symlink(&mut self, link: PendingSymlink) -> io::Result<()> {
         if self.has_symlink_as_ancestor(&link.relative_path) {
             self.skip(&link.name, THROUGH_LINK);
@@ -369,14 +370,19 @@ fn write_file(path: &Path, mode: u32, contents: &mut impl Read) -> io::Result<()
 
 /// Makes room for a new file by removing the file or link at `path`. A device, FIFO or socket there is an error.
 fn remove_file_or_link(path: &Path) -> io::Result<()> {
-    match path.symlink_metadata() {
-        Ok(metadata) if metadata.is_file() || metadata.is_symlink() => fs::remove_file(path),
-        Ok(metadata) if !metadata.is_dir() => Err(io::Error::new(
-            io::ErrorKind::AlreadyExists,
-            format!("{} is no regular file", path.display()),
-        )),
-        // Usually nothing is there. For a folder, or a path that cannot be inspected, the caller's write fails and says why.
-        _ => Ok(()),
+    let Ok(metadata) = path.symlink_metadata() else {
+        // usually nothing is there; otherwise the caller's write fails and says why
+        return Ok(());
+    };
+
+    if metadata.is_file() || metadata.is_symlink() {
+        fs::remove_file(path)
+    } else if metadata.is_dir() {
+        // the caller's write fails and says why
+        Ok(())
+    } else {
+        let message = format!("{} is no regular file", path.display());
+        Err(io::Error::new(io::ErrorKind::AlreadyExists, message))
     }
 }
 
@@ -393,8 +399,11 @@ fn strip_top_folder(name: &Path) -> Option<PathBuf> {
     Some(parts.into_iter().skip(1).collect())
 }
 
-/// Whether a symbolic link in the unpacked folder points to something in that folder, judging by the paths alone. `link` is relative to
-/// the folder, and `target` to the link's parent.
+/// Whether a symbolic link in the unpacked folder certainly points to something in that folder. `link` is its path
+/// relative to the folder.
+///
+/// For the link `a/link`, the target `../b` stays inside, and `../../b` or `/b` does not. Neither does `b/../c`,
+/// because `b` may itself be a link.
 fn link_stays_inside(link: &Path, target: &Path) -> bool {
     // a link in place of the folder itself can only point to something else
     let Some(parent) = link.parent() else {
@@ -405,7 +414,7 @@ fn link_stays_inside(link: &Path, target: &Path) -> bool {
     let mut allowed_steps_up = parent.components().count();
     for component in target.components() {
         match component {
-            // This name could be another link, and a `..` after it would lead to the parent of that link's target.
+            // no `..` may follow a name
             Component::Normal(_) => allowed_steps_up = 0,
             Component::CurDir => {}
             Component::ParentDir if allowed_steps_up > 0 => allowed_steps_up -= 1,

@@ -31,6 +31,7 @@ impl Node {
     pub(crate) async fn check_disks(&mut self) -> Result<(), AgentError> {
         match self.find_disk(path::KUBERNETES_DIR).await {
             Ok(mount_point) => {
+                // a real mount point is an absolute path
                 self.has_disks = mount_point.starts_with('/');
                 Ok(())
             }
@@ -67,6 +68,7 @@ impl Node {
         disk: &str,
         bytes_per_second: u64,
     ) -> Result<(), AgentError> {
+        // set first, so that the limit is lifted later even if the script fails halfway
         self.has_disk_limit.store(true, Ordering::Relaxed);
         let rate = bytes_per_second.to_string();
         let argv = [path::LIMIT_DISK_SCRIPT, "set", disk, &rate];

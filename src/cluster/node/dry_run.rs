@@ -52,9 +52,7 @@ impl DryRunEngine {
         }
     }
 
-    /// Pretends to upload an archive to a container: tells the user which file would be written, and keeps the archive in memory.
-    ///
-    /// The archives of a dry run have only one file. So a later download of that file can be answered with the whole archive.
+    /// Pretends to upload an archive to a container, and tells the user which files would be written.
     fn pretend_upload(&self, container: &str, archive: Tar) -> io::Result<()> {
         let archive_bytes = archive.into_bytes()?;
         for entry in tar::Archive::new(&archive_bytes[..]).entries()? {
@@ -69,6 +67,7 @@ impl DryRunEngine {
             let details = describe_contents(&path, &contents);
             (self.report)(&format!("{container}: write {path}{details}"));
 
+            // a dry run's archives have only one file, so the whole archive can answer a later download of that file
             let location = FileLocation {
                 container: container.to_owned(),
                 path,

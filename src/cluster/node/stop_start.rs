@@ -35,7 +35,8 @@ impl Node {
         grace: Option<Duration>,
         stop: &CancellationToken,
     ) -> Result<ContainerProblem> {
-        // A process that waits for its disk cannot be killed. An error means that the node is down already.
+        // A process that waits for a throttled disk cannot be killed, so the limit is lifted first. If that fails, the
+        // node is down already.
         let _ = self.lift_disk_limit().await;
 
         match grace {
@@ -43,7 +44,7 @@ impl Node {
             None => self.engine.signal_container(&self.name, "SIGKILL").await?,
         }
 
-        // The engine would ignore a request to start the container until it has noticed the end.
+        // Until the engine has noticed the end, it would ignore a request to start the container again.
         self.wait_for_container_end(stop).await
     }
 

@@ -103,7 +103,7 @@ fn send_voters_if_changed(events: &Bus, sender: &watch::Sender<Voters>) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ClientSet {
     /// Its member is not a voter.
-    Empty,
+    NoClients,
     /// A writer and a reader of its member.
     Etcd,
     /// The same, and the cluster's only writer and reader that use the API server.
@@ -119,7 +119,7 @@ impl ClientSet {
         } else if voters.contains(node) {
             Self::Etcd
         } else {
-            Self::Empty
+            Self::NoClients
         }
     }
 }
@@ -240,16 +240,17 @@ impl ClientContext {
     }
 
     /// Lets the agent in a node run joinder's test clients until the first of them ends, and returns its result.
+    /// Without clients, this never returns.
     ///
-    /// `client_set` says which: a writer and a reader of the node's etcd member, and perhaps also a pair for the API server. With an empty
-    /// set, nothing can end, so this never returns.
+    /// `client_set` says which: a writer and a reader of the node's etcd member, and perhaps also a pair for the API
+    /// server.
     async fn run_clients(
         &self,
         agent: &Agent,
         node: &Node,
         client_set: ClientSet,
     ) -> Result<(), AgentError> {
-        if client_set == ClientSet::Empty {
+        if client_set == ClientSet::NoClients {
             return std::future::pending().await;
         }
 
@@ -358,7 +359,7 @@ mod tests {
 
         assert_eq!(
             client_sets,
-            [ClientSet::EtcdAndApi, ClientSet::Etcd, ClientSet::Empty]
+            [ClientSet::EtcdAndApi, ClientSet::Etcd, ClientSet::NoClients]
         );
     }
 }

@@ -70,15 +70,16 @@ async fn fetch_and_compare(
         .cloned()
         .collect();
 
-    let mut remaining = voters.as_slice();
-    while let [voter, other_voters @ ..] = remaining
-        && !other_voters.is_empty()
-    {
+    for (position, voter) in voters.iter().enumerate() {
+        let later_voters = &voters[position + 1..];
+        if later_voters.is_empty() {
+            break;
+        }
+
         let newest_revision = None;
         if let Some(reference) = fetch_hash(voter, newest_revision, events).await {
-            return compare_with(&reference, other_voters, events).await;
+            return compare_with(&reference, later_voters, events).await;
         }
-        remaining = other_voters;
     }
     Comparison::NoDifference
 }
@@ -101,8 +102,8 @@ async fn compare_with(reference: &DataHash, voters: &[Arc<Node>], events: &Bus) 
     Comparison::NoDifference
 }
 
-/// Asks the node's etcd member for the hash of its data at `revision`, or at its newest revision. The hash or the error is published as a
-/// [`Notice`], which is the event for any single observation about a member.
+/// Asks the node's etcd member for the hash of its data at `revision`, or at its newest revision, and publishes the
+/// hash or the error.
 ///
 /// Returns `None` after an error, and for a learner, which has no hash.
 async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<DataHash> {

@@ -90,9 +90,10 @@ impl Observer {
         observer
     }
 
-    /// Starts to observe one more node, in background tasks that a token of its own can stop. They sample its CPU and memory and, unless it
-    /// is a worker, its etcd member. The node also takes part in the regular comparison of the members' data from now on.
+    /// Starts to observe one more node in the background: its CPU and memory and, unless it is a worker, its etcd
+    /// member.
     pub fn add_node(&mut self, node: &Arc<Node>) {
+        // with its own token, the node's tasks can be stopped when the node is removed
         let stop = self.stop.child_token();
         let observed = ObservedNode {
             node: node.clone(),
@@ -219,14 +220,15 @@ impl Sampler {
         let mut agent_updates = node.watch_agent();
         loop {
             let agent = agent_updates.borrow_and_update().clone();
-            // a sampler only ends with an error
-            let Err(error) = tokio::select! {
+            let result = tokio::select! {
                 () = stop.cancelled() => return,
                 result = self.run(&agent, &node, &events) => result,
             };
+            // a sampler never returns `Ok`
+            let Err(error) = result;
             // the old connection must not stay open during the wait for a new one
             drop(agent);
-            self.report_end(error, &node, &events);
+            self.report_lost_agent(error, &node, &events);
 
             let after_wait = wait_for_new_agent(&mut agent_updates, &stop).await;
             if after_wait.is_break() {
@@ -244,8 +246,8 @@ impl Sampler {
         }
     }
 
-    /// Publishes that the node's agent is lost. Both samplers of a node end together, so only one of them also warns the user.
-    fn report_end(self, error: AgentError, node: &Node, events: &Bus) {
+    /// Publishes that this sampler has lost the node's agent.
+    fn report_lost_agent(self, error: AgentError, node: &Node, events: &Bus) {
         let reason = match error {
             AgentError::Refused { reason, .. } => reason,
             other => other.to_string(),
@@ -257,6 +259,7 @@ impl Sampler {
                 reason: reason.clone(),
             },
         });
+        // a node's two samplers end together, and one warning is enough
         if matches!(self, Self::Member { .. }) {
             events.warn(format!(
                 "{} is not watched until it is back: {reason}",

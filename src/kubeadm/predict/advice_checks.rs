@@ -65,7 +65,8 @@ fn check_health(situation: &Situation) -> Finding {
     let answer = voters.would_pass(&possible_checks);
 
     let mut observations = voters.describe();
-    if answer == Answer::Yes && !voters.down.is_empty() {
+    let passes_with_voters_down = answer == Answer::Yes && !voters.down.is_empty();
+    if passes_with_voters_down {
         observations.push(
             "check-etcd waits etcdAPICall, 2 minutes by default, for each that is down".into(),
         );
@@ -182,7 +183,9 @@ fn check_alarms(situation: &Situation) -> Finding {
     let remedy = remedy_for_status_error(first_error);
     match situation.health_check() {
         Some(HealthCheck::Each) => check.yes(format!("{observation}, which this kubeadm ignores")),
-        _ if has_healthy_majority => check.yes(format!("{observation}, the others nothing")),
+        Some(HealthCheck::Majority) | None if has_healthy_majority => {
+            check.yes(format!("{observation}, the others nothing"))
+        }
         Some(HealthCheck::Majority) => check.no(observation, remedy),
         None => check.cannot_tell(
             format!("{observation}; whether this kubeadm ignores it is not known"),

@@ -66,19 +66,21 @@ fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> Findi
         );
     }
 
-    match tally.longest_wait {
-        Some(wait) if !tally.is_any_unknown => check.no(
+    if let Some(wait) = tally.longest_wait
+        && !tally.is_any_unknown
+    {
+        return check.no(
             format!(
                 "a voter was promoted or restarted less than 5 s ago: wait for another {}",
                 human_duration(wait)
             ),
             "wait; kubeadm retries by itself until etcdAPICall has passed",
-        ),
-        _ => check.cannot_tell(
-            "connections have not been watched for 5 s yet",
-            "ask again in a few seconds",
-        ),
+        );
     }
+    check.cannot_tell(
+        "connections have not been watched for 5 s yet",
+        "ask again in a few seconds",
+    )
 }
 
 /// The [`Acceptance`] of all voters that answer.
@@ -165,7 +167,8 @@ struct Connections {
 }
 
 impl Connections {
-    /// Classifies this voter's connection to each other voter. etcd only counts a connection once it is [`MIN_CONNECTION_AGE`] old.
+    /// Finds out to which other voters this voter is connected, and how long it takes until each connection is
+    /// [`MIN_CONNECTION_AGE`] old. etcd only counts it from then on.
     ///
     /// Returns `None` if the voter's metrics, which show its connections, were not read.
     fn to_other_voters(situation: &Situation, voter: &AnsweringVoter<'_>) -> Option<Self> {

@@ -46,7 +46,8 @@ pub fn predict(nodes: Vec<String>, before: JoinPreconditions) -> Result<Predicti
     Ok(prediction)
 }
 
-/// Checks that a node joins at all, and that a node which is a member of etcd already joins alone.
+/// Checks that the rules cover these joins. They do not if no node joins, or if several nodes join and one of them is
+/// already a member of etcd.
 fn check_joiners(before: &JoinPreconditions) -> Result<(), Unpredictable> {
     if before.joiners == 0 {
         return Err(Unpredictable::NoJoiner);
@@ -84,6 +85,7 @@ impl Predictor {
         }
 
         let etcd_rules = etcd::EtcdRules::for_version(&before.etcd_version)?;
+        // since etcd 3.5, listing the members needs a quorum
         if !etcd_rules.lists_by_quorum() {
             return Err(Unpredictable::EtcdTooOld(before.etcd_version.clone()));
         }
@@ -146,8 +148,8 @@ impl Predictor {
 
     /// Predicts the rest of a join, once the node's member is in etcd's list.
     ///
-    /// A `Wiped` member has run before, and has lost its data. If it has followed the current leader, the leader still
-    /// counts on its old log, which makes the member crash at each start. A newer leader sends it the whole log.
+    /// A `Wiped` member has run before, and has lost its data. A leader that it has followed still counts on its old
+    /// log, which makes the member crash at each start.
     fn predict_member_start(
         &mut self,
         before: &JoinPreconditions,
@@ -164,6 +166,7 @@ impl Predictor {
 
         let has_followed_current_leader = followed_leader.ok_or(Unpredictable::UnknownOldLeader)?;
         if !has_followed_current_leader {
+            // this leader knows nothing of the old log, so the member starts normally
             self.cite_rules(&[rules::NEW_LEADER_SENDS_WHOLE_LOG]);
             return Ok(Outcome::Joins(JoinDuration::with_waits(health_check_time)));
         }
@@ -202,11 +205,10 @@ impl Predictor {
         Ok(health_check_time)
     }
 
-    /// Predicts kubeadm's `check-etcd`. Returns how long it waits for voters that are down, or as the error how it fails.
+    /// Predicts kubeadm's `check-etcd` phase. Returns how long it waits for voters that are down, or as the error how
+    /// it fails.
     ///
-    /// It asks the voters one after the other, and each one that is down costs a whole `etcdAPICall` timeout. Older versions need each
-    /// voter, and fail at the first one that is down. Newer ones only need a healthy majority, but an alarm makes every voter count as
-    /// unhealthy.
+    /// It asks the voters one after the other, and each one that is down costs a whole `etcdAPICall` timeout.
     fn predict_health_check(
         &mut self,
         before: &JoinPreconditions,
@@ -215,10 +217,12 @@ impl Predictor {
         let wait_for_all = repeat_duration(wait_for_one, before.down_voters);
 
         match self.health_check {
+            // older versions of kubeadm need each voter, and give up at the first one that is down
             HealthCheck::Each if before.down_voters > 0 => {
                 self.cite_rules(&[rules::EACH_VOTER_MUST_ANSWER]);
                 Err(failed_health_check(before, wait_for_one))
             }
+            // newer versions only need a healthy majority, but an alarm makes every voter unhealthy
             HealthCheck::Majority if before.has_nospace_alarm => {
                 self.cite_rules(&[
                     rules::MAJORITY_MUST_BE_HEALTHY,
@@ -238,11 +242,9 @@ impl Predictor {
     }
 
     /// Predicts why etcd will refuse to add the joining node as a learner. Returns `None` if there will be no refusal.
-    ///
-    /// If the node is already in the member list, kubeadm reuses that member and adds nothing. Otherwise etcd first
-    /// requires connections to enough voters, and then a free learner slot.
     fn predict_member_add_refusal(&mut self, before: &JoinPreconditions) -> Option<Refusal> {
-        if before.membership != ExistingMembership::Nothing {
+        let is_already_member = before.membership != ExistingMembership::Nothing;
+        if is_already_member {
             self.cite_rules(&[rules::EXISTING_MEMBER_IS_REUSED]);
             return None;
         }
@@ -250,6 +252,7 @@ impl Predictor {
             self.cite_rules(&[rules::VOTERS_MUST_BE_CONNECTED]);
             return Some(Refusal::UnhealthyCluster);
         }
+        // stale learners are those that failed joins of other nodes have left behind
         if before.stale_learners >= before.max_learners {
             self.cite_rules(&[rules::LEARNER_LIMIT]);
             return Some(Refusal::TooManyLearners);
@@ -306,10 +309,10 @@ impl Predictor {
         Outcome::Joins(self.predict_recovery_with_single_voter(before, health_check_time))
     }
 
-    /// Predicts how long a join takes whose crashing learner is promoted in a cluster with a single voter.
+    /// Predicts how long a join takes if etcd has a single voter, and promotes a learner that crashes at each start.
     ///
-    /// The promotion costs the leader its quorum. The leader steps down, and sends the whole log once it leads again.
-    /// So the member recovers while kubeadm retries its health check.
+    /// With one of two voters down, the leader loses its quorum and steps down. As a new leader it sends the whole log,
+    /// which ends the crashes. kubeadm retries its health check in the meantime, so the join succeeds.
     fn predict_recovery_with_single_voter(
         &mut self,
         before: &JoinPreconditions,
@@ -364,6 +367,7 @@ impl Predictor {
         // a join that succeeds may have queued for almost the whole timeout
         prediction.took.max += call_timeout;
 
+        // `successes` ranges from the fewest to the most joins that may get their turn
         let certain_successes = *prediction.successes.start();
         if certain_successes < prediction.before.joiners {
             self.cite_rules(&[rules::LEARNERS_QUEUE]);
@@ -377,7 +381,8 @@ impl Predictor {
         count_joins_with_longest_turns(before)..=self.count_joins_with_shortest_turns(before)
     }
 
-    /// How many parallel joins get their turn in time if each turn is as short as possible.
+    /// How many parallel joins can add their learner before kubeadm's timeout, at best. etcd takes one learner at a
+    /// time, so each join waits for the turns of all earlier ones.
     fn count_joins_with_shortest_turns(&self, before: &JoinPreconditions) -> usize {
         // kubeadm's last attempt may begin just before the timeout, and still succeed
         let max_wait = before.timeouts.etcd_api_call + MEMBER_ADD_ATTEMPT_TIME;
@@ -453,8 +458,8 @@ fn timed_out_in_queue(call_timeout: Duration) -> PredictedFailure {
     }
 }
 
-/// Returns the residue of a join that fails before it changes etcd's member list. The residue is the entry that the list
-/// has for the node afterwards, which is then the same as its `membership` before the join.
+/// What etcd's member list has for a node after a join that has failed without changing the list: the same entry as
+/// before.
 fn unchanged_residue(membership: ExistingMembership) -> Residue {
     match membership {
         ExistingMembership::Nothing => Residue::None,

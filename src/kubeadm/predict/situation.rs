@@ -387,10 +387,8 @@ impl Situation {
         Some(status.term == current_term)
     }
 
-    /// Whether etcd would promote a learner with this status, which requires 90 % of the leader's log.
-    ///
-    /// Returns `None` if that is not certain: no voter answers, or the learner is so close to the limit that further writes may push it
-    /// below before kubeadm asks for the promotion.
+    /// Whether etcd would promote a learner with this status, which requires 90 % of the leader's log. `None` if that
+    /// is not certain.
     fn is_in_sync(&self, learner: &MemberStatus) -> Option<bool> {
         // no voter has a longer log than the leader
         let voter_indexes = self.answering_voters().map(|voter| voter.status.raft_index);
@@ -402,7 +400,11 @@ impl Situation {
         }
 
         let has_safe_margin = learner.raft_index * 100 >= leader_index * CERTAINLY_IN_SYNC_PERCENT;
-        if has_safe_margin { Some(true) } else { None }
+        if !has_safe_margin {
+            // further writes may leave the learner behind before kubeadm asks for its promotion
+            return None;
+        }
+        Some(true)
     }
 }
 
