@@ -55,6 +55,7 @@ impl ArtifactsWriter {
         })
     }
 
+    /// Starts `events.jsonl` in `record_dir`. All other files will be written to `dir`.
     fn with_record_in(dir: &Path, record_dir: &Path) -> io::Result<Self> {
         fs::create_dir_all(record_dir).map_err(|error| with_path(&error, record_dir))?;
         let record =
@@ -135,14 +136,15 @@ impl ArtifactsWriter {
         Ok(self.dir.clone())
     }
 
-    /// Appends a case to the ledger, if there is one, and writes its page, trace and JUnit file.
+    /// Writes the page, trace and JUnit file of a case. If the run has a ledger (a file that counts results over many
+    /// runs), the case is also appended to that.
     fn write_ended_case(&mut self, entry: &EventRecord, run: &RunState, case: &Case) {
         if let Some(ledger) = &mut self.ledger {
             let result = ledger.append(run, case);
             self.remember_error(result);
         }
 
-        // The run that merges this case writes its files.
+        // A case that runs in parallel with others is later merged into the whole run, which then writes its files.
         if self.will_be_merged {
             return;
         }
@@ -156,6 +158,7 @@ impl ArtifactsWriter {
     fn update_running_case(&mut self, entry: &EventRecord, case: &Case) {
         if junit::is_changed_by(&entry.event) {
             self.junit_changes += 1;
+            // A case with many tasks has a large file, which is not rewritten at every change.
             let is_write_due = self
                 .junit_changes
                 .is_multiple_of(changes_per_junit_write(case));

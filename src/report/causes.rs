@@ -11,7 +11,7 @@ pub(super) fn rows_by_failure(case: &Case) -> Vec<Vec<Row>> {
 }
 
 /// Explains why kubeadm has failed during a task, with a blank line after each failure. Empty if it has not failed.
-pub(super) fn describe_failures_in(case: &Case, task: &TaskRecord) -> String {
+pub(super) fn explain_kubeadm_failures(case: &Case, task: &TaskRecord) -> String {
     let failures_in_task = case
         .kubeadm_failures
         .iter()
@@ -25,6 +25,7 @@ pub(super) fn describe_failures_in(case: &Case, task: &TaskRecord) -> String {
     text
 }
 
+/// Explains each of kubeadm's `failures` as a list of rows, and leaves out an explanation that repeats an earlier one.
 fn distinct_explanations<'a>(
     case: &Case,
     failures: impl Iterator<Item = &'a KubeadmFailure>,

@@ -48,6 +48,7 @@ pub(crate) fn compare_runs(dir: &Path, other_dir: &Path) -> Result<RunComparison
         ));
     };
 
+    // The caller has already shown the warnings about the run in `dir`.
     let warnings = other_run
         .warnings
         .iter()

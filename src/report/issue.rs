@@ -69,7 +69,8 @@ pub(crate) struct Confirmation {
     pub(crate) run_count: usize,
 }
 
-/// As [`render_issue`], for one of several runs that have failed alike. `None` if its record shows no failure.
+/// Describes the first failed case of the run in `dir` for a GitHub issue, together with the `confirmation` that other
+/// runs have failed in the same way. `None` if the run's record is unreadable or shows no failure.
 pub(crate) fn render_confirmed_issue(dir: &Path, confirmation: &Confirmation) -> Option<String> {
     let mut search = FailureSearch::default();
     read_events(dir, |entry| search.apply(entry)).ok()?;
@@ -391,9 +392,10 @@ impl Failure<'_> {
         }
     }
 
-    /// Writes the section that says in how many of its rounds the case has failed.
+    /// Writes the section that says how often the case has failed, and how often it was executed.
     fn write_failure_rate(&self, text: &mut String) {
         let failed = match self.confirmation {
+            // The failure was repeated in separate runs, all of which have failed.
             Some(confirmation) => confirmation.run_count,
             None => self.count_rounds(CaseStatus::Failed),
         };

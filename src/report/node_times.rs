@@ -9,55 +9,55 @@ use crate::text::style::make_printable;
 
 struct Column {
     title: &'static str,
-    timing: Timing,
+    metric: Metric,
 }
 
 const COLUMNS: [Column; 7] = [
     Column {
         title: "create",
-        timing: Timing::Operation {
-            on_node: Operation::CreateNode,
-            on_cluster: Operation::CreateNodes,
+        metric: Metric::Operation {
+            node_operation: Operation::CreateNode,
+            cluster_operation: Operation::CreateNodes,
         },
     },
     Column {
         title: "boot",
-        timing: Timing::Operation {
-            on_node: Operation::Boot,
-            on_cluster: Operation::Boot,
+        metric: Metric::Operation {
+            node_operation: Operation::Boot,
+            cluster_operation: Operation::Boot,
         },
     },
     Column {
         title: "init",
-        timing: Timing::Operation {
-            on_node: Operation::Init,
-            on_cluster: Operation::Init,
+        metric: Metric::Operation {
+            node_operation: Operation::Init,
+            cluster_operation: Operation::Init,
         },
     },
     Column {
         title: "join",
-        timing: Timing::Operation {
-            on_node: Operation::Join,
-            on_cluster: Operation::AllJoins,
+        metric: Metric::Operation {
+            node_operation: Operation::Join,
+            cluster_operation: Operation::AllJoins,
         },
     },
     Column {
         title: "ready",
-        timing: Timing::Operation {
-            on_node: Operation::WaitForReady,
-            on_cluster: Operation::WaitForReady,
+        metric: Metric::Operation {
+            node_operation: Operation::WaitForReady,
+            cluster_operation: Operation::WaitForReady,
         },
     },
     Column {
         title: "→started",
-        timing: Timing::Member {
+        metric: Metric::Member {
             from: MemberMilestone::Announced,
             to: MemberMilestone::Started,
         },
     },
     Column {
         title: "→promoted",
-        timing: Timing::Member {
+        metric: Metric::Member {
             from: MemberMilestone::Started,
             to: MemberMilestone::Promoted,
         },
@@ -66,11 +66,11 @@ const COLUMNS: [Column; 7] = [
 
 /// What a column measures.
 #[derive(Clone, Copy)]
-enum Timing {
-    /// The duration of an operation: `on_node` in the rows of nodes, `on_cluster` in the last row.
+enum Metric {
+    /// The duration of an operation: `node_operation` in the rows of nodes, `cluster_operation` in the last row.
     Operation {
-        on_node: Operation,
-        on_cluster: Operation,
+        node_operation: Operation,
+        cluster_operation: Operation,
     },
     /// The time that a node's etcd member took from one milestone to another.
     Member {
@@ -79,13 +79,18 @@ enum Timing {
     },
 }
 
-impl Timing {
+impl Metric {
     /// The time that one column of the table of times shows for a node: how long an operation took
     /// on it, or how long its etcd member took from one milestone, such as being added, to another.
     /// `None` if that was not measured.
-    fn for_node(self, cluster: &ClusterState, name: &str, node: &NodeState) -> Option<Duration> {
+    fn time_of_node(
+        self,
+        cluster: &ClusterState,
+        name: &str,
+        node: &NodeState,
+    ) -> Option<Duration> {
         match self {
-            Self::Operation { on_node, .. } => node.total_duration(on_node),
+            Self::Operation { node_operation, .. } => node.total_duration(node_operation),
             Self::Member { from, to } => {
                 let milestones = cluster.milestones_on_node(name)?;
                 let start = milestones.get(&from)?.time;
@@ -95,11 +100,11 @@ impl Timing {
         }
     }
 
-    fn for_cluster(self, case: &Case) -> Option<Duration> {
+    fn time_of_cluster(self, case: &Case) -> Option<Duration> {
         match self {
-            Self::Operation { on_cluster, .. } => {
-                case.operation_durations.get(&on_cluster).copied()
-            }
+            Self::Operation {
+                cluster_operation, ..
+            } => case.operation_durations.get(&cluster_operation).copied(),
             Self::Member { .. } => None,
         }
     }
@@ -135,12 +140,12 @@ impl NodeTimes {
         let mut rows = Vec::new();
         for (name, node) in cluster.sorted_nodes() {
             let label = make_printable(case.short_node_name(name));
-            rows.push(TimesRow::new(label, |timing| {
-                timing.for_node(cluster, name, node)
+            rows.push(TimesRow::new(label, |metric| {
+                metric.time_of_node(cluster, name, node)
             }));
         }
-        rows.push(TimesRow::new("all".to_owned(), |timing| {
-            timing.for_cluster(case)
+        rows.push(TimesRow::new("all".to_owned(), |metric| {
+            metric.time_of_cluster(case)
         }));
 
         rows.retain(|row| !row.times.is_empty());
@@ -193,10 +198,10 @@ impl NodeTimes {
 
 impl TimesRow {
     /// A row with the time that `measure` finds for each column.
-    fn new(name: String, measure: impl Fn(Timing) -> Option<Duration>) -> Self {
+    fn new(name: String, measure: impl Fn(Metric) -> Option<Duration>) -> Self {
         let mut times = Vec::new();
         for column in COLUMNS {
-            if let Some(time) = measure(column.timing) {
+            if let Some(time) = measure(column.metric) {
                 times.push(TimeCell {
                     column: column.title,
                     time,

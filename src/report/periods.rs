@@ -72,7 +72,8 @@ pub(super) struct MilestonePeriod {
     pub(super) period: OpenTimeRange,
 }
 
-/// The milestones that a member has reached, the earliest first. The period of the last one has no end.
+/// The milestones that an etcd member has reached, the earliest first. Each comes with the period until the next one,
+/// so the last period has no end.
 pub(super) fn milestone_periods(member: &MemberHistory) -> Vec<MilestonePeriod> {
     let mut reached = Vec::new();
     for (&milestone, observation) in &member.milestones {

@@ -49,16 +49,15 @@ pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
 /// warnings about defects of the record.
 fn replay_and_write_cases(dir: &Path, run: &mut RunState) -> Result<Vec<String>, RecordError> {
     let mut last_event_time = Stamp::default();
+    // The callback cannot return an error, so it keeps the first one here and writes nothing more.
     let mut write_result = Ok(());
     let warnings = read_events(dir, |entry| {
         run.apply(entry);
         last_event_time = entry.time;
-        if write_result.is_err() {
-            return;
-        }
-        // Each case is written as soon as it ends, because the files of a thousand cases do not fit
-        // into memory.
-        if let Some(case) = run.just_ended() {
+        // Each case is written as soon as it ends, because the files of a thousand cases do not fit into memory.
+        if write_result.is_ok()
+            && let Some(case) = run.just_ended()
+        {
             write_result = write_files(dir, render_case_files(run, case, entry.time));
         }
     })?;

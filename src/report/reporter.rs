@@ -35,7 +35,8 @@ pub(crate) struct Reporter {
     output: Output,
     run: RunState,
     slow_tasks: SlowTasks,
-    merged: Option<MergedOutput>,
+    /// Only set if the cases run at the same time, so that their lines must be held back.
+    parallel_output: Option<MergedOutput>,
 }
 
 enum Output {
@@ -63,7 +64,7 @@ impl Reporter {
             output,
             run: RunState::default(),
             slow_tasks: SlowTasks::default(),
-            merged: None,
+            parallel_output: None,
         }
     }
 
@@ -79,14 +80,14 @@ impl Reporter {
             output: Output::Lines(Box::new(io::sink())),
             run: RunState::default(),
             slow_tasks: SlowTasks::default(),
-            merged: None,
+            parallel_output: None,
         }
     }
 
     /// For a run whose cases arrive whole. The live view shows the `activities` of those that still run.
     pub(crate) fn for_merged_cases(self, activities: Activities) -> Self {
         Self {
-            merged: Some(MergedOutput::new(activities)),
+            parallel_output: Some(MergedOutput::new(activities)),
             ..self
         }
     }
@@ -112,13 +113,16 @@ impl Reporter {
         self.finish()
     }
 
+    /// Applies an event to the run's state, records it in the artifacts, and prints it.
     fn report_event(&mut self, entry: &EventRecord) {
         self.run.apply(entry);
         if let Some(artifacts) = &mut self.artifacts {
             artifacts.write_event(entry, &self.run);
         }
-        let text = match &mut self.merged {
-            Some(merged) => merged.render_event(entry, &self.run, self.mode, Stamp::now()),
+        let text = match &mut self.parallel_output {
+            Some(parallel_output) => {
+                parallel_output.render_event(entry, &self.run, self.mode, Stamp::now())
+            }
             None => render_event(entry, &self.run, self.mode),
         };
         self.print(&text);
@@ -128,7 +132,7 @@ impl Reporter {
     /// live view with the current times.
     fn refresh(&mut self, now: Stamp) {
         // A merged case has already ended when its events arrive.
-        if self.merged.is_none() {
+        if self.parallel_output.is_none() {
             self.warn_of_slow_tasks(now);
         }
         self.redraw_live_view(now);
@@ -145,8 +149,8 @@ impl Reporter {
             return;
         };
 
-        let frame = match &self.merged {
-            Some(merged) => merged.render_frame(&self.run, now, view.size()),
+        let frame = match &self.parallel_output {
+            Some(parallel_output) => parallel_output.render_frame(&self.run, now, view.size()),
             None => render_frame(&self.run, now, view.size()),
         };
         view.draw(paint_lines(&frame, self.mode.use_colour));
@@ -199,8 +203,10 @@ impl Reporter {
 
         match &mut self.output {
             Output::Live(view) => view.print_above(text),
-            // A write error is ignored: the artifacts contain everything.
-            Output::Lines(writer) => drop(writer.write_all(text.as_bytes())),
+            Output::Lines(writer) => {
+                // A write error is ignored, because the artifacts contain everything.
+                let _ = writer.write_all(text.as_bytes());
+            }
         }
     }
 }

@@ -185,6 +185,7 @@ fn task_running_kubeadm(case: &Case, subcommand: &str) -> Option<usize> {
         });
     }
 
+    // A task whose summary mentions the subcommand is preferred, then the one that began last.
     let most_likely = candidates.into_iter().max()?;
     Some(most_likely.task_index)
 }

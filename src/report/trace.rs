@@ -270,6 +270,7 @@ impl TraceBuilder<'_> {
                 MemberMilestone::ConnectedToVoters => "peers connected",
                 MemberMilestone::CaughtUp => "caught up",
                 MemberMilestone::Promoted => "voter",
+                // etcd may refuse the next member until this one has been connected for 5s.
                 MemberMilestone::ConnectionsOldEnough => "connected for long enough",
                 MemberMilestone::Removed => continue,
             };

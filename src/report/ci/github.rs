@@ -61,7 +61,7 @@ fn escape_commands_in_line(line: &str) -> String {
         return line;
     };
 
-    // Programs differ in what they skip as leading space, so only visible ASCII counts as text.
+    // `::` is harmless after other text. Only visible ASCII counts, because anything else may be skipped as space.
     let follows_text = before.contains(|c: char| c.is_ascii_graphic());
     if follows_text {
         line

@@ -23,7 +23,7 @@ use crate::event::{Event, INVARIANTS_TASK, Outcome, Verdict};
 use crate::report::case_queries::{
     expected_and_actual, explain_with_samples, is_one_of_several_cases, was_interrupted,
 };
-use crate::report::causes::describe_failures_in;
+use crate::report::causes::explain_kubeadm_failures;
 use crate::report::kinder_format::{self, is_kinder_case};
 use crate::report::task_names::{log_file_name, numbered_name};
 use crate::state::{Case, ExplainedVerdict, TaskRecord, TaskState};
@@ -200,12 +200,12 @@ fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
         result => result,
     };
 
-    let kubeadm_failures = describe_failures_in(case, task);
+    let kubeadm_failures = explain_kubeadm_failures(case, task);
     result.with_preface(&kubeadm_failures)
 }
 
-/// The JUnit result of a task whose step has failed with `message`, but does not fail the case.
-/// A known bug is reported as skipped, and an ignored error as passed with a note.
+/// The JUnit result of a task whose step has failed with `message`, but does not fail the case. A known bug is reported
+/// as skipped, an interrupted step as failed, and an ignored error as passed with a note.
 fn tolerated_failure_result(task: &TaskRecord, message: String) -> TestResult {
     let known_bug = task
         .verdicts

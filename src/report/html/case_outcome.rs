@@ -9,7 +9,6 @@ use crate::report::case_queries::{
     invariant_names, join_task_names, task_verdicts, was_interrupted,
 };
 use crate::state::{Case, CaseStatus, TaskRecord};
-use crate::text::style::surround_nonempty;
 
 const MAX_NAMED_FAILURES: usize = 3;
 
@@ -21,6 +20,8 @@ pub(super) struct CaseOutcome {
 }
 
 impl CaseOutcome {
+    /// The badge and the sentence that sum up a case's result. The sentence also counts the expectations that have
+    /// failed because of a known bug.
     pub(super) fn new(case: &Case) -> Self {
         let badge = match case.status() {
             CaseStatus::Failed => Badge::new(StatusClass::Fail, "Failed"),
@@ -79,8 +80,11 @@ fn describe_failure(case: &Case) -> String {
     };
 
     let broken = invariant_names(case, Verdict::Fail).join(", ");
-    let invariants = surround_nonempty(" Broken invariants: ", &broken, ".");
-    format!("{steps}{expectations}.{invariants}")
+    if broken.is_empty() {
+        format!("{steps}{expectations}.")
+    } else {
+        format!("{steps}{expectations}. Broken invariants: {broken}.")
+    }
 }
 
 /// Names the tasks whose steps have failed. If no step has failed, names the tasks that were stopped.

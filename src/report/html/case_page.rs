@@ -248,8 +248,8 @@ fn describe_invariant_counts(case: &Case) -> String {
     ])
 }
 
-/// The table of kubeadm's calls that joinder's proxies have recorded, with a row for each node
-/// and name. Empty if no call was recorded.
+/// The table of kubeadm's calls that joinder's proxies have recorded, with a row for each node and method, such as
+/// `MemberAdd`. Empty if no call was recorded.
 fn kubeadm_calls_table(cluster: &ClusterState, case: &Case) -> Table {
     if cluster.faults.call_stats.is_empty() {
         return Table::new();

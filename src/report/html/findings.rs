@@ -189,8 +189,8 @@ impl Finding {
 }
 
 impl Evidence {
-    /// Prepares one of the samples that a verdict is based on for the page, which shows the
-    /// sequence number of its event and, if they are known, its time and what it says.
+    /// Prepares an event that a verdict is based on for the page. If the event has no description, the page only shows
+    /// its sequence number.
     fn new(line: &EvidenceLine, scale: Scale) -> Self {
         let (time, text) = match &line.description {
             Some((time, text)) => (Some(scale.format_time(*time)), text.to_string()),

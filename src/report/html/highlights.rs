@@ -128,24 +128,38 @@ fn longest_slot_wait<'a>(cluster: &'a ClusterState, case: &Case) -> Option<SlotW
     waits.into_iter().max_by_key(|wait| wait.span.duration)
 }
 
+/// Another member that held the learner slot while a node waited for it.
+struct Blocker<'a> {
+    name: &'a str,
+    /// Only the time during the wait counts.
+    held_time: Duration,
+}
+
+/// Those `holders` of the learner slot that held it during another node's `wait`.
+fn find_blockers<'a>(wait: &SlotWait<'_>, holders: &[SlotHolder<'a>]) -> Vec<Blocker<'a>> {
+    let mut blockers = Vec::new();
+    for holder in holders {
+        let held_time = overlap(holder.range, span_range(wait.span));
+        if holder.name != wait.node && !held_time.is_zero() {
+            blockers.push(Blocker {
+                name: holder.name,
+                held_time,
+            });
+        }
+    }
+    blockers
+}
+
 /// Explains why a node had to wait until etcd admitted it as a learner: how long each other learner
 /// held the slot during the wait, and how long the slot was free.
 fn describe_slot_wait(wait: &SlotWait<'_>, holders: &[SlotHolder<'_>]) -> String {
+    let blockers = find_blockers(wait, holders);
     let mut reasons = Vec::new();
-    let mut total_held_time = Duration::ZERO;
-    for holder in holders {
-        let held_time = overlap(holder.range, span_range(wait.span));
-        if holder.name == wait.node || held_time.is_zero() {
-            continue;
-        }
-        reasons.push(format!(
-            "{} held it for {}",
-            holder.name,
-            human_duration(held_time)
-        ));
-        total_held_time += held_time;
+    for Blocker { name, held_time } in &blockers {
+        reasons.push(format!("{name} held it for {}", human_duration(*held_time)));
     }
 
+    let total_held_time: Duration = blockers.iter().map(|blocker| blocker.held_time).sum();
     let free_time = wait.span.duration.saturating_sub(total_held_time);
     if free_time >= MIN_FREE_SLOT_TIME {
         reasons.push(format!(
@@ -187,6 +201,7 @@ struct RefusedJoin<'a> {
     first_refusal: Stamp,
 }
 
+/// The kubeadm commands, of all nodes, whose request to add a learner etcd has refused at least once.
 fn refused_joins(cluster: &ClusterState) -> Vec<RefusedJoin<'_>> {
     let mut joins = Vec::new();
     for (name, node) in &cluster.nodes {
@@ -201,8 +216,10 @@ fn refused_joins(cluster: &ClusterState) -> Vec<RefusedJoin<'_>> {
     joins
 }
 
-/// Names the new members that served no clients until etcd's attempt to publish their name had
-/// timed out and was repeated; `None` if there were no such members.
+/// A sentence about the new etcd members that were late to serve clients; `None` if no member was.
+///
+/// A new member first publishes its name to the cluster. If that request times out, it tries again, and serves no
+/// clients until then.
 fn describe_publish_timeouts(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let mut timeouts = Vec::new();
     for (name, node) in &cluster.nodes {

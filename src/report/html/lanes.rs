@@ -209,21 +209,21 @@ pub(super) fn assign_rows(ranges: impl Iterator<Item = TimeRange>) -> Vec<u32> {
 #[derive(Default)]
 struct OccupiedRows {
     /// For each row, the end of the last range in it.
-    ends: Vec<Stamp>,
+    row_ends: Vec<Stamp>,
 }
 
 impl OccupiedRows {
     /// Puts `range` into the first row that is free at its start, and returns that row's index.
     fn occupy_first_free(&mut self, range: TimeRange) -> usize {
-        for (row, end) in self.ends.iter_mut().enumerate() {
+        for (row, end) in self.row_ends.iter_mut().enumerate() {
             if *end <= range.start {
                 *end = range.end;
                 return row;
             }
         }
 
-        let new_row = self.ends.len();
-        self.ends.push(range.end);
+        let new_row = self.row_ends.len();
+        self.row_ends.push(range.end);
         new_row
     }
 }

@@ -100,7 +100,7 @@ impl Timeline {
         let mut lanes = Lanes::new(scale);
         draw_tasks(&mut lanes, case, scale);
 
-        // The template draws the marks of the evidence itself, so their lane only gets a label here.
+        // Leave an empty lane at the height `marks_y`, into which the HTML template draws the marks.
         let marks = evidence_marks(case, scale);
         let marks_y = lanes.next_y();
         if !marks.is_empty() {
@@ -239,9 +239,9 @@ impl EvidenceMark {
     /// event, which the page only shows if it is zoomed in far enough to fit before the next mark.
     fn new(sample: &CitedSample<'_>, next_mark_time: Stamp, scale: Scale) -> Self {
         let seq = sample.seq;
-        let label = format!(" {seq}");
+        let label_with_margin = format!(" {seq}");
         let room_for_label = TimeRange::new(sample.time, next_mark_time);
-        let min_zoom = scale.zoom_to_fit(&label, room_for_label);
+        let min_zoom = scale.zoom_to_fit(&label_with_margin, room_for_label);
 
         let tooltip = format!(
             "event {seq} at {}: {}\nshows: {}",
@@ -548,16 +548,16 @@ impl<'a> ClusterPainter<'a> {
             &describe_client(name, client),
         );
 
-        let operations = operations_word(client);
+        let reads_or_writes = describe_call_kind(client);
         if last_success < last_call_end {
             let final_gap = TimeRange::new(last_success, last_call_end);
             self.draw_gap(
                 final_gap,
-                &format!("{name}: no more successful {operations}"),
+                &format!("{name}: no more successful {reads_or_writes}"),
             );
         }
         for &gap in &client.gaps {
-            self.draw_gap(gap, &format!("{name}: no successful {operations}"));
+            self.draw_gap(gap, &format!("{name}: no successful {reads_or_writes}"));
         }
         self.draw_failed_calls(name, client);
     }
@@ -797,7 +797,8 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
-    /// Draws a bar for one timed part of a join. It stands out if etcd's publish timeout has made it long.
+    /// Draws a bar for one timed part of a join. The bar stands out if a new etcd member has lost time because its
+    /// first attempt to publish its name to the cluster has timed out.
     fn draw_span(&mut self, span: &JoinSpan) {
         let name = span.kind.as_str();
         let tooltip = format!("span {name}: {}", describe_span_kind(span.kind));
@@ -875,7 +876,8 @@ struct StateChange {
     state: MemberState,
 }
 
-/// The states that a member went through, the earliest first.
+/// The states that a member went through, the earliest first. Usually it is announced, becomes a learner when it
+/// starts, and becomes a voter when it is promoted. Other milestones do not change its state.
 fn state_changes(member: &MemberHistory) -> Vec<StateChange> {
     let mut changes: Vec<StateChange> = Vec::new();
     for MilestonePeriod { milestone, period } in milestone_periods(member) {
@@ -898,15 +900,15 @@ fn state_changes(member: &MemberHistory) -> Vec<StateChange> {
     changes
 }
 
-fn operations_word(client: &ClientStats) -> &'static str {
+fn describe_call_kind(client: &ClientStats) -> &'static str {
     if client.is_writer { "writes" } else { "reads" }
 }
 
 fn describe_client(name: &str, client: &ClientStats) -> String {
-    let operations = operations_word(client);
+    let reads_or_writes = describe_call_kind(client);
     let longest_gap = human_duration(Duration::from_nanos(client.longest_gap_ns));
     format!(
-        "{name}: {} {operations}, {} failed, {} with unknown result; longest gap {longest_gap}",
+        "{name}: {} {reads_or_writes}, {} failed, {} with unknown result; longest gap {longest_gap}",
         client.call_count, client.failed_count, client.unknown_count
     )
 }

@@ -160,7 +160,9 @@ impl IncidentSearch<'_> {
             MemberMilestone::Announced => "was added as a learner",
             // `Founded` means that the member was a voter from the start. That is only a change if
             // the cluster existed before.
-            MemberMilestone::Founded if self.is_after_founding(time) => "was added as a voter",
+            MemberMilestone::Founded if self.did_cluster_exist_before(time) => {
+                "was added as a voter"
+            }
             MemberMilestone::Promoted => "was promoted",
             MemberMilestone::Removed => "was removed",
             _ => return None,
@@ -174,8 +176,9 @@ impl IncidentSearch<'_> {
         Some(Incident { time, text })
     }
 
-    /// Whether `time` is clearly later than the moment at which the cluster's first voter appeared.
-    fn is_after_founding(&self, time: Stamp) -> bool {
+    /// Whether the cluster was founded before `time`. The founding voters are not all seen at the same moment, so a
+    /// time within [`FOUNDING_WINDOW`] of the first one still belongs to the founding.
+    fn did_cluster_exist_before(&self, time: Stamp) -> bool {
         let first_voter_time = self
             .cluster
             .members
@@ -310,7 +313,7 @@ impl VoterCount {
 /// Finds the first moment in `range` at which no more than half of the voters answered; `None` if
 /// there always was a quorum.
 pub(super) fn find_quorum_loss(cluster: &ClusterState, range: TimeRange) -> Option<VoterCount> {
-    // The quorum is either missing from the start, or gets lost when a member stops answering.
+    // Only these moments are checked: the start of the range, and each one at which a member stops answering.
     let mut times = vec![range.start];
     for node in cluster.nodes.values() {
         times.extend(node.outages.iter().map(|outage| outage.start));

@@ -14,6 +14,8 @@ use crate::state::{Case, CaseStatus, TaskRecord};
 use crate::sys::clock::human_duration;
 use crate::text::style::{StyledLine, Tone, surround_nonempty, truncate_to_width, verdict_label};
 
+/// The task index in the verdicts on invariants.
+const INVARIANTS_TASK_INDEX: usize = 0;
 /// 120 columns, less those of the time.
 const MAX_VERDICT_WIDTH: usize = 111;
 /// Starts another line of the same event, indented as far as the time is wide.
@@ -57,8 +59,8 @@ fn is_invariant_without_problem(event: &Event) -> bool {
         return false;
     };
 
-    // Invariants belong to no task of the workflow, so they get an index that no task has.
-    let is_invariant = *task_index == 0 && task_name == INVARIANTS_TASK;
+    // Invariants belong to no task of the workflow, so their verdicts name a task that does not exist.
+    let is_invariant = *task_index == INVARIANTS_TASK_INDEX && task_name == INVARIANTS_TASK;
     is_invariant && !is_problem(judgement.verdict)
 }
 

@@ -12,13 +12,14 @@ pub(crate) struct KinderLines {
 }
 
 impl KinderLines {
-    /// Takes the next event, and returns what kinder would print for it, with line ends. That is
-    /// empty except at the start and the end of a task in a workflow of kinder's.
+    /// Takes the next event, and returns what kinder (kubeadm's own test tool) would print for it. kinder only prints
+    /// something when a task starts or ends.
     pub(crate) fn apply(&mut self, event: &Event) -> String {
         if let Event::CaseStarted {
             language, tasks, ..
         } = event
         {
+            // For a workflow in another language no tasks are remembered, so nothing is printed.
             self.tasks = if *language == KINDER_LANGUAGE {
                 tasks.clone()
             } else {

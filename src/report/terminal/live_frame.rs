@@ -73,7 +73,7 @@ struct NodeRow<'a> {
     position: usize,
     name: String,
     activity: Activity<'a>,
-    since: Stamp,
+    activity_start: Stamp,
     member_state: &'static str,
 }
 
@@ -110,13 +110,13 @@ fn node_rows<'a>(cluster: &'a ClusterState, case: &Case) -> Vec<NodeRow<'a>> {
     let mut rows = Vec::new();
     for (name, node) in cluster.sorted_nodes() {
         if !node.is_removed
-            && let Some((activity, since)) = node.activity()
+            && let Some((activity, activity_start)) = node.activity()
         {
             rows.push(NodeRow {
                 position: rows.len(),
                 name: make_printable(case.short_node_name(name)),
                 activity,
-                since,
+                activity_start,
                 member_state: member_state(cluster, name),
             });
         }
@@ -145,14 +145,14 @@ fn member_state(cluster: &ClusterState, node: &str) -> &'static str {
 }
 
 /// Chooses the nodes to show in `max_rows` rows, in their original order. If not all fit, busy
-/// nodes are preferred, then those that changed last.
+/// nodes are preferred, then those whose activity began last.
 fn choose_visible<'a, 'b>(nodes: &'b [NodeRow<'a>], max_rows: usize) -> Vec<&'b NodeRow<'a>> {
     let mut visible: Vec<&NodeRow<'_>> = nodes.iter().collect();
     if visible.len() <= max_rows {
         return visible;
     }
 
-    visible.sort_by_key(|node| Reverse((node.activity.is_busy(), node.since)));
+    visible.sort_by_key(|node| Reverse((node.activity.is_busy(), node.activity_start)));
     // One row is needed to say how many nodes are hidden.
     visible.truncate(max_rows - 1);
 
@@ -197,7 +197,7 @@ impl NodeRow<'_> {
             fit_keeping_end(&self.name, widths.name),
             fit_to_width(&make_printable(&self.activity.to_string()), widths.activity),
             fit_to_width(self.member_state, MEMBER_WIDTH),
-            human_duration(now.since(self.since))
+            human_duration(now.since(self.activity_start))
         );
         StyledLine::new(tone, text)
     }

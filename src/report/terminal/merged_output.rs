@@ -68,7 +68,8 @@ impl MergedOutput {
         }
 
         let text = render_event(entry, run, mode);
-        if run.current_case.is_none() {
+        let is_outside_of_case = run.current_case.is_none();
+        if is_outside_of_case {
             return text;
         }
         self.hold_back(&entry.event, &text);
@@ -82,21 +83,22 @@ impl MergedOutput {
         self.lines_of_case += text;
     }
 
-    /// Takes the lines that were held back for a case that has ended. If it has passed, its warnings
-    /// are usually enough.
+    /// Takes the lines that were held back for a case that has ended. Of a case that has passed, only the warnings are
+    /// returned, unless the output is verbose or a CI system folds it.
     fn take_held_lines(&mut self, case: &Case, mode: OutputMode) -> String {
         let all_lines = std::mem::take(&mut self.lines_of_case);
         let warnings = std::mem::take(&mut self.warnings_of_case);
 
         let is_folded_by_ci = mode.reader != LogReader::Person;
-        if case.status() != CaseStatus::Passed || mode.view == View::Verbose || is_folded_by_ci {
-            all_lines
-        } else {
+        let shows_everything = mode.view == View::Verbose || is_folded_by_ci;
+        if case.status() == CaseStatus::Passed && !shows_everything {
             warnings
+        } else {
+            all_lines
         }
     }
 
-    /// The lines of the live view: one for each job or part that is at work, and the totals.
+    /// The lines of the live view: what each of the run's parallel workers is doing, and the totals.
     pub(in crate::report) fn render_frame(
         &self,
         run: &RunState,
@@ -114,6 +116,7 @@ impl MergedOutput {
         lines
     }
 
+    /// The last line of the live view: how many cases have ended with which result, and the time since the run began.
     fn describe_totals(&self, run: &RunState, now: Stamp) -> String {
         let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
         format!(

@@ -31,8 +31,10 @@ const MAX_LISTED_REASONS: usize = 4;
 const EXIT_SIGINT: u8 = 130;
 const EXIT_SIGTERM: u8 = 143;
 
-/// The summary that is printed at the end of a run; empty if the run has not ended. `artifacts` is
-/// the folder of the run's files or why they are incomplete, if it writes any.
+/// The summary that is printed at the end of a run; empty if the run has not ended.
+///
+/// `artifacts` is the result of writing the run's files: their folder, or an error. It is `None` if the run writes no
+/// files.
 pub(in crate::report) fn render_summary(
     run: &RunState,
     artifacts: Option<&Result<PathBuf, ArtifactsError>>,
@@ -47,7 +49,7 @@ pub(in crate::report) fn render_summary(
         lines: Vec::new(),
     };
 
-    summary.add_causes_of_only_case();
+    summary.add_causes_if_single_case();
     summary.add_node_times();
     summary.add_cases();
     if let Some(artifacts) = artifacts {
@@ -80,7 +82,7 @@ impl Summary<'_> {
     }
 
     /// A run with one case begins with why kubeadm has failed in it, also if that was expected.
-    fn add_causes_of_only_case(&mut self) {
+    fn add_causes_if_single_case(&mut self) {
         if let [case] = &self.run.finished_cases[..]
             && !self.has_several_cases
         {
@@ -131,6 +133,7 @@ impl Summary<'_> {
     /// Adds the results of all cases, the worst first.
     fn add_cases(&mut self) {
         let mut cases: Vec<&Case> = self.run.finished_cases.iter().collect();
+        // `CaseStatus` is ordered from failed to passed.
         cases.sort_by_key(|case| case.status());
 
         for case in cases {
@@ -328,7 +331,7 @@ impl Summary<'_> {
     /// the run's files could not all be written.
     fn describe_exit(&self, exit_code: u8, is_record_incomplete: bool) -> String {
         match exit_code {
-            // Such a pass cannot be verified later, so the program will fail after all.
+            // Without a complete record a pass cannot be verified, so joinder will not exit with this 0.
             0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
             0 if count_verdicts(self.run, Verdict::KnownFailure) > 0 => {
                 "exit code 0: only known failures".into()
@@ -379,6 +382,7 @@ struct TaskCounts {
 }
 
 impl TaskCounts {
+    /// Counts a task under its result. A task that has not ended counts as stopped.
     fn add(&mut self, task: &TaskRecord) {
         if task.failed() {
             self.failed += 1;
@@ -393,7 +397,7 @@ impl TaskCounts {
             Outcome::Passed => self.passed += 1,
             Outcome::Skipped { .. } => self.skipped += 1,
             Outcome::Stopped => self.stopped += 1,
-            // The step has failed without failing the case.
+            // The step has failed, but `task.failed()` is false, so its error is ignored.
             Outcome::Failed { .. } | Outcome::NotStarted { .. } | Outcome::TimedOut { .. } => {
                 self.ignored += 1;
             }

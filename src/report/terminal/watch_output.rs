@@ -4,7 +4,7 @@ use std::future::pending;
 use std::io::{self, IsTerminal, Write};
 use std::os::fd::AsFd;
 
-use tokio::io::Interest;
+use tokio::io::{Interest, Ready};
 use tokio::net::unix::pipe::Sender;
 
 use super::cluster_snapshot::ClusterSnapshot;
@@ -39,12 +39,17 @@ struct BlockPrinter {
 impl BlockPrinter {
     /// Prints a snapshot as a table, unless the cluster's status is the same as in the last table.
     fn print_if_changed(&mut self, snapshot: &ClusterSnapshot, use_colour: bool) -> io::Result<()> {
-        let separator = match &self.last_printed {
-            Some(last) if last.has_same_status(snapshot) => return Ok(()),
-            Some(_) => "\n",
-            None => "",
-        };
+        if let Some(last) = &self.last_printed
+            && last.has_same_status(snapshot)
+        {
+            return Ok(());
+        }
 
+        let separator = if self.last_printed.is_some() {
+            "\n"
+        } else {
+            ""
+        };
         let table = paint_lines(&render_table(snapshot, BLOCK_SIZE), use_colour);
         write_stdout(&format!("{separator}{}\n", escape_ci_commands(&table)))?;
         self.last_printed = Some(Box::new(snapshot.clone()));
@@ -121,9 +126,10 @@ async fn wait_for_closed_pipe(writer: impl AsFd) {
     };
 
     // A pipe without a reader reports an error to its writers.
-    match pipe.ready(Interest::ERROR).await {
-        Ok(readiness) if readiness.is_error() => {}
-        _ => pending().await,
+    let readiness = pipe.ready(Interest::ERROR).await;
+    let is_closed = readiness.is_ok_and(Ready::is_error);
+    if !is_closed {
+        pending::<()>().await;
     }
 }
 

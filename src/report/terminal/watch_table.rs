@@ -363,9 +363,9 @@ fn format_bytes(bytes: u64) -> String {
         KIB..MIB => format!("{}KiB", bytes / KIB),
         MIB..GIB => format!("{}MiB", bytes / MIB),
         _ => {
-            let remaining_mib = (bytes % GIB) / MIB;
-            let tenths_of_gib = remaining_mib * 10 / (GIB / MIB);
-            format!("{}.{tenths_of_gib}GiB", bytes / GIB)
+            let mib = bytes / MIB;
+            let tenths_of_gib = mib * 10 / 1024;
+            format!("{}.{}GiB", tenths_of_gib / 10, tenths_of_gib % 10)
         }
     }
 }
