@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 use super::build::cache::{Cache, CacheEntry, WorkDir, cache_key};
 use super::build::go_modules::{GoModAccess, download_module, go_command};
-use super::build::{BinarySource, BuiltImage, CopiedPath, VariantRequest, build_variant};
+use super::build::{
+    BinarySource, BuiltImage, CopiedPath, STRIP_SYMBOLS, VariantRequest, build_variant,
+};
 use super::default_versions::{CLUSTER_API, CLUSTER_API_REPOSITORY};
 use super::error::{ImageError, PathContext};
 use super::host::files::write_text;
@@ -275,13 +277,15 @@ impl ManagerBuild<'_> {
             ManagerSource::Release(version) => {
                 // Use the adapted `go.mod` from `write_module_files` instead of the release's own.
                 let modfile = format!("-modfile={}", self.work_dir.join("go.mod").display());
-                let linker_flags =
-                    format!("-s -w -X {MODULE}/version.gitVersion={}", version.tagged());
+                let linker_flags = format!(
+                    "{STRIP_SYMBOLS} -X {MODULE}/version.gitVersion={}",
+                    version.tagged()
+                );
                 let argv = ["go", "build", &modfile, "-ldflags", &linker_flags];
                 go_command(action, source_dir, GoModAccess::Update, &argv)
             }
             ManagerSource::Checkout(_) => {
-                let argv = ["go", "build", "-ldflags", "-s -w"];
+                let argv = ["go", "build", "-ldflags", STRIP_SYMBOLS];
                 go_command(action, source_dir, GoModAccess::ReadOnly, &argv)
             }
         };
@@ -297,8 +301,8 @@ impl ManagerBuild<'_> {
     }
 }
 
-/// The folder with a manager's `main.go` and manifests. It is `subfolder`, except that before Cluster API 1.14 the
-/// core manager is in the root of the source.
+/// Finds the folder with the `main.go` and the manifests of one of Cluster API's managers (its controller programs).
+/// That is `subfolder`, except that before Cluster API 1.14 the core manager is in the root of the source.
 fn find_manager_package(source_dir: &Path, subfolder: &str) -> Result<PathBuf, ImageError> {
     let usual_folder = source_dir.join(subfolder);
     let folder = if usual_folder.join("main.go").exists() {

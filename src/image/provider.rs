@@ -95,25 +95,22 @@ impl<'a> ImageProvider<'a> {
         self.replace_etcd_if_needed(base, &etcd).await
     }
 
-    /// Returns a node image with these versions, like [`Self::node_image`].
+    /// Returns a node image for the version of Kubernetes that a user's configuration file names.
     ///
-    /// If the exact version of Kubernetes is not available, this warns and returns an image with another patch
-    /// version of the same minor version. If that fails too, the first error is returned.
+    /// If that exact version is not available, this warns and returns an image with another patch version. If that
+    /// fails too, the error is about the exact version.
     pub(crate) async fn closest_node_image(
         &self,
         kubernetes: &str,
         etcd: Option<&str>,
     ) -> Result<Image, ImageError> {
-        let error = match self.node_image(Some(kubernetes), etcd).await {
-            Ok(image) => return Ok(image),
-            Err(error) => error,
+        let first_error = match self.node_image(Some(kubernetes), etcd).await {
+            Err(error) if is_unavailable(&error) => error,
+            result => return result,
         };
-        if !is_unavailable(&error) {
-            return Err(error);
-        }
-        // A request for a minor version has already accepted any patch version.
         let Ok(VersionRequest::Exact(version)) = VersionRequest::parse(kubernetes) else {
-            return Err(error);
+            // `kubernetes` is a minor version such as `1.36`, so any patch version would already have been accepted.
+            return Err(first_error);
         };
 
         let minor = VersionRequest::same_minor_as(&version).to_string();
@@ -121,7 +118,7 @@ impl<'a> ImageProvider<'a> {
             self.report(
                 "the version is that of the configuration file; `--image` runs it with another one",
             );
-            return Err(error);
+            return Err(first_error);
         };
         self.report(&format!(
             "warning: cannot get Kubernetes {kubernetes}, so the nodes have another patch version: {}",
@@ -154,12 +151,9 @@ impl<'a> ImageProvider<'a> {
     }
 
     /// Returns the node image of a release of Kubernetes, with the version of etcd that its kubeadm installs by
-    /// default.
-    ///
-    /// Only that kubeadm knows the version of etcd. So this first gets an image with any etcd and asks its kubeadm, and
-    /// then gets the image with the right etcd. If either image is not available ([`ImageError::Missing`]), the node
-    /// image is compiled from source instead, which needs root and Go.
+    /// default. If no such image can be pulled or put together, it is compiled, which needs root and Go.
     pub(crate) async fn release_image(&self, version: &str) -> Result<Image, ImageError> {
+        // Only the release's kubeadm knows its version of etcd, so first get any image that has this kubeadm.
         let any_etcd = None;
         let image_with_any_etcd = match self.node_image(Some(version), any_etcd).await {
             Err(error @ ImageError::Missing { .. }) => {
@@ -174,6 +168,7 @@ impl<'a> ImageProvider<'a> {
             return Err(no_default_etcd_error(version));
         };
 
+        // Then get the image with the right etcd.
         let etcd_text = default_etcd.to_string();
         match self.node_image(Some(version), Some(&etcd_text)).await {
             Err(error @ ImageError::Missing { .. }) => {
@@ -244,7 +239,7 @@ impl<'a> ImageProvider<'a> {
 
         let name = unpacked_image_name(&base);
         let result = self
-            .derive_once(&name, async |work_dir| {
+            .find_or_build_image(&name, async |work_dir| {
                 self.report(&format!(
                     "{name}: unpacking the images in {node_image} once, so that nodes start faster"
                 ));
@@ -354,7 +349,7 @@ impl<'a> ImageProvider<'a> {
         let kubernetes = resolve_exact_version(request).await?;
         let name = derived_node_image_name(&kubernetes);
 
-        self.derive_once(&name, async |work_dir| {
+        self.find_or_build_image(&name, async |work_dir| {
             self.report(&format!(
                 "no published node image has Kubernetes {request}: making {name} from the release's files"
             ));
@@ -428,12 +423,14 @@ impl<'a> ImageProvider<'a> {
         };
 
         let result = self.get_chosen_image(choice, &same_minor).await;
-        let has_pull_failed = matches!(result, Err(ImageError::Missing { .. }));
-        let fallback_name = self.name_of_nearest_present_image(kubernetes).await?;
-        if has_pull_failed && let Some(name) = fallback_name {
-            return self.named_image(&name).await;
+        let Some(fallback_name) = self.name_of_nearest_present_image(kubernetes).await? else {
+            return result;
+        };
+        match result {
+            // The pull has failed.
+            Err(ImageError::Missing { .. }) => self.named_image(&fallback_name).await,
+            result => result,
         }
-        result
     }
 
     async fn nearest_present_or_default_image(
@@ -473,7 +470,7 @@ impl<'a> ImageProvider<'a> {
         let kubernetes = Version::parse_kubernetes(&versions.kubernetes)?;
         let name = name_with_replaced_etcd(&base, &kubernetes, etcd);
 
-        self.derive_once(&name, async |_work_dir| {
+        self.find_or_build_image(&name, async |_work_dir| {
             let etcd_image = self.exact_etcd_image(etcd).await?;
 
             self.report(&format!(
@@ -550,7 +547,7 @@ impl<'a> ImageProvider<'a> {
         source: &EtcdSource,
     ) -> Result<Image, ImageError> {
         let name = derived_etcd_image_name(version);
-        self.derive_once(&name, async |_work_dir| {
+        self.find_or_build_image(&name, async |_work_dir| {
             self.report(&format!(
                 "{name}: building it from {}",
                 image_reference(source.image())
@@ -562,14 +559,14 @@ impl<'a> ImageProvider<'a> {
         .await
     }
 
-    /// Returns the image `name`. If the engine does not have it, `derive` is called to build it, with a temporary
+    /// Returns the image `name`. If the engine does not have it, `build` is called to make it, with a temporary
     /// folder for downloads.
     ///
     /// That folder comes with a lock, so of several processes that need the image only one builds it.
-    async fn derive_once(
+    async fn find_or_build_image(
         &self,
         name: &str,
-        derive: impl AsyncFnOnce(&Path) -> Result<(), ImageError>,
+        build: impl AsyncFnOnce(&Path) -> Result<(), ImageError>,
     ) -> Result<Image, ImageError> {
         if let Some(image) = find_image(self.engine, name).await? {
             return Ok(image);
@@ -579,7 +576,7 @@ impl<'a> ImageProvider<'a> {
             prepare_work_dir(self.session(), &self.cache_dir, name, self.on_progress).await?;
         // Look again: another process may have built the image while this one waited for the lock.
         let result = match find_image(self.engine, name).await {
-            Ok(None) => derive(work_dir.path()).await,
+            Ok(None) => build(work_dir.path()).await,
             Ok(Some(_built_meanwhile)) => Ok(()),
             Err(error) => Err(error),
         };
@@ -643,16 +640,16 @@ impl<'a> ImageProvider<'a> {
     }
 }
 
-/// Chooses the name for a copy of the node image `base` in which etcd is replaced, such as
-/// `joinder/release:v1.36.3-etcd3.7.4`. `kubernetes` is the version in `base`.
+/// Chooses the name for a copy of the node image `base` in which etcd is replaced. `kubernetes` is the version in
+/// `base`.
 ///
-/// If a user has built `base` from their own sources, that version does not identify its contents. The name then has a
-/// hash of the image's id instead.
+/// A copy of an official release is named after its version: `joinder/release:v1.36.3-etcd3.7.4`. Two custom builds may
+/// have the same version, so a copy of one is named after a hash: `joinder/variant:HASH-etcd3.7.4`.
 fn name_with_replaced_etcd(base: &Image, kubernetes: &Version, etcd: &Version) -> String {
     const HASH_DIGITS: usize = 12;
 
-    let name_given_by_user = None;
-    let name_without_etcd = if is_custom_build(base, name_given_by_user) {
+    let no_requested_name = None;
+    let name_without_etcd = if is_custom_build(base, no_requested_name) {
         let hash = cache_key(&[&base.id]);
         format!("joinder/variant:{}", &hash[..HASH_DIGITS])
     } else {

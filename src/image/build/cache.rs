@@ -180,7 +180,7 @@ async fn wait_for_file_lock(
         stop: stop.soft.clone(),
     };
     let mut has_told_user = false;
-    let outcome = wait(format!("another build of {name}"), &options, || {
+    let wait_result = wait(format!("another build of {name}"), &options, || {
         let attempt = try_lock(file, path);
         let is_held_by_other = matches!(attempt, Attempt::NotYet(_));
         if is_held_by_other && !has_told_user {
@@ -191,7 +191,8 @@ async fn wait_for_file_lock(
     })
     .await;
 
-    let lock_result = outcome.map_err(|source| ImageError::Wait {
+    // The wait fails after a timeout or a stop. `lock_result` has the errors of the file system.
+    let lock_result = wait_result.map_err(|source| ImageError::Wait {
         action: "wait for another build",
         source,
     })?;

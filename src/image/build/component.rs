@@ -4,7 +4,7 @@ use crate::image::name::last_path_part;
 use crate::image::version::Version;
 
 /// The linker's flags that leave out symbols and debug information.
-pub(super) const STRIP_SYMBOLS: &str = "-s -w";
+pub(crate) const STRIP_SYMBOLS: &str = "-s -w";
 /// Not every source of etcd has `etcdutl`.
 pub(super) const ETCD_PROGRAMS: [&str; 3] = ["etcd", "etcdctl", "etcdutl"];
 

@@ -42,14 +42,15 @@ impl NodeRecipe<'_> {
     /// Packs the files from which the engine builds the image: those of the Kubernetes release, if it is replaced, and a
     /// file with the version of etcd, which the image keeps as `/kind/etcd-version`.
     fn pack_files(&self) -> io::Result<TarBuilder> {
-        // The build also pulls the images that kubeadm needs besides those of the release, such as CoreDNS.
-        let options = VariantRequest {
+        // The files are packed like those of a variant. Its only option here is to pull the images that kubeadm needs
+        // besides those of the release, such as CoreDNS.
+        let variant_options = VariantRequest {
             pulls_additional_images: true,
             ..VariantRequest::default()
         };
         let no_files = VariantFiles::default();
         let release_files = self.release.unwrap_or(&no_files);
-        let mut archive = release_files.pack(&options)?;
+        let mut archive = release_files.pack(&variant_options)?;
 
         let etcd_version = self.etcd.to_string();
         archive.add_file("/work/etcd-version", 0o644, etcd_version.as_bytes())?;
@@ -65,6 +66,7 @@ impl NodeRecipe<'_> {
 
         let mut dockerfile = DockerfileWriter::default();
         if let Some(image) = self.etcd_image {
+            // This stage has no steps. It only lets a later stage copy etcd's files.
             dockerfile.begin_stage(ETCD_STAGE, image_reference(image));
         }
 

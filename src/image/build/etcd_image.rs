@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::component::ETCD_PROGRAMS;
 use super::debian_etcd::LIBRARIES_DIR;
 use super::image_archive::{ImageArchive, ImageConfig};
-use super::layer::{LayerWriter, write_layer};
+use super::layer::{LayerWriter, write_layer_in_thread};
 use super::plan::{ETCD_IMAGE_PASSWD, EtcdImagePlan};
 use crate::image::error::ImageError;
 use crate::image::session::Session;
@@ -28,7 +28,7 @@ pub(super) async fn assemble_etcd_image(
     bin_dir: PathBuf,
     work_dir: &Path,
 ) -> Result<(), ImageError> {
-    let layer = write_layer(
+    let layer = write_layer_in_thread(
         "write etcd's programs in",
         work_dir.join("etcd.tar"),
         move |layer| add_etcd_files(layer, &bin_dir),

@@ -66,8 +66,8 @@ pub(crate) async fn build_node_image(
     let stage_dirs = builder.build_node_stages(&plan.stages).await?;
 
     image
-        .assemble_once(session, &cache, async |work_dir, temporary| {
-            assemble_node_image(session, plan, &stage_dirs, work_dir, temporary).await
+        .assemble_once(session, &cache, async |work_dir, objects_to_remove| {
+            assemble_node_image(session, plan, &stage_dirs, work_dir, objects_to_remove).await
         })
         .await
 }
@@ -133,7 +133,7 @@ pub(crate) async fn build_etcd_image(
     let bin_dir = builder.build(&plan.stage).await?;
 
     image
-        .assemble_once(session, &cache, async |work_dir, _temporary| {
+        .assemble_once(session, &cache, async |work_dir, _objects_to_remove| {
             assemble_etcd_image(session, plan, bin_dir, work_dir).await
         })
         .await
@@ -242,12 +242,10 @@ impl<'a> PlannedImage<'a> {
             .engine_context("look for the image")
     }
 
-    /// Calls `assemble` to make the image, while holding a lock so that only one process does so. Nothing is done if
-    /// another process has made the image in the meantime.
+    /// Calls `assemble` to make the image, while holding a lock so that only one process does so.
     ///
-    /// `assemble` gets an empty folder for its files, and a list to which it adds the containers and images that it
-    /// creates on the way. Both are cleaned up afterwards, however it ends. An older image that loses its name to the new
-    /// one is removed too.
+    /// `assemble` gets an empty folder for its files, and a list to which it adds the temporary containers and images
+    /// that it creates.
     async fn assemble_once(
         &self,
         session: Session<'_>,
@@ -258,23 +256,25 @@ impl<'a> PlannedImage<'a> {
         let lock = cache
             .lock(self.cache_entry(), session.stop, session.on_progress)
             .await?;
+        // Another process may have made the image while this one waited for the lock.
         if self.exists(engine).await? {
             return Ok(BuiltImage::existing(self.name.to_owned()));
         }
 
         let work_dir = lock.create_work_dir()?;
-        let previous_image = self.find_by_name(engine).await?;
+        let older_image_with_name = self.find_by_name(engine).await?;
 
         let mut temporary = TemporaryObjects::default();
         let assembly = assemble(work_dir.path(), &mut temporary);
         let result = self.await_assembly(session, assembly).await;
 
+        // Clean up, whether or not the assembly has succeeded.
         let mut leftovers = temporary.remove_all(engine, session.stop).await;
         leftovers.extend(work_dir.remove());
         result.map_err(|error| error.with_leftovers(&leftovers))?;
 
-        if let Some(previous_image) = previous_image {
-            remove_replaced_image(engine, &previous_image).await;
+        if let Some(replaced) = older_image_with_name {
+            remove_replaced_image(engine, &replaced).await;
         }
         Ok(BuiltImage::newly_built(self.name.to_owned(), leftovers))
     }
@@ -304,13 +304,13 @@ impl<'a> PlannedImage<'a> {
     }
 }
 
-/// Removes an image that has lost its name to a newly built one, provided that joinder built it from a plan and that
-/// it has no other name.
+/// Removes an image that has lost its name to a newly built one, provided that joinder has built it and that it has no
+/// other name.
 ///
 /// A failure is ignored, because the engine refuses to remove an image that a container still uses.
 async fn remove_replaced_image(engine: &dyn ContainerEngine, replaced: &Image) {
-    let is_built_from_plan = replaced.labels.contains_key(label::PLAN);
-    if !is_built_from_plan {
+    let has_label_of_joinder_build = replaced.labels.contains_key(label::PLAN);
+    if !has_label_of_joinder_build {
         return;
     }
 

@@ -14,7 +14,11 @@ pub(super) struct UpstreamGoMod {
 }
 
 impl UpstreamGoMod {
-    /// Reads the Go version, the `godebug` settings and the staging modules from the text of a `go.mod`.
+    /// Reads three kinds of lines from the text of a `go.mod`:
+    ///
+    /// - the Go version: `go 1.24.0`,
+    /// - settings, alone or in a block: `godebug default=go1.24`,
+    /// - Kubernetes' staging modules: `k8s.io/api => ./staging/src/k8s.io/api`.
     pub(super) fn parse(text: &str) -> Self {
         let mut upstream = Self::default();
         let mut is_in_godebug_block = false;
@@ -27,9 +31,11 @@ impl UpstreamGoMod {
                 [")"] => is_in_godebug_block = false,
                 ["godebug", setting] => upstream.godebug_settings.push(setting.into()),
                 [setting] if is_in_godebug_block => upstream.godebug_settings.push(setting.into()),
-                _ => upstream
-                    .staging_modules
-                    .extend(parse_staging_module(&words)),
+                _ => {
+                    if let Some(module) = parse_staging_module(&words) {
+                        upstream.staging_modules.push(module);
+                    }
+                }
             }
         }
         upstream

@@ -66,14 +66,14 @@ pub(crate) fn go_command(
         GoModAccess::Update => "mod",
         GoModAccess::ReadOnly => "readonly",
     };
+    // Debug information (DWARF) takes time to generate, and the linker would remove it anyway.
     let flags = format!("-mod={mode} -buildvcs=false -gcflags=all=-dwarf=false");
 
     HostCommand::new(action, argv)
         .working_dir(dir)
         .env("CGO_ENABLED", "0")
-        // Compiling takes a third less time without debug information, which the linker removes anyway, and with
-        // fewer garbage collections.
         .env("GOFLAGS", &flags)
+        // The compiler is faster with fewer garbage collections.
         .env("GOGC", "400")
         .env("GOMEMLIMIT", "2GiB")
         .env("GOWORK", "off")

@@ -48,8 +48,9 @@ pub(super) struct StoreContainer<'a> {
 }
 
 impl StoreContainer<'_> {
-    /// Runs containerd in the container, lets it import and unpack the `images`, and returns its store as a layer.
-    /// `created` is the creation time that the images get.
+    /// Makes the layer with which a node's containerd already has these `images`. A containerd in the temporary
+    /// container imports them, and the files that it writes become the layer. `created` is the creation time that the
+    /// images get.
     pub(super) async fn build_store_layer(
         &self,
         images: Vec<PodImage>,
@@ -116,9 +117,6 @@ impl StoreContainer<'_> {
     }
 
     /// Checks once whether containerd answers in its container.
-    ///
-    /// If the container has exited, further waiting is pointless, so this returns `Never` with the last lines of the
-    /// container's log.
     async fn ping_containerd(&self) -> Attempt<()> {
         let engine = self.session.engine;
         let exec_error = match run_in_container(engine, &self.name, &["ctr", "version"]).await {
@@ -127,6 +125,7 @@ impl StoreContainer<'_> {
             Err(error) => error.to_string(),
         };
 
+        // `ctr` could not be run at all. If the container has exited, waiting is pointless, and its log says why.
         if self.has_exited().await {
             let log = engine.container_logs(&self.name, ERROR_LOG_LINES).await;
             return Attempt::Never(log.unwrap_or(exec_error));

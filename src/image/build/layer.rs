@@ -37,9 +37,9 @@ pub(super) enum Packing {
     Gzip,
 }
 
-/// Creates an uncompressed layer at `path`, and lets `fill` add its contents, in a separate thread. `action` says in
-/// errors what was being done.
-pub(super) async fn write_layer(
+/// Creates an uncompressed layer at `path`, and lets `fill` add its contents, in a separate thread. An error begins
+/// with `cannot ACTION PATH`.
+pub(super) async fn write_layer_in_thread(
     action: &'static str,
     path: PathBuf,
     fill: impl FnOnce(&mut LayerWriter) -> io::Result<()> + Send + 'static,

@@ -27,6 +27,7 @@ pub(super) mod variant_files;
 mod variant_request;
 
 pub(crate) use built_image::BuiltImage;
+pub(super) use component::STRIP_SYMBOLS;
 pub(crate) use from_plan::{build_etcd_image, build_node_image};
 pub(crate) use plan::{EtcdImagePlan, NodeImagePlan};
 pub(crate) use stage::BinarySource;

@@ -8,7 +8,7 @@ use super::embedded::{CONTAINERD_CONFIG, NODE_FILES};
 use super::go_modules::saved_release_date;
 use super::image_archive::{ImageArchive, ImageConfig};
 use super::image_store::StoreContainer;
-use super::layer::{Layer, LayerWriter, write_layer};
+use super::layer::{Layer, LayerWriter, write_layer_in_thread};
 use super::node_contents::{
     ENABLED_UNITS, ENTRYPOINT, ETCD_TOOLS, KUBERNETES_TOOLS, MASKED_UNITS, STOP_SIGNAL,
     WANTED_UNITS_DIR,
@@ -65,7 +65,7 @@ pub(super) async fn assemble_node_image(
     let rootfs_layer = rootfs::finished_layer(&dirs.rootfs)?;
     let files_layer = write_common_files_layer(dirs, work_dir).await?;
 
-    // These two layers are enough to run containerd.
+    // Make the image of the temporary container. The first two layers are enough to run containerd.
     let store_container = new_store_container(session, &plan.digest, work_dir);
     let containerd_layers = vec![rootfs_layer.clone(), files_layer.clone()];
     temporary.images.push(store_container.image.clone());
@@ -74,7 +74,7 @@ pub(super) async fn assemble_node_image(
     // Let containerd unpack the images of the control plane.
     let pod_images = plan_pod_images(dirs, &image_names);
     temporary.containers.push(store_container.name.clone());
-    let store_layer = store_container
+    let pod_images_layer = store_container
         .build_store_layer(pod_images, &created)
         .await?;
 
@@ -85,7 +85,7 @@ pub(super) async fn assemble_node_image(
         name: plan.name.clone(),
         config: node_config(plan),
         // The layers that differ between versions come last, so that versions share the others.
-        layers: vec![rootfs_layer, files_layer, binaries_layer, store_layer],
+        layers: vec![rootfs_layer, files_layer, binaries_layer, pod_images_layer],
     };
     node_image.load_into_engine(session, work_dir).await
 }
@@ -152,7 +152,8 @@ fn node_config(plan: &NodeImagePlan) -> ImageConfig {
 async fn write_common_files_layer(dirs: &StageDirs, work_dir: &Path) -> Result<Layer, ImageError> {
     let dirs = dirs.clone();
     let path = work_dir.join("files.tar");
-    write_layer("write the node's files in", path, move |layer| {
+    let action_in_error = "write the node's files in";
+    write_layer_in_thread(action_in_error, path, move |layer| {
         add_embedded_files(layer)?;
         add_systemd_links(layer)?;
         add_container_runtime(layer, &dirs)
@@ -211,7 +212,8 @@ async fn write_binaries_layer(
     let containerd_config = CONTAINERD_CONFIG.replace("@PAUSE@", image_names.get("pause"));
 
     let path = work_dir.join("binaries.tar");
-    write_layer("write the node's binaries in", path, move |layer| {
+    let action_in_error = "write the node's binaries in";
+    write_layer_in_thread(action_in_error, path, move |layer| {
         layer.add_file("kind/version", 0o644, version_file.as_bytes())?;
         add_kubernetes_and_etcd_tools(layer, &dirs)?;
         layer.add_file(

@@ -158,8 +158,8 @@ impl PodImage {
         }
     }
 
-    /// The sandbox image of pods. It has joinder's small program `pause`, and Debian's `catatonit`, which that program
-    /// runs.
+    /// The sandbox image of pods. Debian's `catatonit`, a minimal init process, does its work. joinder's small program
+    /// `pause` starts `catatonit`, and adds the option `-v`, which kubeadm uses before an upgrade.
     fn pause(dirs: &StageDirs, names: &PodImageNames) -> Self {
         Self {
             name: names.get("pause").to_owned(),
@@ -167,7 +167,6 @@ impl PodImage {
                 Program::in_root("pause", dirs.pause.join("pause")),
                 Program::in_root("catatonit", dirs.rootfs.join(CATATONIT_FILE)),
             ],
-            // The entry point has no options, so that `pause` gets only the container's own arguments, such as `-v`.
             entrypoint: vec!["/pause".into()],
             ..Self::default()
         }

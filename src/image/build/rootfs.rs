@@ -104,7 +104,8 @@ pub(super) fn key_input() -> String {
 
 /// Builds a node's root file system from a Debian mirror, and packs it as an image layer in `stage_dir`.
 ///
-/// Also copies the Debian programs that the kube-proxy image and the pause image need into `stage_dir`.
+/// Also copies the Debian programs that two pod images need into `stage_dir`: the network tools for kube-proxy, and
+/// `catatonit`, a minimal init process, for the pause image.
 pub(super) async fn build_stage(
     mirror: &str,
     stage_dir: &Path,
@@ -162,13 +163,13 @@ async fn copy_kube_proxy_tools(
     destination: &Path,
     stop: &Stop,
 ) -> Result<(), ImageError> {
-    let action = "prepare kube-proxy's tools in";
+    let action_in_error = "prepare kube-proxy's tools in";
     copy_with_libraries(KUBE_PROXY_TOOLS, root, destination, stop).await?;
-    create_kube_proxy_links_and_dirs(destination).path_context(action, destination)?;
+    create_kube_proxy_links_and_dirs(destination).path_context(action_in_error, destination)?;
 
     // iptables loads its extensions at run time, so `ldd` lists neither them nor their libraries. For example,
     // Services with two endpoints need the extension `statistic`, which needs libm.
-    let extension_paths = list_iptables_extensions(root).path_context(action, root)?;
+    let extension_paths = list_iptables_extensions(root).path_context(action_in_error, root)?;
     let extensions: Vec<&str> = extension_paths.iter().map(String::as_str).collect();
     copy_with_libraries(&extensions, root, destination, stop).await
 }

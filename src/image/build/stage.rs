@@ -236,22 +236,16 @@ impl Stage {
         let pinned_files = pinned_module(name, &tagged_version)?;
 
         let module = component.main_module();
-        let origin = if component == Component::Kubernetes {
-            // Kubernetes is only compiled if its programs cannot be downloaded.
-            "the release server, else from Go modules"
-        } else {
-            "Go modules"
-        };
-        let go_sum_note = if pinned_files.is_some() {
-            "sums pinned"
-        } else {
-            "sums from the module proxy"
+        let origin = describe_origin(component);
+        let checksum_origin = match pinned_files {
+            Some(_) => "sums pinned",
+            None => "sums from the module proxy",
         };
 
         Ok(Self {
             name,
             key: go_modules_key(component, version, pinned_files.as_ref()),
-            description: format!("{module} {tagged_version} from {origin}, {go_sum_note}"),
+            description: format!("{module} {tagged_version} from {origin}, {checksum_origin}"),
             output: StageOutput::Cached(Recipe::GoModules(component, version.clone())),
         })
     }
@@ -264,20 +258,29 @@ impl Stage {
     }
 }
 
+/// Says where the programs of a component come from.
+fn describe_origin(component: Component) -> &'static str {
+    if component == Component::Kubernetes {
+        // Kubernetes is only compiled if its programs cannot be downloaded.
+        "the release server, else from Go modules"
+    } else {
+        "Go modules"
+    }
+}
+
 /// Hashes everything that affects the programs of a component, such as etcd, when this version is compiled from Go
 /// modules. The programs are cached under the result. `pinned` is the `go.mod` and `go.sum` that joinder has embedded
 /// for this version, if it has any.
 fn go_modules_key(component: Component, version: &Version, pinned: Option<&ModuleFiles>) -> String {
     // The real build date follows from the version, which is in the key already. So a placeholder is enough.
     const PLACEHOLDER_DATE: &str = "DATE";
-    // Without pinned files, this word goes into the key. It records that the Go toolchain is chosen by the source's
-    // file `.go-version`.
-    const TOOLCHAIN_RULE: &str = ".go-version";
+    // The file in the component's source that chooses the Go toolchain.
+    const GO_VERSION_FILE: &str = ".go-version";
 
     let linker_flags = component.linker_flags(version, PLACEHOLDER_DATE);
     let module_files_key = match pinned {
         Some(files) => cache_key(&[&files.go_mod, &files.go_sum]),
-        None => cache_key(&[GO_MOD_TEMPLATE, TOOLCHAIN_RULE]),
+        None => cache_key(&[GO_MOD_TEMPLATE, GO_VERSION_FILE]),
     };
 
     cache_key(&[
@@ -320,7 +323,7 @@ pub(super) struct NodeStages<T> {
 }
 
 impl<T> NodeStages<T> {
-    /// The values for all build stages of a node image. The order is fixed, because plans are printed and hashed in it.
+    /// Lists the stages of a node image. The order is fixed, because plans are printed and hashed in it.
     pub(super) fn in_order(&self) -> [&T; 7] {
         [
             &self.rootfs,

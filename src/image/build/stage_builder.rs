@@ -80,12 +80,14 @@ impl StageBuilder<'_> {
             stop_on_error(&shared_stop, builder.build_programs(stages)),
         );
 
-        match rootfs {
-            Ok(rootfs) => Ok(programs?.with_rootfs(rootfs)),
-            // A failure of the programs stops the root file system, and is then the error to report.
-            Err(error) if error.is_stop() => Err(programs.err().unwrap_or(error)),
-            Err(error) => Err(error),
+        // If the build of the root file system was only stopped, the error of the programs says why.
+        let was_rootfs_stopped = rootfs.as_ref().is_err_and(ImageError::is_stop);
+        if was_rootfs_stopped && let Err(error) = programs {
+            return Err(error);
         }
+
+        let rootfs = rootfs?;
+        Ok(programs?.with_rootfs(rootfs))
     }
 
     /// Builds each group of programs of a node image, one after the other, unless the cache has it. Returns the folder

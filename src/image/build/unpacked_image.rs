@@ -147,13 +147,11 @@ async fn run_script(session: Session<'_>, container: &str) -> Result<(), ImageEr
         SCRIPT_TIMEOUT,
         run_in_container(session.engine, container, &argv),
     );
-    let Some(result_or_timeout) = session.stop.soft.run_until_cancelled(script).await else {
-        return Err(ImageError::stopped(ACTION));
+    let result = match session.stop.soft.run_until_cancelled(script).await {
+        Some(Ok(result)) => result.engine_context(ACTION)?,
+        Some(Err(_timeout)) => return Err(script_error("no end in time".to_owned(), "")),
+        None => return Err(ImageError::stopped(ACTION)),
     };
-    let Ok(engine_result) = result_or_timeout else {
-        return Err(script_error("no end in time".to_owned(), ""));
-    };
-    let result = engine_result.engine_context(ACTION)?;
 
     if result.exit_code == 0 {
         return Ok(());

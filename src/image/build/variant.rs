@@ -44,6 +44,7 @@ pub(crate) async fn build_variant(
         on_progress,
     };
     let name = full_name(&request.name)?;
+    // The closure is called if another process is building an image of this name.
     let work_dir = prepare_work_dir(session, cache_dir, &name, &|_default_message| {
         session.report("another build makes this image, waiting");
     })
@@ -56,10 +57,9 @@ pub(crate) async fn build_variant(
     Ok(BuiltImage::newly_built(name, leftovers))
 }
 
-/// Returns an empty folder for building the image `image_name`, together with the lock for that name. If another
-/// process holds the lock, this calls `on_wait` and waits.
+/// Checks the free disk space, and returns an empty folder for building the image `image_name`.
 ///
-/// Before that, it checks the free disk space, and removes what killed builds have left.
+/// The folder comes with a lock for that name. If another process holds the lock, this calls `on_wait` and waits.
 pub(crate) async fn prepare_work_dir(
     session: Session<'_>,
     cache_dir: &Path,
@@ -72,6 +72,7 @@ pub(crate) async fn prepare_work_dir(
         ..Requirements::default()
     };
     requirements.check(cache.root())?;
+    // Builds that were killed may have left containers and images.
     remove_orphans(session.engine).await?;
 
     // Nothing is cached under this entry. It only gives the lock and the folder a name that is unique to the image.

@@ -98,17 +98,18 @@ impl VariantFiles {
         !self.programs.is_empty() || self.upgrade.is_some()
     }
 
-    /// Packs the files into a Docker build context, which has two folders.
-    ///
-    /// `files` is copied to the image's root as it is. `work` is the input of a helper script that runs during the
-    /// build: it imports the image archives into containerd's store, and copies the user's own files to their places.
+    /// Packs the files into a Docker build context, which has the two folders `/files` and `/work`.
     pub(super) fn pack(&self, request: &VariantRequest) -> io::Result<TarBuilder> {
         let mut archive = TarBuilder::default();
+
+        // These go into `/files`, which the build copies to the image's root as it is.
         self.add_version_and_programs(&mut archive)?;
         if let Some(upgrade) = &self.upgrade {
             add_upgrade_release(&mut archive, upgrade)?;
         }
 
+        // `/work` is the input of a script that runs during the build. It imports the image archives into containerd,
+        // and copies the user's own files to their places.
         for (index, image_archive) in self.image_archives.iter().enumerate() {
             archive.add_local_file(&format!("/work/images/{index}"), 0o644, image_archive)?;
         }

@@ -105,7 +105,7 @@ impl<'a> DockerfileBuild<'a> {
                 biased;
                 () = self.session.stop.hard.cancelled() => return None,
                 result = &mut build => return Some(result),
-                () = self.wait_for_soft_stop_and_kill_interval() => self.kill_running_step().await,
+                () = self.wait_until_kill_is_due() => self.kill_running_step().await,
             }
         }
     }
@@ -124,7 +124,7 @@ impl<'a> DockerfileBuild<'a> {
     }
 
     /// Waits until a soft stop has been requested, and then for the pause between two attempts to kill a step.
-    async fn wait_for_soft_stop_and_kill_interval(&self) {
+    async fn wait_until_kill_is_due(&self) {
         self.session.stop.soft.cancelled().await;
         sleep(KILL_INTERVAL).await;
     }

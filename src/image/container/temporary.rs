@@ -35,6 +35,7 @@ pub(crate) async fn remove_orphans(engine: &dyn ContainerEngine) -> Result<(), I
 /// joinder process that created it, and is an orphan if that process has ended.
 async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineError> {
     let filter = [format!("{}={BUILD_ROLE}", label::ROLE)];
+    // `is_orphan` also needs these for volumes and images, because a running container is evidence about its owner.
     let containers = engine.list_containers(&filter).await?;
 
     for container in &containers {

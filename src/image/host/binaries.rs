@@ -19,7 +19,7 @@ pub(crate) struct BinarySet {
     pub(crate) required: &'static [&'static str],
     optional: &'static [&'static str],
     /// These run in an image without libraries.
-    statically_linked: &'static [&'static str],
+    must_be_static: &'static [&'static str],
     /// Binaries with the arguments that print their version.
     version_commands: &'static [(&'static str, &'static [&'static str])],
 }
@@ -37,7 +37,7 @@ pub(crate) const KUBERNETES_BINARIES: BinarySet = BinarySet {
         "kubelet",
     ],
     optional: &[],
-    statically_linked: &[
+    must_be_static: &[
         "kube-apiserver",
         "kube-controller-manager",
         "kube-proxy",
@@ -58,7 +58,7 @@ pub(crate) const ETCD_BINARIES: BinarySet = BinarySet {
     product: "etcd",
     required: &["etcd", "etcdctl"],
     optional: &["etcdutl"],
-    statically_linked: &["etcd", "etcdctl"],
+    must_be_static: &["etcd", "etcdctl"],
     version_commands: &[("etcd", &["--version"]), ("etcdctl", &["version"])],
 };
 
@@ -190,7 +190,7 @@ impl BinarySet {
     /// Returns whether the folder contains an image archive such as `kube-apiserver.tar`, as a downloaded release
     /// does. The statically linked binaries are the ones that run in images, so their names are tried.
     fn has_image_archives(&self, dir: &Path) -> bool {
-        self.statically_linked
+        self.must_be_static
             .iter()
             .any(|name| dir.join(format!("{name}.tar")).exists())
     }
@@ -212,7 +212,7 @@ impl BinarySet {
                 host_arch()
             ));
         }
-        if elf.is_dynamic && self.statically_linked.contains(&name) {
+        if elf.is_dynamic && self.must_be_static.contains(&name) {
             return Some(format!(
                 "{name} needs shared libraries, which its image does not have: build it with CGO_ENABLED=0"
             ));

@@ -16,8 +16,8 @@ pub(crate) fn is_custom_build(image: &Image, requested_name: Option<&str>) -> bo
 
     match requested_name {
         Some(name) => !is_published(name) && !is_release_name(name, image),
-        // joinder only chooses images that it has built itself, and releases of kind. A release of kind has no tag if
-        // it was pulled by its digest, but it can be recognized because it lacks joinder's labels.
+        // joinder has chosen either one of its own builds, or a release of kind that has no tag because it was pulled
+        // by its digest. Only its own builds have its labels.
         None => has_joinder_labels(image),
     }
 }
@@ -62,6 +62,7 @@ fn is_release_name(name: &str, image: &Image) -> bool {
     };
 
     match (name.owner, name.repository) {
+        // `kindest/node@sha256:…` names a release by its digest alone.
         ("kindest", "node") if name.tag.is_empty() => name.has_digest,
         ("kindest", "node") | ("joinder", "etcd" | "release-etcd") => is_release_version(name.tag),
         ("joinder", "node") => is_default_tag_of_release(name.tag, image),

@@ -43,23 +43,21 @@ pub(crate) async fn choose_node_image(
         return Ok(Some(NodeImageChoice::Present(image)));
     }
 
-    let listed = published.find_node_image(request);
-    if let Some(listed) = listed
-        && let Some(image) = find_image(engine, &listed.name).await?
+    let published_image = published.find_node_image(request);
+    if let Some(published_image) = published_image
+        && let Some(image) = find_image(engine, &published_image.name).await?
     {
         return Ok(Some(NodeImageChoice::Present(image)));
     }
 
-    let namesakes = list_named_like_published(engine, published).await?;
-    if let Some(namesake) = namesakes
-        .iter()
-        .find(|image| request.accepts(&image.kubernetes))
-    {
-        let image = find_image(engine, &namesake.name).await?;
-        return Ok(image.map(NodeImageChoice::PresentByName));
+    for candidate in list_named_like_published(engine, published).await? {
+        if request.accepts(&candidate.kubernetes) {
+            let image = find_image(engine, &candidate.name).await?;
+            return Ok(image.map(NodeImageChoice::PresentByName));
+        }
     }
 
-    Ok(listed.map(|listed| NodeImageChoice::ToPull(listed.name.clone())))
+    Ok(published_image.map(|image| NodeImageChoice::ToPull(image.name.clone())))
 }
 
 /// Chooses the node image for a cluster that names no version. An image of joinder's default minor version is
@@ -72,6 +70,7 @@ pub async fn choose_default_node_image(
         return Ok(choice);
     }
 
+    // The engine may already have an image of the newest version. Otherwise the published one has to be pulled.
     let newest = published.newest_node_image();
     let request = VersionRequest::Exact(newest.kubernetes.clone());
     let choice = choose_node_image(engine, published, &request).await?;
@@ -329,10 +328,10 @@ fn is_built_by_joinder(image: &Image) -> bool {
     label::creation_time(&image.labels).is_some_and(|time| time.as_second() == image.created)
 }
 
-/// Inspects and returns the first of the `images`, or returns `None` if the list is empty.
+/// Returns the first of the listed `images`, or `None` if there are no images.
 ///
-/// Fails if the image is for another processor. This takes an inspection, because the engine's lists do not include
-/// the architecture.
+/// Fails if that image is for another processor. The engine's lists do not include the architecture, so the image is
+/// looked up again by its name. If that finds nothing, the list's entry is returned.
 async fn inspect_first(
     engine: &dyn ContainerEngine,
     images: Vec<Image>,

@@ -47,8 +47,9 @@ impl PublishedImages {
         };
 
         let path = Path::new(&file);
-        let text = input::read_to_string(path, MAX_LIST_BYTES)
-            .path_context("read the file of JOINDER_IMAGES,", path)?;
+        let action_in_error = "read the file of JOINDER_IMAGES,";
+        let text =
+            input::read_to_string(path, MAX_LIST_BYTES).path_context(action_in_error, path)?;
         Self::parse(&text, &file)
     }
 

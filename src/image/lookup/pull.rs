@@ -98,11 +98,9 @@ async fn pull_with_retries(session: Session<'_>, name: &str) -> Result<(), Image
             return Ok(());
         };
 
-        if !is_transient(&error) {
-            return Err(pull_error(name, error));
-        }
-        let Some(pause_length) = remaining_pauses.next() else {
-            return Err(pull_error(name, error));
+        let pause_length = match remaining_pauses.next() {
+            Some(length) if is_transient(&error) => length,
+            _ => return Err(pull_error(name, error)),
         };
         // A stop cuts the pause short, and is reported at the top of the loop.
         let _ = pause("the next attempt to pull", pause_length, soft_stop).await;
@@ -138,7 +136,8 @@ fn describe_progress(name: &str, progress: &PullProgress) -> String {
     format!("pulling {name}: {status} {done} of {total} MB")
 }
 
-/// Whether another attempt to pull may succeed after this error.
+/// Whether a pull is worth another attempt after this error. It is not if the registry has refused it for good, if the
+/// image does not exist, or if the attempt has already used up a whole timeout.
 fn is_transient(error: &EngineError) -> bool {
     let is_permanent_refusal = PERMANENT_REFUSALS
         .iter()

@@ -57,8 +57,7 @@ pub(crate) async fn fetch_programs(
 ) -> Result<(), ImageError> {
     const SUBFOLDER: &str = "bin";
 
-    let path_on_server = format!("release/{}", version.tagged());
-    let source = ReleaseSource::Label(path_on_server);
+    let source = ReleaseSource::Label(format!("release/{}", version.tagged()));
     let fetcher = Fetcher {
         dir,
         local_files: LocalFiles::Copy,
@@ -190,7 +189,7 @@ impl Fetcher<'_> {
             None => None,
         };
 
-        // With `UseInPlace`, the other kinds of sources store no version file. Leave it out of the paths here too.
+        // Files are used in place when a variant is built, which would take the version file for a program.
         if self.local_files == LocalFiles::UseInPlace {
             paths.remove(VERSION_FILE);
         }

@@ -9,7 +9,7 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, Response, StatusCode};
 use thiserror::Error;
 
-use crate::sys::resolve::resolve;
+use crate::sys::resolve::resolve as look_up_addresses;
 use crate::sys::wait::timeout;
 
 /// For connecting and for the beginning of a response.
@@ -66,9 +66,10 @@ impl HttpError {
 impl From<reqwest::Error> for Failure {
     fn from(error: reqwest::Error) -> Self {
         let cause = root_cause(&error);
+        let is_invalid_request = error.is_builder();
         if error.is_connect() {
             Self::Unreachable(cause)
-        } else if error.is_builder() || error.is_redirect() {
+        } else if is_invalid_request || error.is_redirect() {
             Self::Unusable(cause)
         } else {
             Self::ConnectionLost(cause)
@@ -191,10 +192,11 @@ impl Progress {
 struct Resolver;
 
 impl Resolve for Resolver {
+    /// Looks up the addresses of a host name for the HTTP client.
     fn resolve(&self, name: Name) -> Resolving {
         Box::pin(async move {
-            let addresses = resolve(name.as_str()).await?;
-            // the client replaces port 0 with that of the URL
+            let addresses = look_up_addresses(name.as_str()).await?;
+            // The client replaces port 0 with the port of the URL.
             let sockets = addresses
                 .into_iter()
                 .map(|address| SocketAddr::new(address, 0));

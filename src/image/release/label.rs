@@ -77,16 +77,16 @@ async fn resolve_stable_or_latest(minor: MinorVersion) -> Result<Version, ImageE
         .map_err(|_latest_error| ImageError::release(&stable_label, stable_error))
 }
 
-/// Finds the version of Kubernetes that a label stands for, or else the URL from which that version must be downloaded.
+/// Finds the version of Kubernetes that a label stands for, as far as that is possible without the network.
 ///
-/// A label that contains no version, such as `release/stable-1.36`, names a file with the version. That file is on the
-/// release server, or in a local folder that mirrors the server.
+/// The label `release/v1.36.3` contains its version. The label `release/stable-1.36` names a file with the version.
+/// That file is read if the mirror is a local folder; otherwise its URL is returned.
 fn resolve_locally(label: &str) -> Result<LocalResolution, ReleaseError> {
     let parts = LabelParts::split(label);
     if let Some(version) = parts.version() {
         return Ok(LocalResolution::Resolved(version));
     }
-    if !parts.names_file_in_channel() {
+    if !parts.is_valid_file_path() {
         return Err(ReleaseError::NotALabel(label.to_owned()));
     }
 
@@ -122,7 +122,7 @@ impl<'a> LabelParts<'a> {
         }
     }
 
-    fn names_file_in_channel(&self) -> bool {
+    fn is_valid_file_path(&self) -> bool {
         let escapes_channel_folder = self.name.split('/').any(|part| part == "..");
         self.has_known_channel() && !self.name.is_empty() && !escapes_channel_folder
     }

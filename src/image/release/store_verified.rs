@@ -67,8 +67,7 @@ pub(super) struct FileStore<'a> {
 }
 
 impl FileStore<'_> {
-    /// Downloads or copies each of the located files, and returns the paths at which they are now. If the release's
-    /// version is known, a version file is added to the copies.
+    /// Downloads or copies each of the located files, and returns the paths at which they are now.
     pub(super) async fn store_all(&self, located: &LocatedFiles) -> Result<FilePaths, ImageError> {
         let mut paths = FilePaths::new();
         for file in &located.files {
@@ -82,6 +81,7 @@ impl FileStore<'_> {
             paths.insert(name.clone(), path);
         }
 
+        // With a version file, the folder of copies can itself be used as the source of a release.
         if self.local_files == LocalFiles::Copy
             && let Some(version) = &located.version
         {
@@ -133,49 +133,41 @@ impl FileStore<'_> {
         url: &str,
         destination: &Path,
     ) -> Result<Verification, ReleaseError> {
-        let checksum = self.download_checksum(url).await?;
-        if let Some(checksum) = &checksum
-            && has_checksum(destination, checksum).await?
-        {
+        let Some(checksum) = self.download_checksum(url).await? else {
+            let unused_algorithm = Algorithm::Sha256;
+            let download = self
+                .download_with_retries(url, unused_algorithm, destination)
+                .await?;
+            move_into_place(download.file, destination).map_err(file_error(destination))?;
+            return Ok(Verification::NoChecksum);
+        };
+        if has_checksum(destination, &checksum).await? {
             return Ok(Verification::AlreadyPresent(checksum.algorithm));
         }
 
-        let mut file = temporary_file_next_to(destination).map_err(file_error(destination))?;
-        let algorithm = match &checksum {
-            Some(checksum) => checksum.algorithm,
-            // Without a checksum, the digest is never compared, so any algorithm will do.
-            None => Algorithm::Sha256,
-        };
-        let digest = self
-            .download_with_retries(url, &mut file, algorithm, destination)
+        let download = self
+            .download_with_retries(url, checksum.algorithm, destination)
             .await?;
-
-        let verification = match checksum {
-            Some(checksum) => {
-                checksum.verify(&without_credentials(url), &digest)?;
-                Verification::Verified(algorithm)
-            }
-            None => Verification::NoChecksum,
-        };
-        move_into_place(file, destination).map_err(file_error(destination))?;
-        Ok(verification)
+        checksum.verify(&without_credentials(url), &download.digest)?;
+        move_into_place(download.file, destination).map_err(file_error(destination))?;
+        Ok(Verification::Verified(checksum.algorithm))
     }
 
-    /// Downloads a URL into `file`, and starts over after transient errors. Returns the digest of the contents, in
-    /// hexadecimal. `destination` is the file's later path, and is only used in errors.
+    /// Downloads a URL into a temporary file next to `destination`, and hashes it with `algorithm`. Starts over after
+    /// transient errors.
     async fn download_with_retries(
         &self,
         url: &str,
-        file: &mut NamedTempFile,
         algorithm: Algorithm,
         destination: &Path,
-    ) -> Result<String, ReleaseError> {
+    ) -> Result<Download, ReleaseError> {
+        let mut file = temporary_file_next_to(destination).map_err(file_error(destination))?;
         let mut retries = self.retries();
         loop {
             // Discard what an earlier attempt has written.
             truncate(file.as_file_mut()).map_err(file_error(destination))?;
-            match download_and_hash(url, file, algorithm).await {
-                Ok(digest) => return Ok(digest),
+            match download_and_hash(url, &mut file, algorithm).await {
+                Ok(digest) => return Ok(Download { file, digest }),
                 Err(error) => retries.pause_or_give_up(error, url).await?,
             }
         }
@@ -246,6 +238,13 @@ fn download_error(source: HttpError, url: &str) -> ReleaseError {
         String::new()
     };
     ReleaseError::FileDownload { source, hint }
+}
+
+/// A file that was downloaded completely, but is not at its destination yet.
+struct Download {
+    file: NamedTempFile,
+    /// In hexadecimal.
+    digest: String,
 }
 
 /// Downloads a URL into `file`, and returns the digest of what was written, in hexadecimal.
