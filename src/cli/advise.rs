@@ -73,8 +73,8 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
             return Ok(Some(advice));
         }
 
-        let waits_for = "the next look";
-        let was_interrupted = pause(waits_for, SAMPLE_INTERVAL, stop).await.is_err();
+        let pause_name = "the next look";
+        let was_interrupted = pause(pause_name, SAMPLE_INTERVAL, stop).await.is_err();
         if was_interrupted {
             return Ok(None);
         }

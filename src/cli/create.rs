@@ -103,6 +103,7 @@ impl CreateArgs {
     fn adapt_to(mut self, invoked_as: InvokedAs) -> Self {
         if invoked_as.is_kinder() {
             self.nodes_only = true;
+            // `--compat` gives the containers kind's labels.
             self.compat = true;
             self.nodes
                 .name
@@ -165,10 +166,10 @@ impl CreateArgs {
     /// Builds the `cluster` section that a workflow would have for these flags. A number of nodes that no flag sets
     /// is taken from the file of `--config`, which is in `options`.
     fn cluster_spec(&self, options: &PlanOptions) -> ClusterSpec {
-        let config_file = options.cluster.config.as_ref();
-        let (control_planes_in_file, workers_in_file) = config_file
-            .map(|file| file.size(self.cluster.endpoint))
-            .unwrap_or_default();
+        let (control_planes_in_file, workers_in_file) = match &options.cluster.config {
+            Some(file) => file.size(self.cluster.endpoint),
+            None => (0, 0),
+        };
         let stacked_etcd_version = if self.external_etcd {
             None
         } else {
@@ -245,7 +246,7 @@ fn plan_creation(args: &CreateArgs, options: &PlanOptions) -> Result<Plan, Failu
 /// Ready.
 fn plan_tasks(args: &CreateArgs, node_count: usize) -> Vec<Task> {
     let mut tasks = Vec::new();
-    // In a fast cluster `init` creates the nodes, most of them while kubeadm runs.
+    // With `--fast`, the task `init` creates the nodes itself, so that most of them start while kubeadm runs.
     if !args.nodes.fast {
         tasks.push(Task::new("create", Step::Create(Create {})));
     }
@@ -338,13 +339,14 @@ fn case_paths(folder: Option<&RunFolder>, cluster_name: &str) -> CasePaths {
     }
 }
 
-/// Checks the machine, finds, pulls or builds the image for the external etcd, and returns the image's name.
+/// Finds, pulls or builds the image for the external etcd, and returns its name.
 async fn provide_external_etcd(
     args: &CreateArgs,
     plan: &Plan,
     runtime: &dyn ContainerEngine,
     stop: &Stop,
 ) -> anyhow::Result<String> {
+    // Do not spend time on an image if this machine cannot run the cluster.
     doctor::preflight(runtime, &plan.topology).await?;
 
     let provider = ImageProvider::new(runtime, stop, &stderr::print)?;

@@ -207,8 +207,8 @@ fn describe_versions(plan: &Plan, image_flag: Option<&str>) -> String {
     format!("Kubernetes {kubernetes}{etcd}{image}, discovery by {discovery}")
 }
 
-/// The words after "Kubernetes" in a dry run: the planned version, or "of the image" if an image decides it. The image of `--image`
-/// (`image_flag`) overrides the workflow's version, but the workflow's own image does not.
+/// Says which version of Kubernetes the cluster runs, as in "v1.37" or "of the image". `image_flag` is the value of
+/// `--image`.
 fn describe_kubernetes_version<'a>(plan: &'a Plan, image_flag: Option<&str>) -> &'a str {
     const DECIDED_BY_IMAGE: &str = "of the image";
 

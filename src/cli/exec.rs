@@ -155,6 +155,7 @@ async fn run_in_node(node: &Node, command: &[String], stop: &Stop) -> anyhow::Re
                     .map_err(OutputError)?;
             }
             Ok(ProcessEvent::Exited { code, signal }) => return Ok(shell_exit_code(code, signal)),
+            // The node's agent could not start the program.
             Err(error @ AgentError::Refused { .. }) => {
                 stderr::print(&format!("error: {error}"));
                 return Ok(NOT_FOUND_EXIT_CODE);
@@ -168,14 +169,13 @@ async fn run_in_node(node: &Node, command: &[String], stop: &Stop) -> anyhow::Re
 
 /// The exit code that a shell reports for a program that has exited with `code`, or was ended by `signal`.
 fn shell_exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
-    let code = if let Some(code) = code {
-        code
+    if let Some(code) = code {
+        u8::try_from(code).unwrap_or(UNKNOWN_EXIT_CODE)
     } else if let Some(signal) = signal {
-        SIGNAL_EXIT_CODE_BASE + signal
+        u8::try_from(SIGNAL_EXIT_CODE_BASE + signal).unwrap_or(UNKNOWN_EXIT_CODE)
     } else {
-        return UNKNOWN_EXIT_CODE;
-    };
-    u8::try_from(code).unwrap_or(UNKNOWN_EXIT_CODE)
+        UNKNOWN_EXIT_CODE
+    }
 }
 
 #[cfg(test)]

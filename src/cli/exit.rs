@@ -74,16 +74,17 @@ impl Exit {
 
     pub fn code(self) -> u8 {
         match self {
-            Self::Signal(CaughtSignal::Interrupt) => 130,
-            Self::Signal(CaughtSignal::Terminate) => 143,
+            Self::Passed => 0,
             Self::Unexpected => 1,
             Self::BadCommandLine => 2,
             Self::BadFile => 3,
             Self::BadEnvironment => 4,
             Self::Failed => 100,
-            Self::Inconclusive => 102,
             Self::Leftovers => 101,
-            Self::Passed => 0,
+            Self::Inconclusive => 102,
+            // As in a shell, these are 128 plus the signal's number.
+            Self::Signal(CaughtSignal::Interrupt) => 130,
+            Self::Signal(CaughtSignal::Terminate) => 143,
             Self::Remote(code) => code,
         }
     }
@@ -184,6 +185,7 @@ fn classify(error: &anyhow::Error) -> Exit {
     if error.is::<UsageError>() || error.is::<TooManyRounds>() {
         Exit::BadCommandLine
     } else if error.is::<OutputError>() {
+        // Its cause is an `io::Error`, which the next branch would blame on the environment.
         Exit::Unexpected
     } else if error.is::<EnvironmentError>() || error.chain().any(is_from_environment) {
         Exit::BadEnvironment

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use super::arg_parsers::{parse_duration, parse_path, parse_patience};
 use super::args::{ClusterArgs, SelectArgs, VarArgs};
 use super::frontend::CliFrontend;
-use super::placement::{Placement, PlacementArgs, files_needed_by};
+use super::placement::{Placement, PlacementArgs, avoid_subnets_of, files_needed_by};
 use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
 use super::select_cases::load_selected_cases;
 use super::stdout::Printout;
@@ -132,7 +132,9 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     let placement = args.placement.resolve()?;
     args.check_placement_flags()?;
 
-    let first_job = args.load_job(&Placement::Here(None), &[]).await?;
+    // This first plan shows the workflow's mistakes and what is explored. Each job gets its own plan later.
+    let earlier_jobs = [];
+    let first_job = args.load_job(&Placement::Here, &earlier_jobs).await?;
     let nodes = args.node_options(&first_job.tested)?;
     if matches!(placement, Placement::OnPods) {
         return explore_on_pods(args, &first_job, &nodes).await;
@@ -150,8 +152,9 @@ async fn explore_here(
 ) -> CommandResult {
     let signals = Signals::listen();
     let engine = signals.override_error_if_stopped(signals.connect_engine().await)?;
-    let subject = first_job.tested.main_subject();
-    let fingerprint = compute_fingerprint(subject, &nodes, Some(&engine), &signals).await;
+    // The fingerprint identifies the search, so that a later call finds its folder and continues it.
+    let explored_task = first_job.tested.main_subject();
+    let fingerprint = compute_fingerprint(explored_task, &nodes, Some(&engine), &signals).await;
     let fingerprint = signals.override_error_if_stopped(fingerprint)?;
 
     let job_count = args
@@ -159,12 +162,13 @@ async fn explore_here(
         .job_count(&engine.info, [&first_job.tested.plan.topology]);
     let jobs = args.load_jobs(&placement, job_count).await?;
     let part = placement.part().unwrap_or(Part::WHOLE);
-    let is_in_pod = placement.outbox().is_some();
+    let is_in_pod = placement.outbox_if_in_pod().is_some();
     let folder = open_folder(args, &fingerprint, placement)?;
 
     let runner = local_runner(nodes, &engine, &folder, &signals);
     // The version of `--against` runs as released, without the user's kubeadm or image.
     let release_runner = local_runner(NodeOptions::default(), &engine, &folder, &signals);
+    // The jobs divide this process's part of the trials among them.
     let mut job_options = Vec::new();
     for (index, job) in jobs.iter().enumerate() {
         job_options.push(SearchOptions {
@@ -212,7 +216,7 @@ async fn list_or_search<'a>(
         return print_points(&points, args.output);
     }
 
-    // In a pod, the process that started the Job has already reopened the trials.
+    // Trials that an earlier call has left undecided are tried again. For a pod, the user's machine has arranged that.
     if !is_in_pod {
         search.reopen_undecided_trials()?;
     }
@@ -253,17 +257,22 @@ async fn explore_on_pods(
     let fingerprint =
         compute_fingerprint(job.tested.main_subject(), nodes, local_engine, &signals).await?;
     let path = args.folder(&fingerprint);
-    args.placement.check_inputs_stay_unchanged(&path, None)?;
+    let ledger = None;
+    args.placement
+        .check_inputs_are_not_overwritten(&path, ledger)?;
 
+    // This process runs no trials with either version, and only merges the pods' results. It needs the number of
+    // parts to estimate the remaining time.
     let runner = RemoteRunner {
         nodes: nodes.clone(),
     };
+    let release_runner = &runner;
     let search_options = SearchOptions {
         part: Part {
             index: 0,
             count: request.part_count,
         },
-        ..args.search_options(job, &runner, &runner, &signals)
+        ..args.search_options(job, &runner, release_runner, &signals)
     };
     let mut search = Search::new(&search_options, SearchFolder::open(&path, &fingerprint)?);
     search.reopen_undecided_trials()?;
@@ -272,7 +281,7 @@ async fn explore_on_pods(
     let collected = signals.override_error_if_stopped(result)?;
     let exit = print_summary(&search.conclude()?);
 
-    // If a pod has reported a failure although there is no new finding, the task has failed there without any fault.
+    // A pod fails if it has a new finding, or if the task fails even without a fault. Only its output shows the latter.
     let has_new_finding = exit == Exit::Failed;
     if !has_new_finding && let Some(output) = collected.output_of_failure {
         let error = anyhow!("the search has failed in a pod:\n{output}");
@@ -297,8 +306,13 @@ fn request_pods(args: &ExploreArgs, nodes: &NodeOptions) -> Result<JobRequest, F
 /// What one of `--jobs` explores, in clusters of its own name.
 struct LoadedJob {
     tested: LoadedVersion,
-    /// The same workflow, planned with the version of `--against`.
-    against: Option<LoadedVersion>,
+    against: Option<ComparedRelease>,
+}
+
+/// The version of `--against`, and the explored tasks as planned with it.
+struct ComparedRelease {
+    version: String,
+    subjects: Vec<Subject>,
 }
 
 /// The workflow, planned with one version of Kubernetes, and the tasks that are explored.
@@ -390,16 +404,11 @@ impl ExploreArgs {
         release_runner: &'a dyn CaseRunner,
         signals: &'a Signals,
     ) -> SearchOptions<'a> {
-        let mut other_version = None;
-        if let Some(version) = &self.against
-            && let Some(loaded) = &job.against
-        {
-            other_version = Some(OtherVersion {
-                version: version.clone(),
-                subjects: &loaded.subjects,
-                runner: release_runner,
-            });
-        }
+        let other_version = job.against.as_ref().map(|release| OtherVersion {
+            version: release.version.clone(),
+            subjects: &release.subjects,
+            runner: release_runner,
+        });
 
         SearchOptions {
             subjects: &job.tested.subjects,
@@ -440,7 +449,10 @@ impl ExploreArgs {
         let against = match &self.against {
             Some(version) => {
                 let options = self.plan_options_for_job(Some(version), placement, earlier_jobs)?;
-                Some(self.load_version(options).await?)
+                Some(ComparedRelease {
+                    version: version.clone(),
+                    subjects: self.load_version(options).await?.subjects,
+                })
             }
             None => None,
         };
@@ -459,7 +471,8 @@ impl ExploreArgs {
         let earlier_plans = earlier_jobs.iter().map(|job| &job.tested.plan);
 
         let mut options = self.plan_options(version)?;
-        placement.adapt_to_job(&mut options, Some(base_name), job_index, earlier_plans);
+        placement.set_cluster_name(&mut options, Some(base_name), job_index);
+        avoid_subnets_of(earlier_plans, &mut options);
         Ok(options)
     }
 
@@ -647,9 +660,11 @@ fn print_points(points: &[ListedPoint], format: Option<OutputFormat>) -> Command
 /// search is incomplete or has shown nothing, and otherwise passed.
 fn print_summary(result: &SearchResult) -> Exit {
     stderr::print(&format!("\n{}", result.summary));
-    let is_incomplete = result.open > 0 || result.lacks_points || result.has_unexplained_failure;
-    // `workflows` has the workflows that reproduce the findings, whether those are new or not.
-    let has_no_results = result.passed == 0 && result.workflows.is_empty();
+    let has_open_trials = result.open > 0;
+    let is_incomplete = has_open_trials || result.lacks_points || result.has_unexplained_failure;
+    // Each finding, whether new or not, has a workflow that reproduces it.
+    let has_findings = !result.workflows.is_empty();
+    let has_no_results = result.passed == 0 && !has_findings;
 
     if result.new_findings > 0 {
         Exit::Failed

@@ -51,7 +51,9 @@ impl From<JoinOrder> for Order {
 pub(super) fn plan_kept_cluster(spec: ClusterSpec, options: &PlanOptions) -> Result<Plan, Failure> {
     let inputs = ClusterInputs {
         options,
+        // Paths on the command line are relative to the current folder.
         folder: Path::new(""),
+        // A version on the command line overrides the one in the file of `--config`.
         version_source: VersionSource::PreferWorkflow,
         needs_addresses: false,
     };
@@ -61,12 +63,12 @@ pub(super) fn plan_kept_cluster(spec: ClusterSpec, options: &PlanOptions) -> Res
     } = plan_cluster(spec, &inputs).map_err(cluster_error_to_failure)?;
     set_pod_subnets(&mut topology).map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?;
 
-    let line_warnings = match &config {
+    let config_file_warnings = match &config {
         Some(report) => report.warnings.clone(),
         None => Vec::new(),
     };
     Ok(Plan {
-        line_warnings,
+        line_warnings: config_file_warnings,
         changes_by_flags: options.cluster.describe(),
         config,
         ..plan_without_tasks(topology)

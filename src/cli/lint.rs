@@ -62,11 +62,10 @@ fn lint_config_file(path: &Path) -> CommandResult {
         stderr::warn(make_printable(warning));
     }
 
-    let format = options
-        .cluster
-        .config
-        .map(|file| file.format.describe())
-        .unwrap_or_default();
+    let format = match &options.cluster.config {
+        Some(file) => file.format.describe(),
+        None => "",
+    };
     let file = quoted(&path.display().to_string());
     stdout::print_text(&format!(
         "{}: {format}, which joinder can use:\n  joinder run join/serial --config {file}\n  joinder create cluster --config {file}\n",

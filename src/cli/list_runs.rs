@@ -174,7 +174,7 @@ fn read_exit_code(events: &Path) -> io::Result<Option<u64>> {
 fn read_tail(path: &Path) -> io::Result<Vec<u8>> {
     let mut file = File::open(path)?;
     if !input::is_plain_utf8(&file)? {
-        // A compressed file cannot be read from the middle, so it is read from its start.
+        // A file that is compressed, or in another encoding, can only be decoded from its start.
         return read_last_line(input::open(path)?);
     }
 

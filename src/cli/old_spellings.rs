@@ -22,11 +22,8 @@ const MIGRATE: &str = "migrate";
 const COMPARE: &str = "compare";
 const CLUSTER_NAME: &str = "cluster_name";
 
-/// Lets command lines of earlier releases keep working. `todays_result` is the result of parsing `words` by today's grammar. If
-/// that has failed, `words` are parsed again with the old names of commands and flags.
-///
-/// Two old forms are handled even if they are valid today, because they would mean something else: `get artifacts FOLDER`, and a
-/// version as the value of `build node-image --etcd`.
+/// Lets command lines of earlier releases keep working. `todays_result` is the result of parsing `words` by today's
+/// grammar. If that has failed, `words` are parsed again with the old names of commands and flags.
 pub(super) fn retry_with_old_spellings(
     todays_result: Result<Cli, clap::Error>,
     words: &[OsString],
@@ -36,8 +33,8 @@ pub(super) fn retry_with_old_spellings(
         return todays_result;
     }
 
-    // `get artifacts` is the old name of `get runs`. Today, and always in kinder, it downloads a release. The old
-    // meaning applies if the command line is invalid today, or names a folder of runs.
+    // `get artifacts` used to mean `get runs`. It still does if it is invalid otherwise, or names a folder of runs.
+    // In kinder it always downloads a release.
     if !invoked_as.is_kinder()
         && let Some(get_runs) = parse_as_get_runs(words)
         && (todays_result.is_err() || names_folder_of_runs(&get_runs))
@@ -49,6 +46,7 @@ pub(super) fn retry_with_old_spellings(
         Ok(cli) => cli,
         Err(_) => parse_old(words, invoked_as)?,
     };
+    // `--etcd 3.7.3` is still valid, but would be taken for a path today.
     if let Command::Build(Build::NodeImage(args)) = &mut cli.command {
         translate_old_etcd_flag(args);
     }

@@ -88,8 +88,10 @@ fn parse_part_count(text: &str) -> anyhow::Result<usize> {
 
 /// The role of this process.
 pub(super) enum Placement {
-    /// It does the work, or one part of it.
-    Here(Option<Part>),
+    /// It does all of the work.
+    Here,
+    /// It does the part of the work that `--part` names.
+    PartHere(Part),
     /// It lets the pods of a Job do the work.
     OnPods,
     /// It is one of those pods, and was started with the same command line.
@@ -100,17 +102,17 @@ impl Placement {
     /// Returns the part of the work that this process runs, or `None` if it is responsible for all of it.
     pub(super) fn part(&self) -> Option<Part> {
         match self {
-            Self::Here(part) => *part,
-            Self::OnPods => None,
+            Self::Here | Self::OnPods => None,
+            Self::PartHere(part) => Some(*part),
             Self::InPod(outbox) => Some(outbox.assignment.part),
         }
     }
 
     /// Returns the outbox through which this process delivers its results if it runs in a pod, and otherwise `None`.
-    pub(super) fn outbox(&self) -> Option<&Outbox> {
+    pub(super) fn outbox_if_in_pod(&self) -> Option<&Outbox> {
         match self {
             Self::InPod(outbox) => Some(outbox),
-            Self::Here(_) | Self::OnPods => None,
+            Self::Here | Self::PartHere(_) | Self::OnPods => None,
         }
     }
 
@@ -119,28 +121,34 @@ impl Placement {
     ///
     /// Returns `None` if the clusters can keep `base_name`, as those of the first job outside a pod do.
     pub(super) fn cluster_name(&self, base_name: &str, job_index: usize) -> Option<String> {
-        let part_number = self.outbox().map(|outbox| outbox.assignment.part.number());
+        let part_number = self
+            .outbox_if_in_pod()
+            .map(|outbox| outbox.assignment.part.number());
         name_with_suffixes(base_name, part_number, job_index)
     }
 
-    /// Changes `options` so that the clusters of one of the `--jobs` do not collide with those of the others. They
-    /// get their own name, derived from `base_name`, and their subnets avoid those of `earlier_plans`.
-    pub(super) fn adapt_to_job<'a>(
+    /// Changes `options` so that the clusters of one of the `--jobs` get a name of their own, derived from `base_name`.
+    pub(super) fn set_cluster_name(
         &self,
         options: &mut PlanOptions,
         base_name: Option<&str>,
         job_index: usize,
-        earlier_plans: impl IntoIterator<Item = &'a Plan>,
     ) {
         let base_name = base_name.unwrap_or(DEFAULT_CLUSTER_NAME);
         if let Some(name) = self.cluster_name(base_name, job_index) {
             options.cluster_name = Some(name);
         }
-
-        // The planner avoids the subnets of `options.networks`, so each earlier plan is added as if its network existed.
-        let planned_networks = earlier_plans.into_iter().filter_map(planned_network);
-        options.networks.extend(planned_networks);
     }
+}
+
+/// Changes `options` so that clusters that are planned with them do not get the subnets of `plans`.
+pub(super) fn avoid_subnets_of<'a>(
+    plans: impl IntoIterator<Item = &'a Plan>,
+    options: &mut PlanOptions,
+) {
+    // The planner avoids the subnets of `options.networks`, so each plan is added as if its network existed.
+    let planned_networks = plans.into_iter().filter_map(planned_network);
+    options.networks.extend(planned_networks);
 }
 
 /// The network that the plan's cluster will have; `None` if its subnet is only chosen when the cluster is created.
@@ -181,7 +189,10 @@ impl PlacementArgs {
     pub(super) fn resolve(&self) -> Result<Placement, Failure> {
         self.check_flags_fit_together()?;
         if self.on.is_none() {
-            return Ok(Placement::Here(self.part));
+            return match self.part {
+                Some(part) => Ok(Placement::PartHere(part)),
+                None => Ok(Placement::Here),
+            };
         }
 
         // A pod is started with the user's command line, including `--on`, but only a pod has an outbox.
@@ -238,7 +249,7 @@ impl PlacementArgs {
 
     /// Fails if this command would write into a path of `--durations` or `--send`, which must be the same for all
     /// parts. The command writes to the folder `artifacts` and to the file `ledger`.
-    pub(super) fn check_inputs_stay_unchanged(
+    pub(super) fn check_inputs_are_not_overwritten(
         &self,
         artifacts: &Path,
         ledger: Option<&Path>,
@@ -305,11 +316,11 @@ impl PlacementArgs {
     /// Describes the Kubernetes Job whose pods run this process's command line. The pods get copies of the files
     /// `inputs`, and of those of `--send` and `--durations`.
     ///
-    /// `unit_count` is the number of pieces of work, such as cases. The Job gets no more pods than that.
+    /// `work_item_count` is the number of pieces of work, such as cases. The Job gets no more pods than that.
     pub(super) fn pods_request(
         &self,
         mut inputs: Vec<PathBuf>,
-        unit_count: usize,
+        work_item_count: usize,
         identity: RunIdentity,
     ) -> Result<JobRequest, Failure> {
         self.check_sent_paths_exist()?;
@@ -317,7 +328,7 @@ impl PlacementArgs {
         inputs.extend_from_slice(&self.durations);
 
         let requested_parts = self.parts.unwrap_or(1);
-        let max_parts = unit_count.max(1);
+        let max_parts = work_item_count.max(1);
         let scheduling_limit = match self.pod_timeout {
             Some(limit) => limit.duration(),
             None => DEFAULT_POD_TIMEOUT,

@@ -118,14 +118,16 @@ impl QualifyArgs {
         self.output.unwrap_or_else(OutputFormat::default_for_stdout)
     }
 
-    /// The tests that this process is responsible for.
+    /// The tests that this process is responsible for. `--partition` selects them by position, and `--part` or a pod's
+    /// part by how long they take.
     fn load_tests(&self, placement: &Placement) -> Result<Vec<Test>, Failure> {
         let mut tests = qualify::load_tests(self.versions(), &self.placement.load_durations()?)?;
 
-        let is_work_divided = !matches!(placement, Placement::Here(None))
+        let is_work_divided = !matches!(placement, Placement::Here)
             || self.partition.is_some()
             || self.placement.asks_for_jobs();
         if is_work_divided {
+            // A test whose times are compared needs a machine to itself, and would keep the other tests waiting.
             qualify::limit_timed_rounds(&mut tests);
         }
         if let Some(partition) = self.partition {
@@ -166,17 +168,11 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
         return print_merged_page(args, comparison);
     }
 
-    let folder = match placement.outbox() {
-        Some(outbox) => {
-            outbox.continue_ledger()?;
-            ComparisonFolder::new(outbox.artifacts())
-        }
-        None => args.folder(versions.new),
-    };
+    let folder = prepare_folder(args, &placement, versions.new)?;
     args.placement
-        .check_inputs_stay_unchanged(folder.path(), Some(&folder.ledger_path()))?;
+        .check_inputs_are_not_overwritten(folder.path(), Some(&folder.ledger_path()))?;
 
-    // Earlier calls may have stored results in the folder, which need not be repeated.
+    // Add the results of earlier calls to the comparison, so that those tests are not repeated.
     let warnings = folder.read_rounds(&mut comparison)?;
     if matches!(placement, Placement::OnPods) {
         return compare_on_pods(args, comparison, &folder).await;
@@ -186,6 +182,20 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
         return stdout::print_text(&describe_remaining_work(&comparison, &folder, args.budget));
     }
     run_missing_tests(args, comparison, &folder, &placement).await
+}
+
+/// Chooses the folder for the results. In a pod that is the outbox, whose ledger is first filled with the results
+/// that the user's machine already has.
+fn prepare_folder(
+    args: &QualifyArgs,
+    placement: &Placement,
+    new_version: &Version,
+) -> std::io::Result<ComparisonFolder> {
+    let Some(outbox) = placement.outbox_if_in_pod() else {
+        return Ok(args.folder(new_version));
+    };
+    outbox.continue_ledger()?;
+    Ok(ComparisonFolder::new(outbox.artifacts()))
 }
 
 fn list_tests(tests: &[Test], format: OutputFormat) -> CommandResult {
@@ -256,8 +266,8 @@ async fn run_missing_tests(
     };
 
     // Read the results again under the lock: another call may have added some in the meantime.
-    let _lock =
-        signals.override_error_if_stopped(folder.lock(&signals.stop, stderr::print).await)?;
+    let lock_result = folder.lock(&signals.stop, stderr::print).await;
+    let _lock = signals.override_error_if_stopped(lock_result)?;
     let warnings = folder.read_rounds(&mut comparison)?;
     stderr::warn_each(&warnings);
 
@@ -268,7 +278,7 @@ async fn run_missing_tests(
             stop: &signals.stop,
             show_message: &stderr::print,
             cluster_names: name_clusters(args, placement, &signals).await?,
-            outbox: placement.outbox(),
+            outbox: placement.outbox_if_in_pod(),
             started,
         };
         runner
@@ -326,8 +336,8 @@ async fn compare_on_pods(
     }
 
     let signals = Signals::listen();
-    let _lock =
-        signals.override_error_if_stopped(folder.lock(&signals.stop, stderr::print).await)?;
+    let lock_result = folder.lock(&signals.stop, stderr::print).await;
+    let _lock = signals.override_error_if_stopped(lock_result)?;
     let mut receiver = RoundReceiver {
         comparison: &mut comparison,
         folder,
@@ -336,7 +346,8 @@ async fn compare_on_pods(
     let result = collect_into_folder(request, folder.path(), &mut receiver, &signals.stop).await;
     let collected = signals.override_error_if_stopped(result)?;
 
-    stderr::warn_each(&folder.read_rounds(&mut comparison)?);
+    let warnings = folder.read_rounds(&mut comparison)?;
+    stderr::warn_each(&warnings);
     let finding = write_and_announce_page(&comparison, folder)?;
     let exit = exit_code_of_pods(finding, args.inconclusive, collected.is_complete);
     Ok(signals.override_exit_if_stopped(exit))
@@ -346,12 +357,13 @@ async fn compare_on_pods(
 fn request_pods(args: &QualifyArgs, comparison: &Comparison) -> Result<JobRequest, Failure> {
     let identity = RunIdentity {
         run_id: random::run_id()?,
+        // A comparison does not use the Job's seed.
         seed: 0,
     };
     let input_files = Vec::new();
-    let unit_count = comparison.tests().len() * Side::BOTH.len();
+    let work_item_count = comparison.tests().len() * Side::BOTH.len();
     args.placement
-        .pods_request(input_files, unit_count, identity)
+        .pods_request(input_files, work_item_count, identity)
 }
 
 /// Checks the machine, and finds, pulls or builds the node images of both versions. Tells `comparison` about them, so that it
@@ -444,12 +456,12 @@ fn exit_code_of_local_run(
     inconclusive_flag: Option<CountAs>,
     is_finished_part: bool,
 ) -> Exit {
-    // The other version's results may be in another part, so only the merge can tell whether they are missing.
+    // A part has only some of the results. Whether any are really missing only shows when the parts are merged.
     if is_finished_part && matches!(finding, Finding::Unknown | Finding::Incomplete) {
         return Exit::Passed;
     }
 
-    // The user has limited the tests with the budget.
+    // Tests that did not fit into `--budget` are no reason to fail.
     let if_incomplete = Exit::Passed;
     exit_code(finding, inconclusive_flag, if_incomplete)
 }
@@ -461,12 +473,12 @@ fn exit_code_of_pods(
     have_all_parts_ended: bool,
 ) -> Exit {
     if have_all_parts_ended {
-        // Only the budget can have left tests out.
+        // Tests can only be missing because they did not fit into `--budget`, which is no reason to fail.
         let if_incomplete = Exit::Passed;
         return exit_code(finding, inconclusive_flag, if_incomplete);
     }
 
-    // `--inconclusive pass` is for tests that have run, and does not excuse a lost part.
+    // The results of some pod are lost, so the comparison cannot pass, not even with `--inconclusive pass`.
     if finding == Finding::Worse || inconclusive_flag == Some(CountAs::Fail) {
         Exit::Failed
     } else {

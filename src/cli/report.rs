@@ -71,7 +71,8 @@ fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
         _ => Path::new("."),
     };
-    if events_file(folder).file_name() == path.file_name() {
+    let is_events_file = path.file_name() == events_file(folder).file_name();
+    if is_events_file {
         return Ok(folder);
     }
     Err(EnvironmentError(format!(

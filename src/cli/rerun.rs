@@ -28,6 +28,7 @@ pub(super) fn plan_failed_cases(
 
     let mut cases = Vec::new();
     for (index, case) in failed_cases.iter().enumerate() {
+        // Cases that differ only in a masked secret are all planned with the first of them.
         let earlier_cases = &failed_cases[..index];
         if !is_planned_with_earlier_case(case, earlier_cases) {
             cases.extend(plan_again(case, dir, plan_options)?);

@@ -9,7 +9,7 @@ use anyhow::anyhow;
 use super::args::{CountAs, NodeFlag, RunArgs};
 use super::frontend::CliFrontend;
 use super::kinder::workflow_output::{self, KinderConsole};
-use super::placement::{JobCount, Placement, files_needed_by};
+use super::placement::{JobCount, Placement, avoid_subnets_of, files_needed_by};
 use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
 use super::select_cases::load_selected_cases;
 use super::{
@@ -21,9 +21,9 @@ use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
 use crate::report::ArtifactsError;
 use crate::runner::{
     ConnectedEngine, EndedRun, ExtraJob, FolderLayout, InconclusivePolicy, LATEST_LINK, LoadError,
-    NodeOptions, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSummary, ScheduledCase,
-    SeededCase, base_plan_options, check_replaced_programs, load_workflows, renumber,
-    schedule_rounds,
+    NodeOptions, Recording, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSummary,
+    ScheduledCase, SeededCase, base_plan_options, check_replaced_programs, load_workflows,
+    renumber, schedule_rounds,
 };
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
@@ -48,9 +48,7 @@ pub(super) enum OutputStyle {
 pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     set_patience_factor(args.nodes.patience);
     let placement = args.placement.resolve()?;
-    check_retain(args)?;
-    args.placement
-        .check_files_can_be_read_again(args.files.iter().chain(&args.cluster.config))?;
+    check_flags_suit_jobs_and_pods(args)?;
 
     let identity = identify_run(args, &placement)?;
     let mut options = run_options(args, style, &identity.run_id, &placement)?;
@@ -73,7 +71,7 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     warn_of_flags_without_effect(args, &plans);
     let pods_request = match placement {
         Placement::OnPods => Some(request_pods(args, &options, &schedule, identity.clone())?),
-        Placement::Here(_) | Placement::InPod(_) => None,
+        Placement::Here | Placement::PartHere(_) | Placement::InPod(_) => None,
     };
     if args.dry_run {
         return match pods_request {
@@ -107,7 +105,7 @@ fn check_outputs_leave_inputs_alone(
     let folder = RunFolder::choose(options.artifacts.as_deref(), run_id);
     let ledger = folder.ledger_path(&options.rounds);
     args.placement
-        .check_inputs_stay_unchanged(folder.path(), ledger.as_deref())
+        .check_inputs_are_not_overwritten(folder.path(), ledger.as_deref())
 }
 
 /// Plans the cases to run. If they would get a subnet that is already in use on this machine, adds the engine's
@@ -131,18 +129,21 @@ async fn plan_cases(
     Ok(cases)
 }
 
-fn check_retain(args: &RunArgs) -> Result<(), UsageError> {
+/// Refuses `--retain`, and inputs that can be read only once, if they are combined with `--jobs` or `--on`.
+fn check_flags_suit_jobs_and_pods(args: &RunArgs) -> Result<(), UsageError> {
     if args.nodes.retain && (args.placement.asks_for_jobs() || args.placement.on.is_some()) {
         return Err(UsageError(
             "--retain keeps one cluster on this machine; remove --jobs and --on".to_owned(),
         ));
     }
-    Ok(())
+
+    let input_files = args.files.iter().chain(&args.cluster.config);
+    args.placement.check_files_can_be_read_again(input_files)
 }
 
 /// Chooses the run's ID and seed. A pod takes both from its assignment, because all pods of a Job belong to one run.
 fn identify_run(args: &RunArgs, placement: &Placement) -> std::io::Result<RunIdentity> {
-    if let Some(outbox) = placement.outbox() {
+    if let Some(outbox) = placement.outbox_if_in_pod() {
         return Ok(outbox.assignment.identity.clone());
     }
 
@@ -168,12 +169,12 @@ fn select_part(
     let total = schedule.len();
     let mut selected = part.select(schedule, |case| durations.of(&case.plan));
 
-    match placement.outbox() {
+    match placement.outbox_if_in_pod() {
         // A pod skips the cases that already have a result. Its cases keep their numbers, because the results of all
         // pods are merged into one run.
         Some(outbox) => {
-            let finished_numbers = &outbox.assignment.earlier_results;
-            selected.retain(|case| !finished_numbers.contains(&case.number.to_string()));
+            let finished_case_numbers = &outbox.assignment.earlier_results;
+            selected.retain(|case| !finished_case_numbers.contains(&case.number.to_string()));
         }
         None => renumber(&mut selected),
     }
@@ -261,18 +262,12 @@ fn run_options(
         is_quiet: false,
     };
 
-    if let Some(outbox) = placement.outbox() {
+    if let Some(outbox) = placement.outbox_if_in_pod() {
         redirect_outputs_to_outbox(&mut options, outbox);
 
         let base_name = args.nodes.name.as_deref();
-        let job_index = 0;
-        let earlier_plans = [];
-        placement.adapt_to_job(
-            &mut options.plan_options,
-            base_name,
-            job_index,
-            earlier_plans,
-        );
+        let first_job_index = 0;
+        placement.set_cluster_name(&mut options.plan_options, base_name, first_job_index);
     }
     Ok(options)
 }
@@ -281,7 +276,7 @@ fn round_options(args: &RunArgs) -> RoundOptions {
     RoundOptions {
         repeat: args.rounds.repeat,
         until_fail: args.rounds.until_fail,
-        is_part: args.placement.part.is_some(),
+        is_part_of_split_run: args.placement.part.is_some(),
         ledger: args.rounds.ledger.clone(),
     }
 }
@@ -300,13 +295,14 @@ fn redirect_outputs_to_outbox(options: &mut RunOptions, outbox: &Outbox) {
     options.rounds.ledger = Some(outbox.ledger());
 }
 
-/// The folder that a workflow in kinder's language sees as `ARTIFACTS`. A folder from the command line is `Fixed`. Any other is
-/// only a `Fallback`, for the case that neither the workflow nor the environment names one.
+/// The folder that a workflow in kinder's language sees as `ARTIFACTS`. The workflow or the environment can override
+/// a `Fallback`, but not a `Fixed` folder.
 fn artifacts_for_templates(args: &RunArgs, style: OutputStyle, run_id: &str) -> ArtifactsLocation {
     if let Some(folder) = &args.artifacts {
         return ArtifactsLocation::Fixed(absolute_if_possible(folder));
     }
     if args.dry_run || args.list {
+        // Nothing runs, so a placeholder is enough.
         return ArtifactsLocation::Fallback("<tmp-folder>".into());
     }
 
@@ -438,22 +434,19 @@ impl RunCommand<'_> {
             }
             None => Vec::new(),
         };
-        let outbox = self.placement.outbox();
+        let outbox = self.placement.outbox_if_in_pod();
+        // A pod sends each case to the user's machine by itself, even if it has only one job.
+        let records_cases_separately = !extra_jobs.is_empty() || outbox.is_some();
 
-        let cluster_names = cluster_names(&schedule);
-        self.execute_and_report(
-            &identity.run_id,
-            engine.as_ref(),
-            &cluster_names,
-            async |run| {
-                // A pod needs a separate record of each case to send, even if it has only one job.
-                if extra_jobs.is_empty() && outbox.is_none() {
-                    run.execute(schedule).await
-                } else {
-                    run.execute_in_jobs(schedule, &extra_jobs, outbox).await
-                }
-            },
-        )
+        let run_id = &identity.run_id;
+        let clusters = cluster_names(&schedule);
+        self.execute_and_report(run_id, engine.as_ref(), &clusters, async |run| {
+            if records_cases_separately {
+                run.execute_in_jobs(schedule, &extra_jobs, outbox).await
+            } else {
+                run.execute(schedule).await
+            }
+        })
         .await
     }
 
@@ -474,20 +467,15 @@ impl RunCommand<'_> {
         let base_name = self.args.nodes.name.as_deref();
         let mut options = self.options.plan_options.clone();
         options.networks = engine.runtime.list_networks(&[]).await?;
+        avoid_subnets_of(plans_of(&self.cases), &mut options);
 
         let mut jobs = Vec::new();
-        let mut previous_cases = self.cases.clone();
         for job_index in 1..job_count {
-            // `options` accumulates the subnets of all earlier jobs.
-            self.placement.adapt_to_job(
-                &mut options,
-                base_name,
-                job_index,
-                plans_of(&previous_cases),
-            );
+            self.placement
+                .set_cluster_name(&mut options, base_name, job_index);
             let cases = load_cases(self.args, &options, seed)?;
-            jobs.push(ExtraJob::new(&first_plans, cases.clone()));
-            previous_cases = cases;
+            avoid_subnets_of(plans_of(&cases), &mut options);
+            jobs.push(ExtraJob::new(&first_plans, cases));
         }
         Ok(jobs)
     }
@@ -563,25 +551,20 @@ impl RunCommand<'_> {
         let exit = self.exit_code(ended_run.summary, setup_failure.as_ref());
         let duration = Stamp::now().since(started);
         self.report_own_resource_use(&events, duration);
-        let artifacts_error = ended_run.recording.finish(exit.code(), duration).await;
-        if let Some(console) = kinder_console {
-            let has_complete_record = artifacts_error.is_none();
-            console.finish(duration, has_complete_record).await;
-        }
+        let artifacts_error =
+            finish_reports(ended_run.recording, kinder_console, exit, duration).await;
         self.print_hints(ended_run.ledger.as_deref(), cluster_names);
 
         if let Some(failure) = setup_failure {
             return Err(failure);
         }
-        if exit != Exit::Passed {
-            return Ok(exit);
+        if exit == Exit::Passed {
+            check_artifacts_are_complete(artifacts_error)?;
+            if is_first_run && !ended_run.summary.has_inconclusive_case {
+                print_first_steps();
+            }
         }
-
-        check_artifacts_are_complete(artifacts_error)?;
-        if is_first_run && !ended_run.summary.has_inconclusive_case {
-            print_first_steps();
-        }
-        Ok(Exit::Passed)
+        Ok(exit)
     }
 
     /// Starts to print the events as kinder would; `None` if the output has joinder's own style.
@@ -649,7 +632,23 @@ impl RunCommand<'_> {
     }
 }
 
-/// The command that runs one case again, with all options that affect it.
+/// Waits until the run's events and reports are written, and prints kinder's closing lines if there is a
+/// `kinder_console`. Returns an error if the artifacts are incomplete.
+async fn finish_reports(
+    recording: Recording,
+    kinder_console: Option<KinderConsole>,
+    exit: Exit,
+    duration: Duration,
+) -> Option<ArtifactsError> {
+    let artifacts_error = recording.finish(exit.code(), duration).await;
+    if let Some(console) = kinder_console {
+        let has_complete_record = artifacts_error.is_none();
+        console.finish(duration, has_complete_record).await;
+    }
+    artifacts_error
+}
+
+/// The command that runs one case again, with all options that affect it. Secrets in it are masked.
 fn joinder_repeat_command(args: &RunArgs, case: &ScheduledCase) -> String {
     let plan = &case.plan;
     let mut words = vec!["joinder".to_owned(), "run".to_owned(), plan.file.clone()];
@@ -666,7 +665,9 @@ fn joinder_repeat_command(args: &RunArgs, case: &ScheduledCase) -> String {
     for flag in args.node_flags() {
         if flag.is_given {
             words.push(flag.name.to_owned());
-            words.extend(flag.value);
+            if let Some(value) = flag.value {
+                words.push(value);
+            }
         }
     }
 

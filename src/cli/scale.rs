@@ -123,8 +123,9 @@ async fn reason_not_to_scale(containers: &ExistingCluster, cluster: &Cluster) ->
     if cluster.is_etcd_only() {
         return Some("it is etcd alone".to_owned());
     }
-    if let Some(node) = cluster.absent.first() {
-        return Some(format!("{node}; start its container first"));
+    if let Some(absent) = cluster.absent.first() {
+        // This reads as in "joinder-worker does not run: it is exited; start its container first".
+        return Some(format!("{absent}; start its container first"));
     }
     if let Err(error) = cluster.first_ready_control_plane().await {
         return Some(error.to_string());
@@ -151,16 +152,16 @@ fn plan_scaling(args: &ScaleArgs, topology: Topology) -> Result<Option<Plan>, Fa
     };
     let resized = scale
         .resized(&topology)
-        .map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?
-        .topology;
-    if resized.nodes == topology.nodes {
+        .map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?;
+    let nodes_after = resized.topology.nodes;
+    if nodes_after == topology.nodes {
         return Ok(None);
     }
 
     Ok(Some(Plan {
         tasks: number_tasks(vec![
             Task::new("scale", Step::Scale(scale)),
-            ready_task(resized.nodes.len()),
+            ready_task(nodes_after.len()),
         ]),
         ..plan_without_tasks(topology)
     }))
@@ -176,6 +177,7 @@ async fn run_on_cluster(
 ) -> CommandResult {
     let folder = RunFolder::choose(args.artifacts.as_deref(), &run.run_id);
     let paths = CasePaths {
+        // The cluster has its kubeconfig already.
         kubeconfig: None,
         ..CasePaths::in_folder(folder.path())
     };

@@ -16,6 +16,7 @@ pub(super) fn load_selected_cases(
     plan_options: &PlanOptions,
     selection: &SelectArgs,
 ) -> anyhow::Result<Vec<Plan>> {
+    // `plan_options` has the filters of `--case` too, so only the selected cases are planned.
     let files = load_workflows(paths, plan_options)?;
     check_filters(&selection.cases, &files)?;
 

@@ -46,10 +46,7 @@ pub(super) async fn select_nodes(
     cluster: &Cluster,
     selector: &str,
 ) -> anyhow::Result<SelectedNodes> {
-    let matcher = NodeMatcher {
-        terms: parse_selector(cluster, selector)?,
-        first_index: first_member_index(cluster),
-    };
+    let matcher = NodeMatcher::parse(cluster, selector)?;
     // Only etcd can say which nodes `leader`, `followers` and `learner` are. All other terms are matched by name and role.
     let selected_by_etcd = select_by_etcd_role(cluster, &matcher.terms).await?;
 
@@ -103,6 +100,13 @@ struct NodeMatcher {
 }
 
 impl NodeMatcher {
+    fn parse(cluster: &Cluster, selector: &str) -> Result<Self, UsageError> {
+        Ok(Self {
+            terms: parse_selector(cluster, selector)?,
+            first_index: first_member_index(cluster),
+        })
+    }
+
     /// Whether one of the terms selects the node with this name, role and index. Terms such as `leader`, which only
     /// etcd can answer, never match here.
     fn matches(&self, name: &str, role: Role, index: u8) -> bool {

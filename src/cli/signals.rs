@@ -58,17 +58,22 @@ impl Signals {
         Ok(engine.runtime)
     }
 
-    /// Passes on the result of a command's work, but lets a stop decide how the command fails. After a signal, an error
-    /// gets the signal's exit code. After an abort, which means that the environment is unusable, the command fails
-    /// with the reason for the abort, even if its work has succeeded.
-    pub(super) fn override_error_if_stopped<T, E: Into<Failure>>(
-        &self,
-        result: Result<T, E>,
-    ) -> Result<T, Failure> {
+    /// Fails if the command was aborted, which means that the environment has turned out to be unusable.
+    pub(super) fn check_not_aborted(&self) -> Result<(), Failure> {
         if let Some(abort_reason) = self.stop.abort.reason() {
             let error = EnvironmentError(abort_reason.to_owned());
             return Err(self.override_failure_exit(error.into()));
         }
+        Ok(())
+    }
+
+    /// Passes on the result of a command's work. After a signal, an error gets the signal's exit code. After an abort,
+    /// this fails even if the work has succeeded.
+    pub(super) fn override_error_if_stopped<T, E: Into<Failure>>(
+        &self,
+        result: Result<T, E>,
+    ) -> Result<T, Failure> {
+        self.check_not_aborted()?;
         result.map_err(|error| self.override_failure_exit(error.into()))
     }
 

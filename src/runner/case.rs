@@ -51,12 +51,12 @@ pub async fn run_case(
         tasks_stop: &tasks_stop,
         retain,
     };
-    let has_nodes = sequence.run_all(&plan.tasks, context).await;
+    let may_have_nodes = sequence.run_all(&plan.tasks, context).await;
     heal_lasting_faults(context, stop, &case).await;
 
     let mut facts = case.facts.into_inner();
     // Nodes remain if the workflow has no `delete` task, or if that failed or was skipped.
-    if !retain && has_nodes {
+    if !retain && may_have_nodes {
         facts.has_leftovers = clean_up(context, stop).await.is_err();
     }
     if let Some(observer) = context.observer.take() {
@@ -87,7 +87,7 @@ impl TaskSequence<'_> {
     /// Returns whether the cluster's nodes may still exist afterwards.
     async fn run_all(&self, tasks: &[Task], context: &mut CaseContext) -> bool {
         let mut first_failure: Option<String> = None;
-        let mut has_nodes = false;
+        let mut may_have_nodes = false;
         for task in tasks {
             // Faults can only be healed and judged while their nodes exist.
             if matches!(task.step, Step::Delete(_)) {
@@ -97,10 +97,10 @@ impl TaskSequence<'_> {
             let result = self
                 .run_or_skip(task, context, first_failure.as_deref())
                 .await;
-            has_nodes = has_nodes_after(task, &result.outcome, has_nodes);
+            may_have_nodes = may_have_nodes_after(task, &result.outcome, may_have_nodes);
 
             if first_failure.is_none()
-                && let Some(failure) = describe_failure(task, &result, self.invariants)
+                && let Some(failure) = reason_to_skip_later_tasks(task, &result, self.invariants)
             {
                 first_failure = Some(failure);
                 save_diagnostics(context, self.run_stop).await;
@@ -111,7 +111,7 @@ impl TaskSequence<'_> {
                 .borrow_mut()
                 .record_signal_if_any(self.run_stop);
         }
-        has_nodes
+        may_have_nodes
     }
 
     /// Runs a task, or reports it as skipped if there is a reason for that, such as the failure of
@@ -204,7 +204,7 @@ fn is_aborted(stop: &Stop) -> bool {
 }
 
 /// Whether nodes may exist after this task, so that the end of the case has to remove them.
-fn has_nodes_after(task: &Task, outcome: &Outcome, had_nodes: bool) -> bool {
+fn may_have_nodes_after(task: &Task, outcome: &Outcome, had_nodes: bool) -> bool {
     match outcome {
         Outcome::Skipped { .. } => had_nodes,
         Outcome::Passed if matches!(task.step, Step::Delete(_)) => false,
@@ -215,7 +215,7 @@ fn has_nodes_after(task: &Task, outcome: &Outcome, had_nodes: bool) -> bool {
 
 /// The reason to skip the following tasks: this task has failed, even if as a known bug, or an
 /// invariant was violated. `None` if the case can go on.
-fn describe_failure(
+fn reason_to_skip_later_tasks(
     task: &Task,
     result: &TaskResult,
     invariants: &InvariantMonitor,

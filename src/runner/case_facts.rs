@@ -55,6 +55,10 @@ pub(super) struct TaskFacts {
 }
 
 impl TaskFacts {
+    pub(super) fn was_stopped_before_judging(&self) -> bool {
+        self.assessment.is_none()
+    }
+
     /// The verdicts on the task's expectations and faults. A task that was stopped before its
     /// expectations were judged has no verdicts at all.
     pub(super) fn judgements(&self) -> impl Iterator<Item = &Judgement> {
@@ -71,6 +75,13 @@ pub(super) struct StepResult {
     pub(super) failures: Vec<StepFailure>,
     /// How many nodes failed to join, if that is the only reason why the step failed.
     pub(super) failed_joins: Option<usize>,
+}
+
+impl StepResult {
+    /// Whether the step has failed, could not be started, or has timed out.
+    pub(super) fn has_failed(&self) -> bool {
+        self.outcome.reason().is_some()
+    }
 }
 
 impl From<Outcome> for StepResult {

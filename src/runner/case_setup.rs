@@ -197,9 +197,9 @@ impl ContextBuilder<'_> {
 
     /// Warns if this machine may be too small for the nodes of a case.
     pub(crate) fn warn_of_low_capacity(&self, context: &CaseContext) {
-        let creates_kubernetes_nodes =
-            !context.images.node.is_empty() && !context.topology.is_etcd_only();
-        if !creates_kubernetes_nodes {
+        // Only a case that creates nodes has an image.
+        let creates_nodes = !context.images.node.is_empty();
+        if !creates_nodes || context.topology.is_etcd_only() {
             return;
         }
 
@@ -222,6 +222,7 @@ impl ContextBuilder<'_> {
             .await
             .map_err(SetupError::Preflight)?;
 
+        // Cases take turns to get their images, so that each image is pulled or built only once.
         let _image_lock = self.engine.image_lock.lock().await;
         let show_progress = |text: &str| self.frontend.show_message(text);
         let provider = ImageProvider::new(runtime, self.stop, &show_progress)?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::case_facts::{CaseFacts, TaskFacts};
 use crate::event::{Judgement, Outcome, Verdict};
-use crate::expect::{Affected, Assessment, FailedPart, FailedTask, Failure, KnownBad};
+use crate::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad};
 use crate::invariant::{Invariant, InvariantVerdict};
 use crate::plan::{Plan, Task};
 
@@ -122,21 +122,19 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         .map(|verdict| excuse_known_violation(verdict, &tasks))
         .collect();
 
-    // The case counts as stopped if a signal came before anything had failed.
-    let stopped = first_failed_fault_or_invariant(plan, facts).is_none()
-        && signal_came_before_any_failed_task(plan, facts, &tasks);
-    let mut first_failure = find_first_failure(plan, facts, &tasks, &invariants);
+    let stopped = signal_came_before_any_failure(plan, facts, &tasks);
+    let failure = find_first_failure(plan, facts, &tasks, &invariants);
+    let has_hit_known_bug = tasks.iter().any(DecidedTask::has_known_failure);
 
     // Only a case that ran to its end without any failure shows that a known bug did not occur.
-    let mut absent_bugs = Vec::new();
-    let has_hit_known_bug = tasks.iter().any(DecidedTask::has_known_failure);
-    if first_failure.is_none() && !stopped && !has_hit_known_bug {
-        absent_bugs = judge_absent_bugs(&plan.known_bad, &tasks);
-        first_failure = first_unexpected_pass(&absent_bugs);
-    }
+    let absent_bugs = if failure.is_none() && !stopped && !has_hit_known_bug {
+        judge_absent_bugs(&plan.known_bad, &tasks)
+    } else {
+        Vec::new()
+    };
 
     let result = CaseResult {
-        first_failure,
+        first_failure: failure.or_else(|| first_unexpected_pass(&absent_bugs)),
         inconclusive: is_case_inconclusive(&tasks, facts, &invariants),
         has_leftovers: facts.has_leftovers,
         stopped,
@@ -158,8 +156,11 @@ fn find_first_failure(
     if let Some(task) = first_failed_task(plan, tasks) {
         return Some(task);
     }
-    if let Some(name) = first_failed_fault_or_invariant(plan, facts) {
-        return Some(name);
+    if let Some(task) = task_of_failed_lasting_fault(plan, facts) {
+        return Some(task.name.clone());
+    }
+    if let Some(invariant) = &facts.first_violation {
+        return Some(invariant.clone());
     }
 
     // The invariants that are judged at the end of the case do not fail it after a signal such as
@@ -187,21 +188,18 @@ fn is_case_inconclusive(
 ///
 /// With the workflow key `ignoreError`, no failure of the task counts, not even a timeout.
 pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> TaskDecision {
-    // The assessment holds the verdicts on the task's expectations. A stop prevents them.
-    let was_stopped_before_judging = facts.assessment.is_none();
-    if was_stopped_before_judging && depends_on_verdicts(task, facts, known_bad) {
+    if facts.was_stopped_before_judging() && needs_verdicts_to_decide(task, facts, known_bad) {
         return TaskDecision::without_failure(Outcome::Stopped);
     }
     if task.ignore_error {
         return TaskDecision::without_failure(facts.step.outcome.clone());
     }
 
-    let assessment = facts.assessment.clone().unwrap_or_default();
-    let failures = unexpected_failures(facts, &assessment);
+    let failures = unexpected_failures(facts);
     let mut decision = if failures.is_empty() {
         TaskDecision::without_failure(facts.step.outcome.clone())
     } else {
-        decide_failed_task(task, facts, &failures, assessment, known_bad)
+        decide_failed_task(task, facts, &failures, known_bad)
     };
     decision.inconclusive |= any_inconclusive(facts.judgements());
     decision
@@ -214,9 +212,9 @@ fn decide_failed_task(
     task: &Task,
     facts: &TaskFacts,
     failures: &[Failure],
-    assessment: Assessment,
     known_bad: &[KnownBad],
 ) -> TaskDecision {
+    let assessment = facts.assessment.clone().unwrap_or_default();
     let failed_task = FailedTask {
         name: &task.name,
         failures,
@@ -241,17 +239,14 @@ fn decide_failed_task(
     }
 }
 
-/// Whether the outcome of the task's step alone does not tell if the task has passed.
-///
-/// A step that passed may still miss an expectation, or have a fault that did not work. A step that
-/// failed may have been meant to: by a known bug of the running versions, or because the workflow
-/// expects joins to fail.
-fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> bool {
-    let step_has_failed = facts.step.outcome.reason().is_some();
-    if !step_has_failed {
+/// Whether the verdicts on a task's expectations and faults could overturn the outcome of its step.
+fn needs_verdicts_to_decide(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> bool {
+    if !facts.step.has_failed() {
+        // The task may still miss an expectation, or have a fault that did not work.
         return !task.expect.is_empty() || !facts.fault_verdicts.is_empty();
     }
 
+    // The workflow may expect this failure.
     let may_be_known_bug = known_bad
         .iter()
         .any(|bug| bug.fails.step == task.name && bug.affects(&facts.builds) == Affected::Yes);
@@ -260,8 +255,12 @@ fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -
 
 /// Lists the failures of a task's step, expectations and faults, except the failed joins that the
 /// workflow expects.
-fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failure> {
+fn unexpected_failures(facts: &TaskFacts) -> Vec<Failure> {
     let mut failures: Vec<Failure> = facts.step.failures.iter().map(Failure::from_step).collect();
+    let Some(assessment) = &facts.assessment else {
+        // The task was stopped before it was judged, so only its step counts.
+        return failures;
+    };
     failures.retain(|failure| !is_on_one_of(failure, &assessment.failed_as_expected));
 
     // The expectation `joins` also reports each failed join. Skip those that the step has reported.
@@ -272,13 +271,10 @@ fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failur
         }
     }
 
-    // The faults of a task that was stopped before it was judged do not count.
-    if facts.assessment.is_some() {
-        failures.extend(Failure::from_judgements(
-            FailedPart::Fault,
-            &facts.fault_verdicts,
-        ));
-    }
+    failures.extend(Failure::from_judgements(
+        FailedPart::Fault,
+        &facts.fault_verdicts,
+    ));
     failures
 }
 
@@ -361,8 +357,8 @@ fn is_top_level(plan: &Plan, task: &Task) -> bool {
         .any(|top_level| top_level.index == task.index)
 }
 
-/// Whether a signal such as Ctrl-C has stopped the case, and no task had failed until then.
-fn signal_came_before_any_failed_task(
+/// Whether a signal such as Ctrl-C has stopped the case before any task, fault or invariant had failed.
+fn signal_came_before_any_failure(
     plan: &Plan,
     facts: &CaseFacts,
     tasks: &[DecidedTask<'_, '_>],
@@ -370,28 +366,25 @@ fn signal_came_before_any_failed_task(
     let Some(count) = facts.tasks_before_signal else {
         return false;
     };
+    // These two kinds of failure are only recorded before a signal.
+    if task_of_failed_lasting_fault(plan, facts).is_some() || facts.first_violation.is_some() {
+        return false;
+    }
+
     let tasks_before_signal = &tasks[..count.min(tasks.len())];
     first_failed_task(plan, tasks_before_signal).is_none()
 }
 
-/// Finds a failure that is not part of any task's result, and returns the name under which it is
-/// reported.
-///
-/// A fault that outlives its task is judged later; if it fails, the name is that of the task that
-/// injected it. Otherwise it is the name of the first invariant that was violated while the tasks
-/// ran.
-fn first_failed_fault_or_invariant(plan: &Plan, facts: &CaseFacts) -> Option<String> {
+/// Among the faults that have outlived their tasks, finds the first with a failed verdict, and returns its task.
+fn task_of_failed_lasting_fault<'plan>(
+    plan: &'plan Plan,
+    facts: &CaseFacts,
+) -> Option<&'plan Task> {
     let failed_fault = facts
         .lasting_faults
         .iter()
-        .find(|fault| fault.judgement.verdict == Verdict::Fail);
-
-    if let Some(fault) = failed_fault
-        && let Some(task) = find_task(plan, fault.task_index)
-    {
-        return Some(task.name.clone());
-    }
-    facts.first_violation.clone()
+        .find(|fault| fault.judgement.verdict == Verdict::Fail)?;
+    find_task(plan, failed_fault.task_index)
 }
 
 /// The name of the first violated invariant. `NothingLeft` is passed over, because objects that the
@@ -431,8 +424,8 @@ fn excuse_known_violation(
     verdict
 }
 
-/// For a case in which nothing has failed, judges each known bug that the workflow lists: should
-/// its task have failed with these versions? Bugs of other versions get no verdict.
+/// Gives a verdict on each of the workflow's known bugs, in a case where none of them has occurred. A bug that
+/// does not affect the running versions gets no verdict.
 fn judge_absent_bugs<'plan>(
     known_bad: &[KnownBad],
     tasks: &[DecidedTask<'plan, '_>],
@@ -440,10 +433,7 @@ fn judge_absent_bugs<'plan>(
     let mut absent_bugs = Vec::new();
     for bug in known_bad {
         // A task that was skipped is not in `tasks`, and proves nothing about its bug.
-        let Some(task) = tasks
-            .iter()
-            .find(|task| task.planned.name == bug.fails.step)
-        else {
+        let Some(task) = find_decided_task(tasks, &bug.fails.step) else {
             continue;
         };
 
@@ -456,6 +446,13 @@ fn judge_absent_bugs<'plan>(
         }
     }
     absent_bugs
+}
+
+fn find_decided_task<'a, 'plan, 'facts>(
+    tasks: &'a [DecidedTask<'plan, 'facts>],
+    name: &str,
+) -> Option<&'a DecidedTask<'plan, 'facts>> {
+    tasks.iter().find(|task| task.planned.name == name)
 }
 
 fn any_inconclusive<'a>(judgements: impl IntoIterator<Item = &'a Judgement>) -> bool {

@@ -161,7 +161,7 @@ async fn provide_initial_image(
     options: &NodeOptions,
     provider: &ImageProvider<'_>,
 ) -> Result<ClusterImages, ImageError> {
-    let name = requested_image_name(plan, options);
+    let requested_name = requested_image_name(plan, options);
     let image = find_cluster_image(plan, options, provider).await?;
 
     let mut images = if plan.topology.is_etcd_only() {
@@ -169,16 +169,15 @@ async fn provide_initial_image(
     } else {
         inspect_node_image(&image, provider).await?
     };
-    images.is_custom_build = is_custom_build(&image, name);
+    images.is_custom_build = is_custom_build(&image, requested_name);
 
-    // An image that was built for one version of etcd says so in a label. The nodes of any other
-    // image pull the version that the workflow asks for.
-    let is_built_for_one_etcd = image.labels.contains_key(label::ETCD);
-    if !is_built_for_one_etcd && let Some(version) = &plan.cluster.etcd.version {
+    // Unless the image is labelled with its own version of etcd, the nodes pull the one that the workflow asks for.
+    let has_own_etcd = image.labels.contains_key(label::ETCD);
+    if !has_own_etcd && let Some(version) = &plan.cluster.etcd.version {
         images.etcd = Some(version.clone());
     }
 
-    let description_for_record = describe_image(&image, name, &images);
+    let description_for_record = describe_image(&image, requested_name, &images);
     images.used = Some(description_for_record);
     Ok(images)
 }
@@ -267,9 +266,8 @@ fn describe_image(
 /// Gets the node image for each upgrade of Kubernetes that the plan will run, and adds it to
 /// `images`.
 ///
-/// `upgrade_image_flag` is the image that the user has named with `--upgrade-image`. It is used for
-/// every upgrade to the same versions as the last one, because a workflow may upgrade its nodes in
-/// several tasks.
+/// `upgrade_image_flag`, the value of `--upgrade-image`, is the image for the final versions. Several tasks may
+/// upgrade to those, each with some of the nodes.
 async fn add_upgrade_images(
     plan: &Plan,
     upgrade_image_flag: Option<&str>,
@@ -277,7 +275,7 @@ async fn add_upgrade_images(
     provider: &ImageProvider<'_>,
 ) -> Result<(), SetupError> {
     let upgrades = step_images::upgrades(plan);
-    let last_target = upgrades.last().map(|upgrade| upgrade.target);
+    let final_target = upgrades.last().map(|upgrade| upgrade.target);
     // The versions that the cluster will run when it gets to the next upgrade.
     let mut versions_before = images.clone();
 
@@ -287,7 +285,7 @@ async fn add_upgrade_images(
         }
         check_upgrade_is_possible(upgrade, &versions_before)?;
 
-        let requested_name = if last_target == Some(upgrade.target) {
+        let requested_name = if final_target == Some(upgrade.target) {
             upgrade_image_flag
         } else {
             None
@@ -332,8 +330,7 @@ async fn add_upgrade_image(
     let description = describe_image(&image, requested_name, &contents);
     if requested_name.is_some() {
         check_upgrade_image(&description, upgrade.target, &upgrade.task.name)?;
-        // Only the user's own builds are described with an ID.
-        images.is_custom_build |= description.custom_id.is_some();
+        images.is_custom_build |= is_custom_build(&image, requested_name);
     }
     images.last_upgrade = Some(description);
     images

@@ -54,26 +54,13 @@ impl InvariantMonitor {
     /// If the workflow has `failFast`, a violation ends the running tasks through `tasks_stop`.
     /// `run_stop` is only read, to notice a signal such as Ctrl-C.
     pub(super) fn start(plan: &Plan, events: &Bus, run_stop: &Stop, tasks_stop: &Stop) -> Self {
-        let fail_fast_token = if plan.invariants.fail_fast {
-            Some(tasks_stop.soft.clone())
-        } else {
-            None
-        };
-        let shared = Arc::new(Mutex::new(MonitorState {
-            checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
-            signal_token: run_stop.soft.clone(),
-            fail_fast_token,
-            lists_known_bugs: !plan.known_bad.is_empty(),
-            first_violation: None,
-            fatal_violation: None,
-            postponed: Vec::new(),
-        }));
+        let shared = Arc::new(Mutex::new(MonitorState::new(plan, run_stop, tasks_stop)));
 
         let has_invariants = plan.invariants.enabled().next().is_some();
         if has_invariants {
             let shared = shared.clone();
             events.add_watcher(Box::new(move |entry, state| {
-                lock(&shared).apply(entry, state)
+                lock(&shared).check_event(entry, state)
             }));
         }
         Self {
@@ -108,9 +95,26 @@ impl InvariantMonitor {
 }
 
 impl MonitorState {
+    fn new(plan: &Plan, run_stop: &Stop, tasks_stop: &Stop) -> Self {
+        let fail_fast_token = if plan.invariants.fail_fast {
+            Some(tasks_stop.soft.clone())
+        } else {
+            None
+        };
+        Self {
+            checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
+            signal_token: run_stop.soft.clone(),
+            fail_fast_token,
+            lists_known_bugs: !plan.known_bad.is_empty(),
+            first_violation: None,
+            fatal_violation: None,
+            postponed: Vec::new(),
+        }
+    }
+
     /// Checks the invariants against one event, and returns the events that report new violations.
     /// Returns `None` once the case has ended, which makes the bus drop this callback.
-    fn apply(&mut self, entry: &EventRecord, state: &RunState) -> Option<Vec<Event>> {
+    fn check_event(&mut self, entry: &EventRecord, state: &RunState) -> Option<Vec<Event>> {
         // The checker is taken away when the case ends.
         let checker = self.checker.as_mut()?;
         let violations = checker.apply(entry, &state.cluster);

@@ -32,8 +32,8 @@ pub(crate) struct ExtraJob {
 }
 
 impl ExtraJob {
-    /// Chooses the cases that this job can run. `own_cases` are the cases of the first job (`first_plans`) in the same
-    /// order, planned again with this job's cluster name.
+    /// Creates a job that can run those of `own_cases` whose clusters can exist beside those of the first job.
+    /// `first_plans` are the first job's plans of the same cases, in the same order.
     pub(crate) fn new(first_plans: &[&Plan], own_cases: Vec<SeededCase>) -> Self {
         let mut plans = Vec::new();
         for (first_plan, own_case) in first_plans.iter().zip(own_cases) {
@@ -121,8 +121,8 @@ impl Run<'_> {
             ArtifactsWriter::check_ledger(ledger)?;
         }
 
-        let activities = Activities::new(schedule.len());
-        let recording = self.start_merged_recording(&folder, &activities)?;
+        let progress_display = Activities::new(schedule.len());
+        let recording = self.start_merged_recording(&folder, &progress_display)?;
         self.collect_garbage().await;
 
         let jobs = Jobs {
@@ -130,7 +130,7 @@ impl Run<'_> {
             folder: &folder,
             ledger: ledger.as_deref(),
             outbox,
-            activities,
+            activities: progress_display,
             progress: RefCell::new(Progress {
                 waiting: schedule.into(),
                 ..Progress::default()
@@ -187,20 +187,23 @@ impl Jobs<'_> {
         case: &ScheduledCase,
         job_index: usize,
     ) -> Result<(), SetupError> {
-        let own_record = own_record_folder(self.folder.path(), case);
-        let result = match self.run_with_own_record(case, job_index, &own_record).await {
+        let record_folder = own_record_folder(self.folder.path(), case);
+        let result = self
+            .run_with_own_record(case, job_index, &record_folder)
+            .await;
+        let result = match result {
             Ok(result) => result,
             Err(error) => {
-                let _ = fs::remove_dir_all(&own_record);
+                let _ = fs::remove_dir_all(&record_folder);
                 return Err(error);
             }
         };
 
-        // A case that was stopped, as when its pod is ended, is not sent, so that the next pod runs the case again.
+        // Only a pod has an outbox. A stopped case is not sent, so that the next pod runs it again.
         if let Some(outbox) = self.outbox
             && !result.stopped
         {
-            self.send_case(case, &own_record, outbox)
+            self.send_case(case, &record_folder, outbox)
                 .map_err(SetupError::Artifacts)?;
         }
 
@@ -208,33 +211,33 @@ impl Jobs<'_> {
         self.run
             .merge_case(case, self.folder, summary)
             .map_err(SetupError::Artifacts)?;
-        fs::remove_dir_all(&own_record).map_err(SetupError::Artifacts)
+        fs::remove_dir_all(&record_folder).map_err(SetupError::Artifacts)
     }
 
     /// Sends the files and the record of a case from this pod to the user's machine.
     fn send_case(
         &self,
         case: &ScheduledCase,
-        own_record: &Path,
+        record_folder: &Path,
         outbox: &Outbox,
     ) -> io::Result<()> {
         let mut artifacts = self.artifacts_of(case)?;
-        artifacts.push(own_record.to_owned());
+        artifacts.push(record_folder.to_owned());
         let journal_lines = Vec::new();
         outbox.send(&case.number.to_string(), journal_lines, &artifacts)
     }
 
     /// Runs a case with its own event bus, so that its events do not mix with those of other jobs, and records them in
-    /// the folder `own_record`. The case's logs and JUnit file are written to their usual place.
+    /// `record_folder`. The case's logs and JUnit file are written to their usual place.
     async fn run_with_own_record(
         &self,
         case: &ScheduledCase,
         job_index: usize,
-        own_record: &Path,
+        record_folder: &Path,
     ) -> Result<CaseResult, SetupError> {
         let events = Bus::new();
         let recording = self
-            .start_own_recording(&events, own_record)
+            .start_own_recording(&events, record_folder)
             .map_err(SetupError::Artifacts)?;
         self.show_tasks(&events, case, job_index);
 
@@ -254,10 +257,10 @@ impl Jobs<'_> {
         }
     }
 
-    /// Starts to write the events of a single case into the folder `own_record`, and its result into the run's ledger
+    /// Starts to write the events of a single case into `record_folder`, and its result into the run's ledger
     /// if there is one. Nothing is printed, because the case is shown when it is merged into the run.
-    fn start_own_recording(&self, events: &Bus, own_record: &Path) -> io::Result<Recording> {
-        let mut artifacts = ArtifactsWriter::for_one_case(self.folder.path(), own_record)?;
+    fn start_own_recording(&self, events: &Bus, record_folder: &Path) -> io::Result<Recording> {
+        let mut artifacts = ArtifactsWriter::for_one_case(self.folder.path(), record_folder)?;
         if let Some(ledger) = self.ledger {
             artifacts.open_ledger(ledger)?;
         }
@@ -281,8 +284,8 @@ impl Jobs<'_> {
             if let Event::TaskStarted { name, .. } = &entry.event {
                 activities.set(job_index, Some(format!("{case_name}: {}", mask(name))));
             }
-            let events_to_publish = Vec::new();
-            Some(events_to_publish)
+            // `Some` keeps this watcher subscribed. It has no events to publish.
+            Some(Vec::new())
         }));
     }
 
@@ -293,7 +296,7 @@ impl Jobs<'_> {
         let mut paths = Vec::new();
         for entry in fs::read_dir(case_folder)? {
             let path = entry?.path();
-            // If a run has only one case, the two share a folder.
+            // The only case of a run writes directly into the run's folder.
             if !self.belongs_to_whole_run(&path) {
                 paths.push(path);
             }

@@ -36,6 +36,7 @@ pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> C
         env: &plan.env,
         events,
         stop,
+        // These tasks clean up, so the first Ctrl-C must not stop them.
         forced_tasks_stop: stop_for_cleanup(stop),
         interruption: None,
         first_failed_task: None,
@@ -215,6 +216,7 @@ impl KinderCase<'_> {
             &command.program,
             GRACE_PERIOD,
             &program_stop,
+            // A long line arrives in several pieces.
             |_pipe, piece, line_continues| {
                 let text = line_redactor.apply_to_piece(&piece, line_continues);
                 events.publish(output_event(task, text));

@@ -62,7 +62,8 @@ impl Run<'_> {
         };
 
         let case_started = &mut events[0];
-        self.describe_as_planned_here(case_started, case)?;
+        check_matches_schedule(case_started, case)?;
+        self.use_local_file_and_command(case_started, case);
         for entry in &mut events {
             if let Event::Note { text } = &mut entry.event {
                 *text = with_local_paths(text, folder.path());
@@ -75,32 +76,33 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Rewrites the `CaseStarted` event of a merged case with the workflow path and the repeat command of this process,
-    /// because a pod has the user's files under other paths. Fails if the event has another case number or another
-    /// number of cases than the schedule here.
-    fn describe_as_planned_here(
-        &self,
-        start: &mut EventRecord,
-        case: &ScheduledCase,
-    ) -> io::Result<()> {
+    /// Puts this process's workflow path and repeat command into a `CaseStarted` event, because a pod has the user's
+    /// files under other paths.
+    fn use_local_file_and_command(&self, start: &mut EventRecord, case: &ScheduledCase) {
         if let Event::CaseStarted {
-            index,
-            case_count,
             file,
             repeat_command,
             ..
         } = &mut start.event
         {
-            if *index != case.number || *case_count != case.schedule_length {
-                return Err(io::Error::other(
-                    "a pod has planned other cases; do the workflows depend on the environment?",
-                ));
-            }
             file.clone_from(&case.plan.file);
             *repeat_command = (self.repeat_command)(case);
         }
-        Ok(())
     }
+}
+
+/// Fails if a `CaseStarted` event has another case number or another number of cases than this process's schedule.
+fn check_matches_schedule(start: &EventRecord, case: &ScheduledCase) -> io::Result<()> {
+    if let Event::CaseStarted {
+        index, case_count, ..
+    } = &start.event
+        && (*index != case.number || *case_count != case.schedule_length)
+    {
+        return Err(io::Error::other(
+            "a pod has planned other cases; do the workflows depend on the environment?",
+        ));
+    }
+    Ok(())
 }
 
 fn read_all_events(record_folder: &Path) -> io::Result<Vec<EventRecord>> {

@@ -40,14 +40,14 @@ impl Run<'_> {
         let ledger = folder.ledger_path(&self.options.rounds);
         let inbox = Inbox::open(folder.path(), self.id, ledger.as_deref())?;
 
-        let activities = Activities::new(schedule.len());
-        let recording = self.start_merged_recording(&folder, &activities)?;
+        let progress_display = Activities::new(schedule.len());
+        let recording = self.start_merged_recording(&folder, &progress_display)?;
         let mut merger = CaseMerger {
             run: self,
             schedule,
             folder: &folder,
-            activities,
-            merged_numbers: BTreeSet::new(),
+            activities: progress_display,
+            merged_case_numbers: BTreeSet::new(),
             summary: RunSummary::default(),
         };
 
@@ -70,7 +70,7 @@ struct CaseMerger<'a> {
     schedule: &'a [ScheduledCase],
     folder: &'a RunFolder,
     activities: Activities,
-    merged_numbers: BTreeSet<usize>,
+    merged_case_numbers: BTreeSet<usize>,
     summary: RunSummary,
 }
 
@@ -85,7 +85,7 @@ impl<'a> CaseMerger<'a> {
     /// Warns if some cases got no result from any pod, and keeps the run from passing. Cases are rightly missing if
     /// `--until-fail` or a stop has ended the run early.
     fn account_for_missing_cases(&mut self) {
-        let missing = self.schedule.len() - self.merged_numbers.len();
+        let missing = self.schedule.len() - self.merged_case_numbers.len();
         if missing > 0 && !self.run.should_end_early(self.summary) {
             self.warn(&format!(
                 "{missing} of {} cases have no result",
@@ -100,7 +100,7 @@ impl Receiver for CaseMerger<'_> {
     /// Returns the numbers of the cases that have a result, so that a new pod skips those cases.
     fn earlier_results(&self) -> io::Result<Vec<String>> {
         Ok(self
-            .merged_numbers
+            .merged_case_numbers
             .iter()
             .map(ToString::to_string)
             .collect())
@@ -116,7 +116,7 @@ impl Receiver for CaseMerger<'_> {
         };
 
         self.run.merge_case(case, self.folder, &mut self.summary)?;
-        self.merged_numbers.insert(case.number);
+        self.merged_case_numbers.insert(case.number);
 
         if self.run.has_found_wanted_failure(self.summary) {
             Ok(ControlFlow::Break(()))

@@ -36,7 +36,7 @@ pub(crate) struct RoundOptions {
     /// End the run after the first case that fails.
     pub(crate) until_fail: bool,
     /// Whether this is one of several runs whose ledgers are merged.
-    pub(crate) is_part: bool,
+    pub(crate) is_part_of_split_run: bool,
     /// The ledger, if the user has named one.
     pub(crate) ledger: Option<PathBuf>,
 }
@@ -55,13 +55,16 @@ pub(crate) struct NodeOptions {
 impl NodeOptions {
     /// The name of each replaced program, and the file that replaces it.
     pub(crate) fn replaced_programs(&self) -> impl Iterator<Item = (&'static str, &Path)> {
-        let programs = [
-            ("kubeadm", &self.kubeadm),
-            ("kubelet", &self.kubelet),
-            ("etcd", &self.etcd),
-        ];
-        programs
-            .into_iter()
-            .filter_map(|(name, path)| Some((name, path.as_deref()?)))
+        let mut programs = Vec::new();
+        if let Some(path) = &self.kubeadm {
+            programs.push(("kubeadm", path.as_path()));
+        }
+        if let Some(path) = &self.kubelet {
+            programs.push(("kubelet", path.as_path()));
+        }
+        if let Some(path) = &self.etcd {
+            programs.push(("etcd", path.as_path()));
+        }
+        programs.into_iter()
     }
 }

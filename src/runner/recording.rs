@@ -73,11 +73,10 @@ impl Recording {
         self.events.close();
 
         // The set has only one task, the reporter.
-        let artifacts_result = self.reporter.join_all().await.pop()?;
-        match artifacts_result {
-            Some(Err(error)) => Some(error),
-            Some(Ok(_)) | None => None,
-        }
+        let reporter_result = self.reporter.join_all().await.pop()?;
+        // A run without artifacts has no result of writing them.
+        let write_result = reporter_result?;
+        write_result.err()
     }
 }
 
@@ -146,7 +145,7 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, nodes: &NodeOptions) -> 
         has_custom_image: images.is_custom_build,
         node_image: images.used.clone().map(Box::new),
         upgrade_image: images.last_upgrade.clone().map(Box::new),
-        // This is false only in records of old releases, which collected less evidence.
+        // This tells a replay that the record has all evidence. Those of old releases have less.
         requires_evidence: true,
         workflow: plan.workflow.clone(),
     }

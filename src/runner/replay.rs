@@ -59,7 +59,7 @@ impl Replay {
         }
 
         let case = self.case.as_mut()?;
-        case.apply(entry, &self.state.cluster)
+        case.replay_event(entry, &self.state.cluster)
     }
 
     /// Replaces the current case by the one that starts in the record. A case without a stored workflow has nothing to
@@ -98,7 +98,8 @@ fn plan_again(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>, Problems
         fast: recorded.is_fast,
         ..PlanOptions::default()
     };
-    let loaded = plan_text(file, &recorded.workflow_text(), &options, None)?;
+    let other_language = None;
+    let loaded = plan_text(file, &recorded.workflow_text(), &options, other_language)?;
     Ok(loaded.plans.into_iter().next())
 }
 
@@ -152,7 +153,7 @@ impl ReplayedCase {
     /// Takes the next event of a recorded case. If it is a verdict or the case's result, and
     /// judging again gives another one, returns a sentence about the difference. Any other event
     /// only updates what is known about the case.
-    fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Option<String> {
+    fn replay_event(&mut self, entry: &EventRecord, state: &ClusterState) -> Option<String> {
         match &entry.event {
             Event::Judged {
                 task_index: INVARIANT_TASK_INDEX,
@@ -233,32 +234,25 @@ impl ReplayedCase {
         let Some(planned) = find_task(&self.plan, task_index) else {
             return;
         };
-        let Some(Evidence::StepEnded {
-            began,
-            ended,
-            kubernetes,
-            etcd,
-            ..
-        }) = task.step_evidence()
-        else {
+        let Some(step) = task.ended_step() else {
             return;
         };
 
         let versions = RunningVersions {
-            kubernetes: kubernetes.as_deref(),
-            etcd: etcd.as_deref().or(self.initial_etcd.as_deref()),
+            kubernetes: step.versions.kubernetes,
+            etcd: step.versions.etcd.or(self.initial_etcd.as_deref()),
         };
         // The expectations are about the time from the step's start until the last wait for them.
         let window = TimeRange {
-            start: *began,
-            end: task.window_end().unwrap_or(*ended),
+            start: step.began,
+            end: task.window_end().unwrap_or(step.ended),
         };
         let assessment = planned.expect.assess(&JudgeContext {
             state,
             topology: &self.plan.topology,
             versions,
             window,
-            step_ended: *ended,
+            step_ended: step.ended,
             evidence: &task.evidence,
         });
 
@@ -266,9 +260,8 @@ impl ReplayedCase {
         task.assessed_evidence_count = task.evidence.len();
     }
 
-    /// Handles a recorded verdict that belongs to a task. One on an expectation is compared with
-    /// the new verdict, and the difference, if any, is described. One on a fault cannot be judged
-    /// again, so it is only stored for the result of the case.
+    /// If the recorded verdict is about an expectation, describes how the new verdict differs from it, if at all. A
+    /// verdict about a fault cannot be judged again, so it is only stored for the result of the case.
     fn compare_task_verdict(
         &mut self,
         task_index: usize,
@@ -330,16 +323,16 @@ impl ReplayedCase {
     /// Compares the verdict that a run's record has on an invariant with the one that judging the
     /// events again gives. Describes the difference; `None` if they agree.
     fn compare_invariant(&mut self, recorded: &Judgement, state: &ClusterState) -> Option<String> {
-        // While a case runs, only violations get a verdict. A verdict on an invariant that the
-        // replay has not seen violated therefore means that the case has ended.
-        if self.invariant_judgement(&recorded.name).is_none() {
+        // Invariants that are not violated only get their verdicts at the end of the case.
+        let is_end_of_case = self.invariant_judgement(&recorded.name).is_none();
+        if is_end_of_case {
             self.finish_invariants(state);
         }
 
-        // An invariant that this version of joinder does not judge has nothing to compare with.
+        // This version of joinder may no longer have the invariant.
         let replayed = self.invariant_judgement(&recorded.name)?;
         let recorded = self.adjust_if_record_is_old(recorded.clone());
-        // The replay marks a violation as a known bug only later, when it decides the case.
+        // A known bug is no difference: the replay only excuses its violations later, when it decides the case.
         if recorded.verdict == Verdict::KnownFailure && replayed.verdict == Verdict::Fail {
             return None;
         }
@@ -433,57 +426,75 @@ struct ReplayedTask {
     fault_verdicts: Vec<Judgement>,
 }
 
+/// What a record says about a task's step that has ended.
+struct EndedStep<'a> {
+    began: Stamp,
+    ended: Stamp,
+    versions: RunningVersions<'a>,
+    failed_joins: Option<usize>,
+    failures: &'a [StepFailure],
+}
+
 impl ReplayedTask {
-    fn step_evidence(&self) -> Option<&Evidence> {
-        self.evidence
-            .iter()
-            .find(|evidence| matches!(evidence, Evidence::StepEnded { .. }))
+    fn ended_step(&self) -> Option<EndedStep<'_>> {
+        for evidence in &self.evidence {
+            if let Evidence::StepEnded {
+                began,
+                ended,
+                kubernetes,
+                etcd,
+                failed_joins,
+                failures,
+                ..
+            } = evidence
+            {
+                return Some(EndedStep {
+                    began: *began,
+                    ended: *ended,
+                    versions: RunningVersions {
+                        kubernetes: kubernetes.as_deref(),
+                        etcd: etcd.as_deref(),
+                    },
+                    failed_joins: *failed_joins,
+                    failures,
+                });
+            }
+        }
+        None
     }
 
-    /// Returns the evidence about the end of the task's step, or `None` if the task's `outcome` is that it was stopped.
-    /// That evidence may list failures, which the live run did not count for a stopped task.
-    fn step_evidence_unless_stopped(&self, outcome: &Outcome) -> Option<&Evidence> {
+    /// Like [`Self::ended_step`], but `None` for a stopped task, whose step's failures the live run did not count.
+    fn ended_step_unless_stopped(&self, outcome: &Outcome) -> Option<EndedStep<'_>> {
         if *outcome == Outcome::Stopped {
             None
         } else {
-            self.step_evidence()
+            self.ended_step()
         }
     }
 
     /// The versions that ran in the nodes when the task's step ended, as far as the evidence tells.
     fn versions_at_step_end(&self, outcome: &Outcome) -> RunningVersions<'_> {
-        match self.step_evidence_unless_stopped(outcome) {
-            Some(Evidence::StepEnded {
-                kubernetes, etcd, ..
-            }) => RunningVersions {
-                kubernetes: kubernetes.as_deref(),
-                etcd: etcd.as_deref(),
-            },
-            _ => RunningVersions::default(),
+        match self.ended_step_unless_stopped(outcome) {
+            Some(step) => step.versions,
+            None => RunningVersions::default(),
         }
     }
 
-    /// The result of a recorded task's step: its `outcome`, and which nodes have failed, as far as
-    /// the evidence about the step's end tells.
+    /// The result of a recorded task's step: its `outcome`, and which nodes have failed, as far as the record tells.
     fn step_result(&self, outcome: &Outcome) -> StepResult {
-        let mut step = StepResult::from(outcome.clone());
-        let Some(Evidence::StepEnded {
-            failed_joins,
-            failures,
-            ..
-        }) = self.step_evidence_unless_stopped(outcome)
-        else {
-            return step;
+        let mut result = StepResult::from(outcome.clone());
+        let Some(recorded) = self.ended_step_unless_stopped(outcome) else {
+            return result;
         };
 
-        step.failed_joins = *failed_joins;
-        if !failures.is_empty() {
-            step.failures.clone_from(failures);
+        result.failed_joins = recorded.failed_joins;
+        if !recorded.failures.is_empty() {
+            result.failures = recorded.failures.to_vec();
         } else if let Some(assessment) = &self.assessment {
             // Old records do not list the failures of single nodes.
-            split_failed_joins(&mut step, assessment);
+            split_failure_by_node(&mut result, assessment);
         }
-        step
+        result
     }
 
     /// When the observation of all of the task's expectations ended; `None` if that is not
@@ -517,26 +528,27 @@ impl ReplayedTask {
         }
     }
 
-    /// Finds the new judgement that has the name of a recorded one; `None` also if the task was not
-    /// judged again. An expectation can give several judgements with one name. Then one with the
-    /// same expected value is preferred, and after that one with the same verdict.
+    /// Finds the new judgement that corresponds to a recorded one. Returns `None` if no new judgement has its name.
     fn counterpart_of(&self, recorded: &Judgement) -> Option<&Judgement> {
-        let judgements = &self.assessment.as_ref()?.judgements;
-        judgements
+        let mut candidates: Vec<&Judgement> = self.assessment.as_ref()?.judgements.iter().collect();
+        candidates.retain(|new| new.name == recorded.name);
+
+        // An expectation can give several judgements with one name. Choose the most similar one.
+        if candidates
             .iter()
-            .filter(|replayed| replayed.name == recorded.name)
-            .min_by_key(|replayed| {
-                // `false` sorts before `true`, so the minimum is the one that differs least.
-                let expects_another_value = replayed.expected != recorded.expected;
-                let has_another_verdict = replayed.verdict != recorded.verdict;
-                (expects_another_value, has_another_verdict)
-            })
+            .any(|new| new.expected == recorded.expected)
+        {
+            candidates.retain(|new| new.expected == recorded.expected);
+        }
+        if candidates.iter().any(|new| new.verdict == recorded.verdict) {
+            candidates.retain(|new| new.verdict == recorded.verdict);
+        }
+        candidates.first().copied()
     }
 }
 
-/// Merges two assessments of one task, which are lists of verdicts on its expectations. `latest` is
-/// based on more evidence, but a final pass in `earlier` replaces its verdict on the same
-/// expectation.
+/// Returns the `latest` verdicts on a task's expectations, except that an expectation which has passed for good in
+/// the `earlier` ones stays passed.
 fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> Assessment {
     let earlier_judgements = earlier.unwrap_or_default().judgements;
     for pass in earlier_judgements.into_iter().filter(is_final_pass) {
@@ -549,6 +561,7 @@ fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> A
         }
     }
 
+    // Drop the failures of the expectations that now count as passed.
     latest
         .failures
         .retain(|failure| is_of_failed_expectation(failure, &latest.judgements));
@@ -575,7 +588,7 @@ fn is_of_failed_expectation(failure: &Failure, judgements: &[Judgement]) -> bool
 /// Gives `step` one failure for each node that failed to join. Records of joinder 0.2.0 and older
 /// have only one error for all of them, so each node gets that error. Does nothing if the step has
 /// not failed, or `assessment` does not name as many nodes as joins have failed.
-fn split_failed_joins(step: &mut StepResult, assessment: &Assessment) {
+fn split_failure_by_node(step: &mut StepResult, assessment: &Assessment) {
     // `residues` says for each node whose join failed what it has left in etcd.
     let failed_nodes = assessment.residues.keys();
     if step.failed_joins != Some(failed_nodes.len()) {

@@ -128,23 +128,32 @@ impl Run<'_> {
         Ok(folder)
     }
 
-    /// Chooses the folder for the run's artifacts.
-    ///
-    /// A workflow in kinder's language (version 1) was planned with a folder that its tasks write
-    /// to. If it is the run's only case, the run uses that folder too.
     fn choose_folder(&self, schedule: &[ScheduledCase]) -> RunFolder {
-        if let [only_case] = schedule
-            && let Language::V1 { artifacts } = &only_case.plan.language
-        {
-            // joinder's default folder is chosen below instead, because only then the link
-            // `_artifacts/latest` is pointed at it.
-            let is_default_folder = self.options.layout == FolderLayout::Joinder
-                && artifacts.ends_with(RunFolder::default_path(self.id));
-            if !is_default_folder {
-                return RunFolder::new(artifacts.clone(), self.id);
-            }
+        match self.folder_of_only_kinder_case(schedule) {
+            Some(folder) => RunFolder::new(folder.to_owned(), self.id),
+            None => RunFolder::choose(self.options.artifacts.as_deref(), self.id),
         }
-        RunFolder::choose(self.options.artifacts.as_deref(), self.id)
+    }
+
+    /// If the run's only case is in kinder's language, returns the folder that its tasks write to, which the run
+    /// then shares.
+    fn folder_of_only_kinder_case<'s>(&self, schedule: &'s [ScheduledCase]) -> Option<&'s Path> {
+        let [only_case] = schedule else {
+            return None;
+        };
+        let Language::V1 { artifacts } = &only_case.plan.language else {
+            return None;
+        };
+
+        // The plan has the default folder as an absolute path, but only its relative path gets the link
+        // `_artifacts/latest`.
+        let is_default_folder = self.options.layout == FolderLayout::Joinder
+            && artifacts.ends_with(RunFolder::default_path(self.id));
+        if is_default_folder {
+            None
+        } else {
+            Some(artifacts)
+        }
     }
 
     /// In a run with several cases, each case has its own subfolder. A workflow in kinder's
@@ -297,14 +306,15 @@ impl Run<'_> {
 
         let started = self.start_case(case, folder, &context.images);
         builder.warn_of_low_capacity(&context);
-        let work = Box::pin(run_and_clean_up_after_abort(
+        let running_case = Box::pin(run_and_clean_up_after_abort(
             &case.plan,
             &mut context,
             self.stop,
             retain,
         ));
+        // Neighbours are other clusters on the same engine, which compete with this one for the machine.
         let WithNeighbours { result, neighbours } = engine
-            .count_neighbours_during(&case.plan.topology.name, work)
+            .count_neighbours_during(&case.plan.topology.name, running_case)
             .await;
 
         self.events.publish(Event::NeighboursCounted {

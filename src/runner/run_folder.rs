@@ -71,18 +71,18 @@ impl RunFolder {
         }
     }
 
-    /// The path of the ledger, the file that gets one line for each round's result. `None` if the
-    /// run has only one round, and the user has not asked for a ledger.
+    /// The path of the ledger, the file that gets one line for each round's result. `None` if the run needs no ledger.
     pub(crate) fn ledger_path(&self, rounds: &RoundOptions) -> Option<PathBuf> {
         if rounds.ledger.is_some() {
             return rounds.ledger.clone();
         }
-        let needs_ledger = rounds.repeat.is_some() || rounds.until_fail || rounds.is_part;
+        let needs_ledger =
+            rounds.repeat.is_some() || rounds.until_fail || rounds.is_part_of_split_run;
         if !needs_ledger {
             return None;
         }
 
-        // Several runs append to one ledger. If the folder is named after this run, use its parent.
+        // Runs share their ledger, so a run in `_artifacts/RUN_ID` uses `_artifacts/rounds.jsonl`.
         let folder = match self.path.parent() {
             Some(parent) if self.path.ends_with(&self.run_id) => parent,
             _ => &self.path,

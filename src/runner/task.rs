@@ -56,9 +56,8 @@ impl TaskResult {
 
 /// Runs a task of a workflow that is not inside a group, and reports its result.
 ///
-/// First the task's faults are armed, which means that they wait for their triggers. Then its step
-/// runs within the timeout, and at last its expectations are judged. The step may be a group of
-/// tasks that run at the same time; a known bug in one of them is then part of the result.
+/// The task's faults are set up to wait for their triggers, its step runs within the timeout, and then its
+/// expectations are judged.
 pub(super) async fn run_task(
     task: &Task,
     context: &mut CaseContext,
@@ -75,26 +74,32 @@ pub(super) async fn run_task(
     // A separate handle, because the step borrows `context` mutably.
     let faults = context.faults.clone();
     let mut group_has_known_failure = false;
-    let run_step = async |step_stop: &Stop| match &task.step {
-        Step::Group(group) => {
-            let results = run_group(group, context, step_stop, case).await;
-            group_has_known_failure = results.iter().any(|result| result.has_known_failure);
-            check_group_results(group, &results)
-        }
-        Step::Fault(fault) => inject_lasting_fault(task, fault, context, step_stop).await,
-        step => {
-            step.run_alone(context, &task_context(task, step_stop))
-                .await
-        }
-    };
-    let mut ended_step =
-        run_with_faults_and_timeout(task, armed, &faults, &task_stop, run_step).await;
+    let mut ended_step = run_with_faults_and_timeout(
+        task,
+        armed,
+        &faults,
+        &task_stop,
+        async |step_stop| match &task.step {
+            Step::Group(group) => {
+                let results = run_group(group, context, step_stop, case).await;
+                group_has_known_failure = results.iter().any(|result| result.has_known_failure);
+                check_group_results(group, &results)
+            }
+            Step::Fault(fault) => inject_lasting_fault(task, fault, context, step_stop).await,
+            step => {
+                step.run_alone(context, &task_context(task, step_stop))
+                    .await
+            }
+        },
+    )
+    .await;
     // A `heal` step ends the fault of an earlier task, whose verdicts then belong to this task.
     if let Step::Heal(fault_id) = &task.step {
         heal_lasting_fault(fault_id, context, &mut ended_step).await;
     }
 
     let mut result = started.finish(context, ended_step).await;
+    // A known bug in one of a group's tasks counts for the group too.
     result.has_known_failure |= group_has_known_failure;
     result
 }
@@ -115,9 +120,8 @@ async fn create_nodes_and_arm_faults(
 
 /// Runs one of the tasks that a group runs at the same time, and reports its result.
 ///
-/// First the task's faults are armed, which means that they wait for their triggers. Then its step
-/// runs within the timeout, and at last its expectations are judged. The step cannot change the
-/// context, which the group's tasks share.
+/// The task's faults are set up to wait for their triggers, its step runs within the timeout, and then its
+/// expectations are judged. The step cannot change the context, which the group's tasks share.
 async fn run_task_in_group(
     task: &Task,
     context: &CaseContext,
@@ -131,10 +135,14 @@ async fn run_task_in_group(
         Err(error) => return started.finish_without_step(context, error).await,
     };
 
-    let run_step =
-        async |step_stop: &Stop| task.step.run(context, &task_context(task, step_stop)).await;
-    let ended_step =
-        run_with_faults_and_timeout(task, armed, &context.faults, &task_stop, run_step).await;
+    let ended_step = run_with_faults_and_timeout(
+        task,
+        armed,
+        &context.faults,
+        &task_stop,
+        async |step_stop| task.step.run(context, &task_context(task, step_stop)).await,
+    )
+    .await;
     started.finish(context, ended_step).await
 }
 
@@ -280,6 +288,7 @@ impl<'a> StartedTask<'a> {
             stop,
             case,
             start_time: Stamp::now(),
+            // Durations are measured by tokio's clock, which tests can pause.
             start_instant: Instant::now(),
             evidence_before_step,
         }
@@ -315,7 +324,7 @@ impl<'a> StartedTask<'a> {
         };
         let result = self.decide_and_record(facts, &context.events);
 
-        // The wait for the expectations is part of the task's duration only if its step passed.
+        // A task that has passed lasts until its expectations are judged. Any other ends with its step.
         let duration = if result.outcome.passed() {
             self.start_instant.elapsed()
         } else {
@@ -440,7 +449,7 @@ async fn run_with_timeout(
     // `delete` is not abandoned after a stop: it ends by itself, and reports what is left.
     let is_abandoned_on_stop = !matches!(task.step, Step::Delete(_));
 
-    // The grace period begins at a stop, which reaches `step_stop` by itself, or at the timeout.
+    // Waits for a stop or the timeout, and then for the grace period. A stop also cancels the child `step_stop`.
     let end_of_grace_period = async {
         tokio::select! {
             () = task_stop.soft.cancelled(), if is_abandoned_on_stop => {}
@@ -488,8 +497,8 @@ fn result_of_returned_step(
         return failed_step(error);
     }
 
-    let was_stopped = stop.soft.is_cancelled() && !task.force;
-    if was_stopped {
+    // A task with `force: true` is meant to run in spite of a stop, so its own result counts.
+    if stop.soft.is_cancelled() && !task.force {
         return Outcome::Stopped.into();
     }
     match returned {

@@ -55,11 +55,8 @@ pub(super) async fn judge_expectations(
         step.evidence_before,
     );
 
-    // Without expectations, evidence is only needed if a failed join may have left a member in
-    // etcd, which is called its residue.
-    let has_nothing_to_gather =
-        task.expect.is_empty() && gathering.read_current(|observed| observed.residues().is_empty());
-    if has_nothing_to_gather {
+    // Even without expectations, there is evidence to gather about what failed joins have left in etcd.
+    if task.expect.is_empty() && !has_failed_joins(&gathering) {
         return Some(gathering.read_current(|observed| task.expect.assess(observed)));
     }
 
@@ -67,6 +64,11 @@ pub(super) async fn judge_expectations(
     gathering
         .finish(|observed| task.expect.assess(observed))
         .await
+}
+
+fn has_failed_joins(gathering: &GatherContext<'_>) -> bool {
+    // Each node whose join has failed has an entry in `residues`.
+    gathering.read_current(|observed| !observed.residues().is_empty())
 }
 
 /// Lets each of the task's expectations gather its evidence, one after the other. One whose `when`

@@ -36,8 +36,8 @@ pub(super) async fn arm_faults(
         return Ok(None);
     }
 
-    // Only the second Ctrl-C (`stop.hard`) interrupts the setup.
     let cluster = context.cluster()?;
+    // Only the second Ctrl-C (`stop.hard`) interrupts the setup.
     let armed = context
         .faults
         .arm(
@@ -90,11 +90,10 @@ pub(super) async fn run_with_faults(
     }
 }
 
-/// Runs the step `fault`: arms a fault that outlives its task, until a `heal` step or the end of
-/// the case.
+/// Runs the step `fault`, whose fault stays active after its task, until a `heal` step or the end of the case.
 ///
-/// If the fault has no trigger, or only a delay, this waits until it is injected, and fails if that
-/// does not work. Any other fault is left waiting for its trigger.
+/// If the fault has no trigger, or only a delay, this waits until it is injected. Any other fault is left waiting
+/// for its trigger.
 pub(super) async fn inject_lasting_fault(
     task: &Task,
     fault: &Fault,
@@ -105,6 +104,7 @@ pub(super) async fn inject_lasting_fault(
     let mut events = context.events.subscribe();
     let cluster = context.cluster()?;
     let faults = std::slice::from_ref(fault);
+    // No proxy is needed just to record kubeadm's calls, because this step runs no kubeadm.
     let watches_calls = false;
     let armed = context
         .faults
@@ -124,26 +124,26 @@ pub(super) async fn inject_lasting_fault(
 
     let is_triggered_by_time = matches!(fault.on.cause, None | Some(TriggerCause::After(_)));
     if is_triggered_by_time {
-        check_injection(fault, &mut events, context, stop).await?;
+        wait_until_injected(fault, &mut events, context, stop).await?;
     }
     Ok(())
 }
 
 /// Waits until `events` show that an armed fault was injected, or until a stop. If the injection
 /// has failed, removes the fault, and fails with the reason.
-async fn check_injection(
+async fn wait_until_injected(
     fault: &Fault,
     events: &mut UnboundedReceiver<EventRecord>,
     context: &CaseContext,
     stop: &Stop,
 ) -> Result<(), StepError> {
-    let injection = tokio::select! {
-        injection = wait_for_injection(fault, events) => injection,
-        () = stop.soft.cancelled() => None,
+    let status = tokio::select! {
+        status = next_status_after_armed(fault, events) => status,
+        () = stop.soft.cancelled() => return Ok(()),
     };
-    if let Some(FaultStatus::Failed { reason }) = injection {
-        // Remove the fault and drop its verdict: the error below already reports the failure.
-        context.faults.heal(&fault.id).await;
+    if let Some(FaultStatus::Failed { reason }) = status {
+        // Healing removes the fault. Its verdicts are not needed, because the error reports the failure.
+        let _verdicts = context.faults.heal(&fault.id).await;
         return Err(StepError::Failed(format!(
             "fault {:?} could not be injected: {reason}",
             fault.id
@@ -154,7 +154,7 @@ async fn check_injection(
 
 /// Waits for the fault's first status after `Armed`, and returns it; `None` if the events end
 /// before that.
-async fn wait_for_injection(
+async fn next_status_after_armed(
     fault: &Fault,
     events: &mut UnboundedReceiver<EventRecord>,
 ) -> Option<FaultStatus> {

@@ -34,12 +34,12 @@ pub(super) fn run_all_checks(facts: &Facts) -> Vec<Check> {
     ]
 }
 
-/// Runs the checks that must pass before a cluster is created, and returns those that fail. Only failures count that
-/// would remain after a retry, or after other programs have ended. A cluster without Kubernetes only needs the engine
-/// to be on this machine.
+/// Runs the checks whose failure would break a cluster on every attempt, and returns those that fail. A cluster without
+/// Kubernetes only needs the engine to be on this machine.
 pub(super) fn blocking_failures(facts: &Facts, has_kubernetes: bool) -> Vec<Check> {
     let mut checks = vec![check_machine(facts).named("engine's machine")];
     if has_kubernetes {
+        // Other programs may soon release their inotify instances, so only a limit that is too low in itself counts.
         let without_other_programs = Facts {
             inotify_in_use: 0,
             ..facts.clone()

@@ -150,7 +150,7 @@ pub(super) fn check_capabilities(facts: &Facts) -> Diagnosis {
     )
 }
 
-/// Checks that the engine's machine has `/dev/kmsg`. `has_kmsg` is `None` if that cannot be seen from here.
+/// Checks that the engine's machine has `/dev/kmsg`.
 pub(super) fn check_kmsg(facts: &Facts) -> Diagnosis {
     match facts.has_kmsg {
         None => Diagnosis::not_known(MACHINE_NOT_VISIBLE),

@@ -42,11 +42,12 @@ pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
         stderr::print(&mistakes.to_string());
     }
 
-    if diagnoses.is_empty() && texts.has_only_configuration() {
+    let has_runs = !diagnoses.is_empty();
+    if !has_runs && texts.has_only_configuration() {
         return check_configuration(&texts, args.output);
     }
     // Without any run, the texts are diagnosed even if they are empty, so that there is a result to print.
-    if diagnoses.is_empty() || texts.has_read_text_file {
+    if texts.has_read_text_file || !has_runs {
         diagnoses.push(diagnose(&texts.clues));
     }
 
@@ -151,6 +152,7 @@ fn has_one_cause(diagnoses: &[Diagnosis]) -> bool {
     ids.len() == 1
 }
 
+/// Whether the only diagnosis has found no result of kubeadm at all, so that the input is probably the wrong one.
 fn shows_neither_failure_nor_success(diagnoses: &[Diagnosis]) -> bool {
     let [diagnosis] = diagnoses else {
         return false;

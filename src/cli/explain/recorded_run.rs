@@ -10,14 +10,15 @@ use crate::state::RunState;
 
 /// Returns the folder of a recorded run if `path` is that folder or the events file in it, and otherwise `None`.
 pub(super) fn find_run_folder(path: &Path) -> Option<PathBuf> {
-    let folder = if path.is_dir() {
-        path
-    } else {
-        path.parent().filter(|parent| events_file(parent) == path)?
-    };
+    let folder = if path.is_dir() { path } else { path.parent()? };
+    let events = events_file(folder);
 
-    let is_run = events_file(folder).is_file();
-    is_run.then(|| folder.to_owned())
+    let names_folder_or_events = path == folder || path == events;
+    if names_folder_or_events && events.is_file() {
+        Some(folder.to_owned())
+    } else {
+        None
+    }
 }
 
 /// Reads the events of the run in `folder`, and returns a diagnosis for each kubeadm command that has failed. If no

@@ -103,6 +103,7 @@ impl Texts {
     /// break a join to the clues. The text may be a configuration file, or other output in which configurations are
     /// embedded.
     fn read_configurations(&mut self, name: &Path, text: &str) {
+        // All kinds of kubeadm's documents have this word in their names, as `ClusterConfiguration` does.
         if !text.contains("Configuration") {
             return;
         }

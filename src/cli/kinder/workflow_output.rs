@@ -48,12 +48,12 @@ impl KinderConsole {
 async fn print_events(mut events: mpsc::UnboundedReceiver<EventRecord>) -> TaskCounts {
     // On a terminal these lines are left out, because joinder's own progress view is shown there.
     let is_terminal = std::io::stdout().is_terminal();
-    let mut lines = KinderLines::default();
+    let mut formatter = KinderLines::default();
     let mut counts = TaskCounts::default();
 
     while let Some(EventRecord { event, .. }) = events.recv().await {
         counts.add(&event);
-        let text = lines.apply(&event);
+        let text = formatter.apply(&event);
         if !is_terminal && !text.is_empty() {
             let _ = stdout::print_text(&text);
         }

@@ -139,9 +139,10 @@ impl<'a> ClusterView<'a> {
     fn learner_slot(&self) -> Option<SlotSnapshot> {
         let learner = self.members.iter().find(|member| member.is_learner)?;
         let history = self.state.members.get(&learner.id);
-        let first_listed =
+        // etcd announces a member by adding it to the member list.
+        let announcement =
             history.and_then(|history| history.observation_of(MemberMilestone::Announced));
-        let held_for = match first_listed {
+        let held_for = match announcement {
             Some(observation) => self.now.since(observation.time),
             None => Duration::ZERO,
         };
@@ -254,15 +255,14 @@ impl<'a> ClusterView<'a> {
         if let Some(reason) = self.state.lost_reason(name) {
             return NodeHealth::not_answering(reason.to_owned());
         }
-        if tracked.node.is_none() {
+        let is_connected = tracked.node.is_some();
+        if !is_connected {
             return NodeHealth::not_answering("connecting".to_owned());
         }
         let Some(sample) = self.state.last_sample(name) else {
             // Workers have no samples of etcd, and other nodes may have had no time for one.
-            return NodeHealth {
-                state: NodeStatus::Running,
-                problem: None,
-            };
+            let member_error = None;
+            return NodeHealth::running(member_error);
         };
 
         let age = self.now.since(sample.observed_at);

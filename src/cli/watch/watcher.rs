@@ -46,9 +46,10 @@ pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
         }
     }
 
-    // The watch is aborted if the nodes have another clock than this machine. The command then fails.
-    let result: CommandResult = Ok(signals.override_exit_if_stopped(Exit::Passed));
-    signals.override_error_if_stopped(result)
+    let exit = signals.override_exit_if_stopped(Exit::Passed);
+    // The watch is aborted if the nodes have another clock than this machine.
+    signals.check_not_aborted()?;
+    Ok(exit)
 }
 
 /// Why the watch has ended.
@@ -168,12 +169,11 @@ impl<'a> Watcher<'a> {
     /// Tells the tracker which containers exist now, so that it connects to new nodes and to those whose connection was lost.
     /// Stops watching the nodes that it drops.
     fn track_containers(&mut self, containers: &ExistingCluster) {
-        let observer = &mut self.observer;
-        let has_lost_connection =
-            |node: &str| observer.read_state(|state| state.lost_reason(node).is_some());
-        let removed_nodes = self.tracker.update(containers, has_lost_connection);
+        let removed_nodes = self
+            .tracker
+            .update(containers, |node| has_lost_connection(&self.observer, node));
         for node in &removed_nodes {
-            observer.remove_node(node);
+            self.observer.remove_node(node);
         }
     }
 
@@ -214,6 +214,10 @@ impl<'a> Watcher<'a> {
 async fn read_kubernetes_version(node: &Node) -> String {
     let contents = node.read_file(path::VERSION_FILE).await.unwrap_or_default();
     String::from_utf8_lossy(&contents).trim().to_owned()
+}
+
+fn has_lost_connection(observer: &Observer, node: &str) -> bool {
+    observer.read_state(|state| state.lost_reason(node).is_some())
 }
 
 /// Whether there is enough data for a complete first snapshot: a connection to each node was tried, and each connected

@@ -212,6 +212,7 @@ impl DoArgs {
             config_api: non_empty(self.kubeadm_config_version.as_deref()),
             feature_gates: parse_feature_gates(&self.kubeadm_feature_gate)?,
             encryption_algorithm: non_empty(self.kubeadm_encryption_algorithm.as_deref()),
+            // kubeadm's configuration always names the folder of patches, even without `--patches`.
             has_patches_dir: true,
             ..KubeadmOverrides::default()
         };

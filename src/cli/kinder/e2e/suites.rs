@@ -103,6 +103,7 @@ pub(crate) async fn run_kubernetes_suite(args: &E2eArgs) -> CommandResult {
         suite.ginkgo_flags.add_pattern("skip", CONFORMANCE_SKIP);
     }
     if args.parallel {
+        // ginkgo has two names for the number of parallel tests: `procs` and `nodes`.
         if !suite.ginkgo_flags.contains("procs") {
             suite
                 .ginkgo_flags
@@ -142,6 +143,7 @@ impl<'a> Suite<'a> {
     fn new(args: &'a SuiteArgs, make_target: &'static str) -> Result<Self, Failure> {
         let mut ginkgo_flags = parse_flags("--ginkgo-flags", &args.ginkgo_flags)?;
         let test_flags = parse_flags("--test-flags", &args.test_flags)?;
+        // ginkgo does not write to a terminal, but to a pipe that joinder reads.
         ginkgo_flags.set("no-color", "true");
 
         Ok(Self {

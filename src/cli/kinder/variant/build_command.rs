@@ -21,15 +21,15 @@ const KINDER_DEFAULT_BASE_IMAGE: &str = "kindest/base:latest";
 
 /// Empty text means no source, as in kinder's flags.
 #[derive(Clone, Debug)]
-struct OptionalSource(Option<ReleaseSource>);
+struct SourceOrEmpty(Option<ReleaseSource>);
 
-impl OptionalSource {
+impl SourceOrEmpty {
     fn into_source(self) -> Option<ReleaseSource> {
         self.0
     }
 }
 
-impl FromStr for OptionalSource {
+impl FromStr for SourceOrEmpty {
     type Err = <ReleaseSource as FromStr>::Err;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -51,19 +51,19 @@ pub(crate) struct VariantArgs {
     base_image: Option<String>,
     /// Binaries, images and version of the release that nodes start with
     #[arg(long, value_name = "SOURCE")]
-    with_init_artifacts: Option<OptionalSource>,
+    with_init_artifacts: Option<SourceOrEmpty>,
     /// Binaries, images and version of another release, stored in /kinder/upgrade for `joinder do kubeadm-upgrade`
     #[arg(long, value_name = "SOURCE")]
-    with_upgrade_artifacts: Option<OptionalSource>,
+    with_upgrade_artifacts: Option<SourceOrEmpty>,
     /// Replace kubeadm
     #[arg(long, value_name = "SOURCE")]
-    with_kubeadm: Option<OptionalSource>,
+    with_kubeadm: Option<SourceOrEmpty>,
     /// Replace the kubelet
     #[arg(long, value_name = "SOURCE")]
-    with_kubelet: Option<OptionalSource>,
+    with_kubelet: Option<SourceOrEmpty>,
     /// Additional images: those of a release, an image archive, or a folder with archives; can be repeated or separated by commas
     #[arg(long, value_name = "SOURCE", value_delimiter = ',')]
-    with_images: Vec<OptionalSource>,
+    with_images: Vec<SourceOrEmpty>,
     /// Accepted for kinder's sake, without effect: archives cannot overwrite each other here
     #[arg(long, value_name = "PREFIX")]
     image_name_prefix: Option<String>,
@@ -111,16 +111,16 @@ async fn build_image(
         base_image: base,
         init_release: args
             .with_init_artifacts
-            .and_then(OptionalSource::into_source),
+            .and_then(SourceOrEmpty::into_source),
         upgrade_release: args
             .with_upgrade_artifacts
-            .and_then(OptionalSource::into_source),
-        kubeadm: args.with_kubeadm.and_then(OptionalSource::into_source),
-        kubelet: args.with_kubelet.and_then(OptionalSource::into_source),
+            .and_then(SourceOrEmpty::into_source),
+        kubeadm: args.with_kubeadm.and_then(SourceOrEmpty::into_source),
+        kubelet: args.with_kubelet.and_then(SourceOrEmpty::into_source),
         extra_images: args
             .with_images
             .into_iter()
-            .filter_map(OptionalSource::into_source)
+            .filter_map(SourceOrEmpty::into_source)
             .collect(),
         pulls_additional_images: args.with_kubeadm_additional_images,
         copied_paths: args.with_path,
