@@ -322,7 +322,9 @@ impl ArmedFaults {
         match cause {
             TriggerCause::After(delay) => Ok(PreparedTrigger::after(delay.duration())),
             TriggerCause::Call(call) => {
-                let rule = proxy_rule(fault, context, call, &called_nodes.unwrap_or_default());
+                // An empty list matches the calls to any member.
+                let called_nodes = called_nodes.unwrap_or_default();
+                let rule = proxy_rule(fault, context, call, &called_nodes);
                 let callers = trigger_nodes.unwrap_or_else(|| self.context.cluster.nodes.clone());
                 let proxies = self.start_proxies_for_call(fault, call, &callers).await?;
                 add_rule_to_proxies(&proxies, &rule, call_sender).await?;
@@ -544,8 +546,8 @@ impl ArmedFaults {
         messages
     }
 
-    /// Publishes a note that says which control planes have an etcd member with a quorum, so that earlier problems are not blamed on the
-    /// faults. The note begins with the word `before_or_after`.
+    /// Publishes which control planes have an etcd member with a quorum, so that earlier problems are not blamed on the
+    /// faults. `before_or_after` is the first word of the note.
     async fn report_health(&self, before_or_after: &str) {
         let nodes = self.control_planes();
         let healthy = names_of_nodes_with_quorum(&nodes).await;

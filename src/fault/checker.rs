@@ -19,13 +19,13 @@ const MAX_ID_LENGTH: usize = 63;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StepActivity {
     /// kubeadm's calls to etcd. Nodes that the step creates have no proxy that could record them.
-    pub(crate) calls: &'static [EtcdMethod],
+    pub(crate) etcd_calls: &'static [EtcdMethod],
     /// Are kubeadm's calls to the API server recorded?
-    pub(crate) api_calls: bool,
+    pub(crate) records_api_calls: bool,
     /// Is kubeadm's output recorded, even if its phases are not?
-    pub(crate) lines: bool,
+    pub(crate) records_output: bool,
     /// Are phases of kubeadm reported?
-    pub(crate) phases: bool,
+    pub(crate) reports_phases: bool,
     /// The nodes on which kubeadm runs; `None` if that is not certain.
     pub(crate) kubeadm_on: Option<BTreeSet<NumberedNode>>,
 }
@@ -33,17 +33,17 @@ pub(crate) struct StepActivity {
 impl StepActivity {
     /// For a step that may run any kubeadm command on any node.
     pub(crate) const ANY: Self = Self {
-        calls: EtcdMethod::ALL,
-        api_calls: true,
-        lines: true,
-        phases: true,
+        etcd_calls: EtcdMethod::ALL,
+        records_api_calls: true,
+        records_output: true,
+        reports_phases: true,
         kubeadm_on: None,
     };
 
     /// Another kubeadm than the known ones may make other calls. Steps whose calls are not recorded stay as they are.
     pub(crate) fn allow_any_etcd_call(&mut self) {
-        if self.api_calls {
-            self.calls = EtcdMethod::ALL;
+        if self.records_api_calls {
+            self.etcd_calls = EtcdMethod::ALL;
         }
     }
 }
@@ -188,11 +188,11 @@ impl FaultChecker<'_> {
             .find(|fault| self.keeps_any_off(fault, nodes))
     }
 
-    /// Whether a fault that is a task of its own certainly keeps one of these nodes turned off until a later task heals
-    /// it.
+    /// Whether the `fault` of an earlier `fault` task certainly keeps one of these nodes turned off.
     fn keeps_any_off(&self, fault: &Fault, nodes: &Selector) -> bool {
         let action = fault.action.implementation();
         let starts_at_once = fault.on.cause.is_none();
+        // A fault that is a task of its own has no step, so the default `until` means that it lasts until `heal`.
         let lasts_until_healed = fault.until == Until::StepEnd;
         if !(action.turns_nodes_off() && starts_at_once && lasts_until_healed) {
             return false;
@@ -201,7 +201,7 @@ impl FaultChecker<'_> {
         let targets = action.targets();
         targets
             .iter()
-            .any(|target| self.select_common_node(&target.nodes, nodes))
+            .any(|target| self.have_common_node(&target.nodes, nodes))
     }
 
     /// Checks a fault's `on`: its selectors must select nodes, and its keys must fit each other and the fault's action.
@@ -336,7 +336,7 @@ impl FaultChecker<'_> {
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
-        let is_output_recorded = activity.phases || activity.lines;
+        let is_output_recorded = activity.reports_phases || activity.records_output;
         if !is_output_recorded {
             return Some(format!(
                 "kubeadm's output is not recorded during `{step_key}`"
@@ -361,11 +361,11 @@ impl FaultChecker<'_> {
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
-        let is_recorded = match call {
-            CallSelector::Etcd(method) => activity.calls.contains(method),
-            CallSelector::Api(_) => activity.api_calls,
+        let can_see_call = match call {
+            CallSelector::Etcd(method) => activity.etcd_calls.contains(method),
+            CallSelector::Api(_) => activity.records_api_calls,
         };
-        if !is_recorded {
+        if !can_see_call {
             return Some(format!("kubeadm does not call {call} in `{step_key}`"));
         }
         if call.server() == Server::ApiServer {
@@ -390,7 +390,7 @@ impl FaultChecker<'_> {
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
-        if !activity.phases {
+        if !activity.reports_phases {
             return Some(format!(
                 "phases of kubeadm are not reported during `{step_key}`"
             ));
@@ -412,12 +412,14 @@ impl FaultChecker<'_> {
         None
     }
 
-    /// Whether it is certain that kubeadm calls etcd on none of the selected nodes during the step. It only does so on control planes.
-    /// A missing selector stands for all nodes.
+    /// Whether it is certain that kubeadm calls etcd on no selected node during the step. A missing selector stands for
+    /// all nodes.
     fn never_calls_etcd_on(&self, selector: Option<&Selector>, activity: &StepActivity) -> bool {
         let Some(mut callers) = activity.kubeadm_on.clone() else {
+            // It is not known yet where kubeadm will run.
             return false;
         };
+        // kubeadm only calls etcd on control planes.
         callers.retain(|node| node.role == Role::ControlPlane);
         if callers.is_empty() {
             return true;
@@ -457,21 +459,21 @@ impl FaultChecker<'_> {
             && let Some(range_b) = disturbed_occurrences(b)
         {
             let ranges_overlap = range_a.start < range_b.end && range_b.start < range_a.end;
-            ranges_overlap && self.wait_for_same_calls(&a.on, &b.on)
+            ranges_overlap && self.are_triggered_by_same_calls(&a.on, &b.on)
         } else {
             self.affect_same_target(a, b)
         }
     }
 
-    fn wait_for_same_calls(&self, a: &Trigger, b: &Trigger) -> bool {
+    /// Whether two triggers count the same calls of kubeadm, so that "the third call" can mean the same one for both.
+    fn are_triggered_by_same_calls(&self, a: &Trigger, b: &Trigger) -> bool {
         let Some(call_a) = a.call() else { return false };
         let Some(call_b) = b.call() else { return false };
-        // The third `get nodes` need not be the third `get nodes/cp2`, so different selectors are only compared without
-        // `nth`.
-        let count_alike = call_a == call_b || (a.nth.is_none() && b.nth.is_none());
+        // The third `get nodes` need not be the third `get nodes/cp2`, so `nth` is only comparable for equal selectors.
+        let are_counts_comparable = call_a == call_b || (a.nth.is_none() && b.nth.is_none());
 
         call_a.overlaps(call_b)
-            && count_alike
+            && are_counts_comparable
             && a.since == b.since
             && self.optional_selectors_overlap(a.node.as_ref(), b.node.as_ref())
             && self.optional_selectors_overlap(a.endpoint.as_ref(), b.endpoint.as_ref())
@@ -482,7 +484,8 @@ impl FaultChecker<'_> {
         let mut targets_a = a.action.implementation().targets();
         let mut targets_b = b.action.implementation().targets();
 
-        // Faults that begin at different moments can only meet where both effects last.
+        // With different triggers, a brief effect such as a restart is not taken for a conflict. Only effects that last
+        // until they are healed count.
         if !have_same_trigger(a, b) {
             if ends_before(a, b) || ends_before(b, a) {
                 return false;
@@ -515,11 +518,11 @@ impl FaultChecker<'_> {
     /// Whether two selectors certainly select a common node. A selector such as `leader` is only known to overlap with an equal one.
     fn selectors_overlap(&self, a: &Selector, b: &Selector) -> bool {
         let depends_on_etcd = self.topology.select(a).depends_on_etcd;
-        self.select_common_node(a, b) || (depends_on_etcd && a == b)
+        self.have_common_node(a, b) || (depends_on_etcd && a == b)
     }
 
     /// Whether two selectors have a node in common, apart from nodes that are only known once etcd runs.
-    fn select_common_node(&self, a: &Selector, b: &Selector) -> bool {
+    fn have_common_node(&self, a: &Selector, b: &Selector) -> bool {
         let nodes_a = self.topology.select(a).nodes;
         let nodes_b = self.topology.select(b).nodes;
         !nodes_a.is_disjoint(&nodes_b)

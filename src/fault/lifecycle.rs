@@ -127,8 +127,9 @@ impl Lifecycle {
         self.send_verdict(Verdict::Fail, outcome, proxy_errors.as_ref());
     }
 
-    /// Follows a fault that the proxies inject, from the first call that they disturb until the fault ends. Each such
-    /// call proves that the fault took effect. Removing the proxies' rules heals the fault.
+    /// Runs a fault that disturbs kubeadm's calls, from the first such call to the healing and the verdict.
+    ///
+    /// The proxies do the injecting, so each disturbed call is a proof, and removing their rules heals the fault.
     async fn follow_disturbed_calls(&mut self, first_call: Occurrence) {
         self.report_first_disturbed_call(&first_call);
         let mut proofs = vec![first_call.description];

@@ -176,8 +176,8 @@ impl SignalledProcesses {
 
 #[async_trait]
 impl Guard for SignalledProcesses {
-    /// Returns the nodes whose etcd members cannot serve because of this signal. The list is empty unless the signal went to etcd. If it has to
-    /// be undone, as SIGSTOP does, they stay down until the fault is healed; after any other signal they come back by themselves.
+    /// The nodes whose etcd member is down because of the signal. After a signal that has to be undone, such as
+    /// SIGSTOP, they stay down until the fault is healed.
     fn outage(&self) -> Outage {
         let nodes = match self.component {
             Component::Etcd => self
@@ -235,12 +235,11 @@ async fn signal_when_running(
     let wait_options = WaitOptions::without_stop(RESTART_TIMEOUT, POLL_INTERVAL);
 
     let wait_result = wait(component.as_str(), &wait_options, || async {
-        let signal_result = signal_on_nodes(nodes, component, signal).await;
-        let found_no_process = signal_result.as_ref().is_ok_and(Vec::is_empty);
-        if found_no_process && may_be_restarting {
-            Attempt::NotYet(String::new())
-        } else {
-            Attempt::Done(signal_result)
+        match signal_on_nodes(nodes, component, signal).await {
+            Ok(signalled) if signalled.is_empty() && may_be_restarting => {
+                Attempt::NotYet(String::new())
+            }
+            signal_result => Attempt::Done(signal_result),
         }
     })
     .await;

@@ -112,11 +112,12 @@ impl Proxies {
         let slot_mutex = self.slot(ProxyId::new(&proxy.node, proxy.server));
         let mut slot = slot_mutex.lock().await;
 
-        // A proxy that has ended early may have lost its slot to a newer proxy, which may be gone again.
+        // A proxy that ended early may have been replaced. Then the slot is empty or has the newer proxy.
         let Some(shared) = slot.as_mut() else {
             return Ok(());
         };
-        if !Arc::ptr_eq(&shared.proxy, proxy) {
+        let was_replaced = !Arc::ptr_eq(&shared.proxy, proxy);
+        if was_replaced {
             return Ok(());
         }
 
@@ -199,7 +200,8 @@ async fn find_cluster_authority(cluster: &Cluster) -> Option<AuthorityFiles> {
     None
 }
 
-/// Returns `None` if the node has no CA with its key, or does not run.
+/// Reads the certificate and the key of the cluster's CA from a node. Returns `None` if the node does not run, or lacks
+/// one of the files.
 async fn read_cluster_authority(node: &Node) -> Option<AuthorityFiles> {
     let is_running = matches!(node.container_problem().await, Ok(None));
     if !is_running {

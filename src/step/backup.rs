@@ -62,8 +62,8 @@ impl RunStep for Backup {
     /// Saves a snapshot of etcd on one control plane, and copies the file to all others.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        // The backup may lack writes after this moment. It has all earlier ones, unless `via` names a member that lags: the default
-        // member is chosen by a linearizable request, which it only answers once it has caught up.
+        // The backup has all writes from before `began`, because the default `source` has caught up when it is chosen.
+        // Only a lagging member that `via` names can lack some.
         let began = Stamp::now();
         let source = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
 

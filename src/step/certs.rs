@@ -62,13 +62,14 @@ impl RunStep for Certs {
         )
     }
 
+    /// A fault can wait for the calls of `kubeadm certs renew` to the API server.
     fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let kubeadm_on = match &self.nodes {
             Some(selector) => topology.select(selector).certain_nodes(),
             None => None,
         };
         Some(StepActivity {
-            api_calls: true,
+            records_api_calls: true,
             kubeadm_on,
             ..StepActivity::default()
         })
@@ -139,7 +140,8 @@ async fn renew_certificates(
     wait_for_new_certificates(context, cluster, node, stop).await
 }
 
-/// Waits until the node's API server and etcd present the certificates that are in its files, and the node is Ready.
+/// Waits until the node's API server and etcd present the certificates that are in its files, and the node has settled:
+/// it is Ready, and so are its static pods.
 async fn wait_for_new_certificates(
     context: &CaseContext,
     cluster: &Cluster,

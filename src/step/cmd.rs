@@ -56,7 +56,7 @@ impl RunStep for Cmd {
     fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
         // The program may run kubeadm, so a fault can wait for any call to etcd.
         Some(StepActivity {
-            calls: EtcdMethod::ALL,
+            etcd_calls: EtcdMethod::ALL,
             ..StepActivity::default()
         })
     }
@@ -136,13 +136,13 @@ fn set_artifacts_dir(command: &mut Program, artifacts_dir: &str) {
             .into();
     }
 
-    // Later variables override earlier ones, so the workflow's `env` can still set another value.
+    // It goes first in the list, so that an `ARTIFACTS` in the workflow's `env` overrides it.
     command
         .env
         .insert(0, ("ARTIFACTS".to_owned(), artifacts_dir.to_owned()));
 }
 
-/// The step passes if the program's exit code is 0, and no process that it left in the background has survived being
+/// Fails unless the program has exited with code 0. Also fails if it has left processes behind that could not be
 /// killed.
 fn check_exit(program: &Program, result: ProcessResult, redactor: &Redactor) -> Result<()> {
     let command = redactor.apply(&command_line(program));

@@ -145,10 +145,10 @@ impl RunStep for Copy {
             TempDir::new().map_err(|error| copy_error(&self.from, &self.to, error))?;
 
         let source = self
-            .fetch_source(context, &cluster, staging_dir.path())
+            .copy_to_this_machine(context, &cluster, staging_dir.path())
             .await?;
         let Location::Nodes(selector, target_path) = &self.to else {
-            // The target is on this machine, and `fetch_source` has written it.
+            // The target is on this machine, so the copy is complete.
             return Ok(());
         };
 
@@ -173,8 +173,9 @@ impl RunStep for Copy {
 }
 
 impl Copy {
-    /// Makes the source available on this machine, and returns where it is.
-    async fn fetch_source(
+    /// Downloads the source if it is in a node: to the target if that is on this machine, and otherwise into
+    /// `staging_dir`. Returns where the source is on this machine.
+    async fn copy_to_this_machine(
         &self,
         context: &CaseContext,
         cluster: &Cluster,

@@ -532,10 +532,10 @@ async fn check_storage_version(node: &Node, minor: &str) -> Result<(), NotYet> {
     let storage_version = &status["storageVersion"];
 
     // etcd 3.5 does not report a storage version.
-    let Some(version) = storage_version.as_str() else {
+    let Some(version_text) = storage_version.as_str() else {
         return Ok(());
     };
-    if !version.starts_with(minor) {
+    if !version_text.starts_with(minor) {
         return Err(format!("{} has the format of {storage_version}", node.name).into());
     }
     Ok(())

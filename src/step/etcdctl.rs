@@ -32,7 +32,8 @@ pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
         })
 }
 
-/// A node with only etcd has the program itself. On other nodes, a script also looks for it in etcd's container.
+/// Runs etcdctl in a node, and returns its output. A node with only etcd has that program itself. On other nodes, a
+/// script also looks for it in etcd's container.
 async fn find_and_run_etcdctl(node: &Node, args: &[&str]) -> Result<String, AgentError> {
     match node.role {
         Role::Etcd => {

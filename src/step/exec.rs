@@ -99,9 +99,9 @@ impl RunStep for Exec {
     fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
         // The command may run kubeadm, so a fault can wait for any call and any line.
         Some(StepActivity {
-            calls: EtcdMethod::ALL,
-            api_calls: true,
-            lines: true,
+            etcd_calls: EtcdMethod::ALL,
+            records_api_calls: true,
+            records_output: true,
             ..StepActivity::default()
         })
     }
@@ -231,7 +231,8 @@ impl Exec {
     fn to_step_error(&self, error: &AgentError, label: String) -> StepError {
         match error {
             AgentError::Refused { reason, .. } => {
-                // The label names the program already, so only the system's reason is taken if the reply has one.
+                // The reply reads "cannot start PROGRAM: REASON". The label names the program already, so keep only the
+                // reason.
                 let program = self.command.argv().into_iter().next().unwrap_or_default();
                 let reason = error.start_failure(&program).unwrap_or(reason);
                 StepError::NotStarted {

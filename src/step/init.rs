@@ -49,8 +49,8 @@ impl RunStep for Init {
 
     fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
-            api_calls: true,
-            phases: true,
+            records_api_calls: true,
+            reports_phases: true,
             kubeadm_on: Some([FIRST_CONTROL_PLANE].into()),
             ..StepActivity::default()
         })
@@ -127,7 +127,7 @@ async fn init_first_control_plane(
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<()> {
-    // A child can be cancelled without stopping the whole run.
+    // If the load balancer fails, this token ends kubeadm without stopping the whole run.
     let init_stop = stop.child();
     let kubeadm = KubeadmContext::new(context, cluster, &init_stop)?;
     let first = cluster.first_node();
@@ -146,11 +146,8 @@ async fn init_first_control_plane(
     Ok(())
 }
 
-/// Runs `kubeadm init`, and meanwhile adds the node to the load balancer as soon as its API server is ready. That cannot wait until
-/// afterwards, because kubeadm connects to its own API server through the load balancer.
-///
-/// If one of the two fails, it ends the other by cancelling the stop token of `kubeadm`. `step_stop` is the parent of that token, and
-/// is only cancelled if the whole step is stopped.
+/// Runs `kubeadm init`, and meanwhile adds the node to the load balancer as soon as its API server is ready, because
+/// kubeadm connects to its own API server through the load balancer. If one of the two fails, the other is stopped.
 async fn run_init_behind_load_balancer(
     kubeadm: &KubeadmContext,
     cluster: &Cluster,
@@ -174,7 +171,7 @@ async fn run_init_behind_load_balancer(
     };
     let (init_result, load_balancer_result) = tokio::join!(run_init, add_to_load_balancer);
 
-    // Report the error that came first, because it has caused the other.
+    // Report the error that came first. If kubeadm was stopped although the step was not, the load balancer has failed.
     let load_balancer_failed_first =
         was_kubeadm_stopped(&init_result) && !step_stop.soft.is_cancelled();
     if load_balancer_failed_first {
@@ -206,7 +203,7 @@ async fn run_init_phases(kubeadm: &KubeadmContext, cluster: &Cluster, config: &s
         has_stacked_etcd,
     );
     for phases::Invocation { command, flags } in invocations {
-        // From this phase on, kubeadm needs to reach the API server through the load balancer.
+        // This phase reaches the API server through the load balancer, so wait until the node is in it.
         if command == phases::FIRST_PHASE_WITH_API_SERVER {
             cluster
                 .add_backend_when_ready(first, &kubeadm.api_server_wait_options())

@@ -63,8 +63,8 @@ impl KubeadmContext {
             .unwrap_or(&self.cluster_rules)
     }
 
-    /// Reads the files and processes of a control plane on which kubeadm has succeeded, and publishes them for the invariants to
-    /// check. Does nothing if no invariant needs that. `operation` is the init or join, which started at `began`.
+    /// Reads the files and processes of a control plane that kubeadm has set up, and publishes them for the invariants
+    /// to check. `operation` is the init or join, which started at `began`.
     pub(super) async fn inspect_control_plane(
         &self,
         cluster: &Cluster,
@@ -72,6 +72,7 @@ impl KubeadmContext {
         operation: Operation,
         began: Stamp,
     ) {
+        // No invariant of this workflow would read the result.
         if !self.inspects_nodes {
             return;
         }

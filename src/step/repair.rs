@@ -84,9 +84,11 @@ impl RunStep for Repair {
             None => cluster.topology.select(&Selector::all()),
         };
 
-        cluster
-            .joined
-            .retain(|node| *node == FIRST_CONTROL_PLANE || !selected.nodes.contains(node));
+        for node in &selected.nodes {
+            if *node != FIRST_CONTROL_PLANE {
+                cluster.joined.remove(node);
+            }
+        }
     }
 
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
@@ -190,11 +192,8 @@ async fn has_unused_learner(cluster: &Cluster, node: &Node) -> bool {
     let Ok(via) = voter_to_ask_about(cluster, node).await else {
         return false;
     };
-    let members = list_members(&via).await;
+    let members = list_members(&via).await.unwrap_or_default();
     let Ok(layout) = node.layout().await else {
-        return false;
-    };
-    let Ok(members) = members else {
         return false;
     };
 
@@ -256,6 +255,7 @@ async fn repair_control_plane(
     }
 
     let reset_report = reset_if_running(context, cluster, node, stop).await?;
+    // `kubeadm reset` may leave a learner behind, and a node that does not run cannot be reset at all.
     let leftover_id = remove_member_if_listed(&via, node, stop).await?;
     delete_node_object(context, cluster, node).await?;
 
@@ -282,10 +282,10 @@ async fn remove_member_if_listed(via: &Node, node: &Node, stop: &Stop) -> Result
     Ok(Some(member.id))
 }
 
-/// Says what has become of a node's etcd member in a repair, as words that follow those about `kubeadm reset` in a note.
+/// Says what a repair has done with a node's etcd member, for example "removed its voter ID from etcd via NODE".
 ///
-/// `member_before` is the member that the node had before the repair. `removed_id` is set if joinder itself has removed a member, by a
-/// request to the node `via`. Otherwise the reset has removed it.
+/// `removed_id` is set if joinder has removed the member, by a request to `via`. If not, `kubeadm reset` has removed
+/// `member_before`.
 fn describe_member_removal(
     member_before: Option<&Member>,
     removed_id: Option<MemberId>,
@@ -409,6 +409,7 @@ async fn remove_member(via: &Node, member: &Member, label: &str, stop: &Stop) ->
         description: format!("remove {label} via {}", via.name),
         change: MemberChange::Remove { id: member.id },
         retry_for: REMOVAL_RETRY_TIME,
+        // If etcd's answer gets lost, it is enough to know that this member was listed before.
         members_before: Some(std::slice::from_ref(member)),
     };
     request.send(stop).await?;

@@ -45,7 +45,7 @@ impl RunStep for Replace {
 
     fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
-            phases: true,
+            reports_phases: true,
             ..StepActivity::default()
         })
     }

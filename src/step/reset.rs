@@ -61,12 +61,13 @@ impl RunStep for Reset {
         format!("kubeadm reset of {}", self.nodes)
     }
 
+    /// A fault can wait for the calls and phases of `kubeadm reset` on the selected nodes.
     fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.nodes);
         Some(StepActivity {
-            calls: &[EtcdMethod::MemberList, EtcdMethod::MemberRemove],
-            api_calls: true,
-            phases: true,
+            etcd_calls: &[EtcdMethod::MemberList, EtcdMethod::MemberRemove],
+            records_api_calls: true,
+            reports_phases: true,
             kubeadm_on: selected.certain_nodes(),
             ..StepActivity::default()
         })
@@ -161,13 +162,13 @@ async fn check_member_removed(context: &CaseContext, cluster: &Cluster, node: &N
     check_no_peer_has_data(context, node, &peers).await
 }
 
-/// Checks that `kubeadm reset` on `node` has removed its etcd member. `members` is the member list afterwards, as returned by the
-/// node with the name `source`. A learner that never started may remain, and only causes a note.
+/// Checks that `kubeadm reset` on `node` has removed its etcd member. `members` is the list that the control plane
+/// `peer_name` has returned afterwards. A learner that never started may remain, and only causes a note.
 fn check_not_listed(
     context: &CaseContext,
     node: &Node,
     members: &[Member],
-    source: &str,
+    peer_name: &str,
 ) -> Result<()> {
     let Some(member) = find_member(members, &node.name, Some(node.address)) else {
         return Ok(());
@@ -175,14 +176,14 @@ fn check_not_listed(
 
     if member.is_learner && !member.has_started() {
         context.events.note(format!(
-            "kubeadm reset on {} left its unnamed learner {}, according to {source}; the next join from {} reuses it, and until then no other learner can be added",
+            "kubeadm reset on {} left its unnamed learner {}, according to {peer_name}; the next join from {} reuses it, and until then no other learner can be added",
             node.name, member.id, node.address
         ));
         return Ok(());
     }
 
     let leftover = format!(
-        "its etcd member, according to {source}; remove it with `etcdctl member remove` on {source}"
+        "its etcd member, according to {peer_name}; remove it with `etcdctl member remove` on {peer_name}"
     );
     Err(leftover_error(node, &leftover))
 }

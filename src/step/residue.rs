@@ -8,10 +8,10 @@ use crate::workflow::Residue;
 /// What the member list has of the node with this name and address: nothing, a learner or a voter.
 pub(crate) fn find_join_residue(
     members: &[Member],
-    node: &str,
+    node_name: &str,
     address: Option<IpAddr>,
 ) -> Residue {
-    residue_of(find_member(members, node, address))
+    residue_of(find_member(members, node_name, address))
 }
 
 pub(super) fn residue_of(member: Option<&Member>) -> Residue {
@@ -27,24 +27,24 @@ pub(super) fn residue_of(member: Option<&Member>) -> Residue {
 /// name, or no name.
 pub(super) fn find_member<'a>(
     members: &'a [Member],
-    node: &str,
+    node_name: &str,
     address: Option<IpAddr>,
 ) -> Option<&'a Member> {
     let by_peer_url = members
         .iter()
-        .find(|member| has_peer_url_of_node(member, node, address));
-    by_peer_url.or_else(|| members.iter().find(|member| member.name == node))
+        .find(|member| has_peer_url_of_node(member, node_name, address));
+    by_peer_url.or_else(|| members.iter().find(|member| member.name == node_name))
 }
 
 /// Whether the host in one of the member's peer URLs is the node's address or its name.
-fn has_peer_url_of_node(member: &Member, node: &str, address: Option<IpAddr>) -> bool {
+fn has_peer_url_of_node(member: &Member, node_name: &str, address: Option<IpAddr>) -> bool {
     if let Some(address) = address
         && member.has_address(address)
     {
         return true;
     }
 
-    let name_as_host = format!("//{node}:");
+    let name_as_host = format!("//{node_name}:");
     member
         .peer_urls
         .iter()

@@ -173,8 +173,8 @@ impl Restart {
         Ok(())
     }
 
-    /// Stops or kills the node's container, and starts it again. Returns the beginning of a note, such as
-    /// "container NODE has exited with code 0, and".
+    /// Stops or kills the node's container, and starts it again. Returns a text such as "container NODE has exited with
+    /// code 0, and", to which the caller adds "is running again".
     async fn restart_container(
         &self,
         node: &Node,

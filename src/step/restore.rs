@@ -79,7 +79,7 @@ for name in kube-apiserver etcd; do
 done"#;
 const LIST_ETCD_AND_API_SERVER: &str = "crictl ps --name '^(etcd|kube-apiserver)$' -q";
 /// Replaces the data, and lets etcd start.
-const SWAP_DATA: &str = r#"set -eu
+const REPLACE_DATA_AND_START_ETCD: &str = r#"set -eu
 [ ! -e "$4/member" ] || mv "$4/member" "$(mktemp -d /var/lib/etcd-before-restore.XXXX)/"
 mv "$1/member" "$4/"
 rm -r "$1" "$2"
@@ -194,6 +194,7 @@ impl RunStep for Restore {
             procedure.start_with_restored_data().await?;
             procedure.forget_control_planes(&unselected).await?;
         } else {
+            // In an `unsafe` restore, the members that are left out still have the old data.
             procedure.start_with_restored_data().await?;
         }
         procedure.restart_clients().await
@@ -375,7 +376,8 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
     }
 }
 
-async fn swap_data(node: &Node) -> Result<()> {
+/// Moves the restored data into etcd's data folder, and puts etcd's manifest back, so that the kubelet starts it.
+async fn replace_data_and_start_etcd(node: &Node) -> Result<()> {
     let layout = read_layout(node).await?;
     let args = [
         RESTORED_DATA_DIR,
@@ -383,7 +385,8 @@ async fn swap_data(node: &Node) -> Result<()> {
         HELD_MANIFESTS_DIR,
         layout.etcd_data_dir(),
     ];
-    node.run_script(SWAP_DATA, &args, COMMAND_TIMEOUT).await?;
+    node.run_script(REPLACE_DATA_AND_START_ETCD, &args, COMMAND_TIMEOUT)
+        .await?;
     Ok(())
 }
 
@@ -455,7 +458,7 @@ impl RestoreProcedure<'_> {
             self.nodes,
             Concurrency::Parallel,
             self.stop,
-            async |node| swap_data(node).await,
+            async |node| replace_data_and_start_etcd(node).await,
         )
         .await?;
         for node in self.nodes {

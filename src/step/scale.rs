@@ -82,7 +82,7 @@ impl RunStep for Scale {
 
     fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
-            phases: true,
+            reports_phases: true,
             ..StepActivity::default()
         })
     }
@@ -91,10 +91,14 @@ impl RunStep for Scale {
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let resized = match self.resized(&cluster.topology) {
             Ok(ResizedTopology { topology, .. }) => topology,
-            Err(error) => return findings.report(path, error.to_string()),
+            Err(error) => {
+                findings.report(path, error.to_string());
+                return;
+            }
         };
         if resized.nodes == cluster.topology.nodes {
-            return findings.report(path, "the cluster has this size already");
+            findings.report(path, "the cluster has this size already");
+            return;
         }
 
         let nodes_before = cluster.topology.numbered_nodes();
@@ -178,7 +182,8 @@ pub(super) async fn delete_container(context: &mut CaseContext, node: &Node) -> 
     Ok(())
 }
 
-/// Creates the containers of `new_nodes`, and joins them in this order. `topology` is the whole cluster with the new nodes.
+/// Creates the containers of `new_nodes`, and joins them. `order` says whether that is serial, parallel or staged.
+/// `topology` is the whole cluster with the new nodes.
 pub(super) async fn add_and_join_nodes(
     context: &mut CaseContext,
     topology: Topology,

@@ -95,21 +95,22 @@ impl FaultAction for DiskFull {
 
     /// Fills the disk on each selected node.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        let now = Timestamp::now().to_string();
+        let injected_at = Timestamp::now().to_string();
         let nodes = context.select_nodes(&self.nodes).await?;
         let folder = match self.disk() {
             Disk::Etcd => etcd_data_dir(context).await?,
             Disk::Kubernetes => path::KUBERNETES_DIR.to_owned(),
         };
 
-        let disks = try_join_all(nodes.iter().map(|node| require_disk(node, &folder))).await;
-        let guard = match disks {
-            // The scripts only use their first argument, which is enough because all nodes mount the disk at the same
-            // place.
+        let mount_points = try_join_all(nodes.iter().map(|node| require_disk(node, &folder))).await;
+        let guard = match mount_points {
+            // The mount point is the same in all nodes, so each node's script can take the first one as `$1`.
             Ok(mount_points) => FILL_DISK.inject_on(nodes, mount_points).await?,
-            // A node has no disk of its own, so etcd gets a disk that is too small instead.
+            // A node has no disk of its own that could be filled. Mount a tiny one over etcd's data folder instead.
             Err(InjectError::NotApplicable(_)) if self.disk() == Disk::Etcd => {
-                MOUNT_SMALL_DISK.inject_on(nodes, vec![now, folder]).await?
+                MOUNT_SMALL_DISK
+                    .inject_on(nodes, vec![injected_at, folder])
+                    .await?
             }
             Err(error) => return Err(error),
         };

@@ -61,6 +61,7 @@ impl FaultAction for DiskSlow {
         true
     }
 
+    /// Limits the speed of etcd's disk on each selected node. If that fails on one node, all limits are lifted again.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
         let data_dir = etcd_data_dir(context).await?;
@@ -69,6 +70,7 @@ impl FaultAction for DiskSlow {
         let guard = LimitedDisks {
             nodes,
             disk,
+            // A rate of 0 asks for a stalled disk, but the kernel accepts no limit below `STALLED_RATE`.
             rate: self.rate.bytes().max(STALLED_RATE),
             is_stalled: self.stalls(),
         };

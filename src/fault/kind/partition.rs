@@ -217,8 +217,8 @@ impl Partition {
         rules
     }
 
-    /// An `nft` chain that stops the packets to or from these addresses at one hook. Its priority puts it before the
-    /// usual filters.
+    /// The text of an `nft` chain that stops the packets to or from these addresses. It is named after its `hook`, and
+    /// its priority puts it before the usual filters.
     fn chain(&self, hook: &Hook, addresses: &[IpAddr]) -> String {
         let name = hook.name;
         let mut chain = format!("chain {name} {{\n type filter hook {name} priority -300\n");
@@ -230,7 +230,8 @@ impl Partition {
         chain + "}\n"
     }
 
-    /// Which of the packets between the nodes are stopped, and how: one text for each rule.
+    /// The part of each `nft` rule that follows the addresses, such as `tcp dport { 2380 } counter drop`. It says which
+    /// packets are stopped, and how.
     fn rule_endings(&self) -> Vec<String> {
         let ports = surround_nonempty("tcp dport { ", &join_with_commas(&self.ports), " } ");
         if !self.reject {
@@ -242,6 +243,7 @@ impl Partition {
             "tcp flags & rst == rst accept".to_owned(),
             format!("meta l4proto tcp {ports}counter reject with tcp reset"),
         ];
+        // Without `ports`, other protocols than TCP are blocked too. They have no reset, so their packets are dropped.
         if self.ports.is_empty() {
             endings.push("counter drop".to_owned());
         }

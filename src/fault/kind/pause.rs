@@ -57,8 +57,11 @@ pub struct Pause {
 impl Pause {
     /// Whether it is certain that this fault pauses the step's kubeadm: the process itself, or a node on which it runs.
     fn pauses_kubeadm(&self, context: &CheckContext<'_>) -> bool {
+        if self.what == Component::Kubeadm {
+            return true;
+        }
         if self.what != Component::Node {
-            return self.what == Component::Kubeadm;
+            return false;
         }
         let Some(kubeadm_on) = &context.activity.kubeadm_on else {
             return false;

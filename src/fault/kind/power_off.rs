@@ -103,15 +103,17 @@ impl Guard for NodesWithoutPower {
         self.killed.outage()
     }
 
+    /// The proof is that the containers have exited. It also names the control planes that have lost their unsynced
+    /// writes.
     async fn proof(&self) -> Option<String> {
-        let exits = self.killed.proof().await?;
+        let exit_reports = self.killed.proof().await?;
         if self.control_planes.is_empty() {
-            return Some(exits);
+            return Some(exit_reports);
         }
 
         let names = node_names(&self.control_planes).join(", ");
         Some(format!(
-            "{names}: only what had reached the disks is kept; {exits}"
+            "{names}: only what had reached the disks is kept; {exit_reports}"
         ))
     }
 

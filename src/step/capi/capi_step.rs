@@ -106,8 +106,8 @@ impl RunStep for Capi {
 
     fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
-            calls: &[MemberAdd, MemberList, MemberPromote, Status],
-            phases: true,
+            etcd_calls: &[MemberAdd, MemberList, MemberPromote, Status],
+            reports_phases: true,
             ..StepActivity::default()
         })
     }
@@ -236,6 +236,7 @@ impl Capi {
         let version_of_run = cluster
             .cluster_api_version
             .get_or_insert_with(|| version.to_owned());
+        // A step that names no version takes that of the run.
         if self.version.is_some() && version != version_of_run {
             findings.report_with_help(
                 path,

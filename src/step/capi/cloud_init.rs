@@ -151,6 +151,7 @@ impl<'a> KubeadmCall<'a> {
         })
     }
 
+    /// Runs kubeadm in the node, publishes how long it took, and then runs the shell command that followed its `&&`.
     async fn run(self, node: &Node, kubeadm: &Kubeadm) -> Result<()> {
         let began = Stamp::now();
         kubeadm

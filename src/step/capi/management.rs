@@ -231,7 +231,8 @@ impl ManagementCluster {
             .await?)
     }
 
-    /// Reads a Machine's bootstrap data from the Secret with this name. Fails unless its format is cloud-config.
+    /// Reads a Machine's bootstrap data from its Secret, whose name is `secret`. Fails unless the format is
+    /// cloud-config.
     pub(super) async fn read_bootstrap_data(&self, secret: &str) -> Result<String> {
         let fields = "jsonpath={.data.format} {.data.value}";
         let output = self

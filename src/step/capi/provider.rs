@@ -37,7 +37,7 @@ pub(super) struct Provider<'a> {
     /// When the provider first found each Machine that needs a node.
     requested_at: BTreeMap<String, Instant>,
     /// Whether the previous pass found the control plane not initialized yet. False before the first pass.
-    was_uninitialized: bool,
+    is_awaiting_init: bool,
     /// By kind and name of the object.
     last_conditions: BTreeMap<String, Conditions>,
 }
@@ -161,7 +161,7 @@ impl<'a> Provider<'a> {
             bootstrap_failures: Vec::new(),
             bootstraps_by_machine: BTreeMap::new(),
             requested_at: BTreeMap::new(),
-            was_uninitialized: false,
+            is_awaiting_init: false,
             last_conditions: BTreeMap::new(),
         }
     }
@@ -172,6 +172,7 @@ impl<'a> Provider<'a> {
         self.management.check_managers_run().await?;
         let objects = match Objects::read(self.management).await {
             Ok(objects) => objects,
+            // The next pass tries again.
             Err(error) => {
                 return Ok(Progress::Pending {
                     reason: error.to_string(),
@@ -182,7 +183,7 @@ impl<'a> Provider<'a> {
         for object in objects.control_planes.iter().chain(&objects.machines) {
             self.report_changed_conditions(object);
         }
-        self.finish_init_if_due(&objects).await?;
+        self.finish_init_if_just_initialized(&objects).await?;
         self.remove_deleted_machines(&objects).await?;
         self.provision_new_machines(&objects).await?;
 
@@ -211,14 +212,14 @@ impl<'a> Provider<'a> {
 
     /// Saves the kubeconfig and starts joinder's clients, if Cluster API has initialized the control plane since the previous
     /// pass.
-    async fn finish_init_if_due(&mut self, objects: &Objects) -> Result<()> {
+    async fn finish_init_if_just_initialized(&mut self, objects: &Objects) -> Result<()> {
         let is_initialized = objects.is_control_plane_initialized();
-        if is_initialized && self.was_uninitialized {
+        if is_initialized && self.is_awaiting_init {
             let cluster = self.context.cluster()?;
             finish_init(self.context, &cluster, self.stop).await?;
         }
 
-        self.was_uninitialized = !is_initialized;
+        self.is_awaiting_init = !is_initialized;
         Ok(())
     }
 
@@ -385,6 +386,7 @@ impl<'a> Provider<'a> {
         }
     }
 
+    /// Creates the container for one more control plane, and adds it to the cluster.
     async fn create_control_plane_node(&mut self) -> Result<Arc<Node>> {
         let topology = &self.context.topology;
         let control_plane_count = topology.count_nodes(Role::ControlPlane) + 1;
@@ -394,11 +396,12 @@ impl<'a> Provider<'a> {
             .map_err(|error| StepError::Failed(error.to_string()))?;
 
         let created = add_nodes(self.context, grown.topology, &grown.new_nodes, self.stop).await?;
+        // `created` has exactly one node.
         created.into_iter().next().ok_or(StepError::NoCluster)
     }
 
-    /// Whether a Machine has this node. `objects` was read before this pass assigned any nodes, so the bootstraps that were
-    /// started are searched too.
+    /// Whether a Machine has this node: according to `objects`, or because its bootstrap was started after those were
+    /// read.
     fn belongs_to_machine(&self, node: &Node, objects: &Objects) -> bool {
         let is_in_objects = objects
             .joinder_machines

@@ -130,7 +130,8 @@ impl RunStep for Join {
         delays.before_all + delays.before_each.saturating_mul(batch_count)
     }
 
-    /// kubeadm runs on the selected nodes, except for the first control plane, which never joins.
+    /// A fault can wait for the calls and phases of `kubeadm join`. That runs on the selected nodes, except for the
+    /// first control plane, which never joins.
     fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let mut selected = topology.select(&self.selector());
         selected.nodes.remove(&FIRST_CONTROL_PLANE);
@@ -138,9 +139,9 @@ impl RunStep for Join {
         // This is `None` if the selector has a term such as `leader`, whose nodes are only known at run time.
         let joining_nodes = selected.certain_nodes();
         Some(StepActivity {
-            calls: &[MemberAdd, MemberList, MemberPromote, Status],
-            api_calls: true,
-            phases: true,
+            etcd_calls: &[MemberAdd, MemberList, MemberPromote, Status],
+            records_api_calls: true,
+            reports_phases: true,
             kubeadm_on: joining_nodes,
             ..StepActivity::default()
         })

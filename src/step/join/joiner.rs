@@ -80,7 +80,7 @@ impl Joiner {
     pub(super) async fn join(&self, node: &Node) -> Result<()> {
         let began = Stamp::now();
         let config = self.prepare_node(node).await?;
-        self.announce_node(node).await?;
+        self.announce_to_load_balancer(node).await?;
 
         self.with_kubelet_restart(node, self.run_join_commands(node, &config))
             .await?;
@@ -105,7 +105,7 @@ impl Joiner {
     }
 
     /// Tells the load balancer of a node that is about to join, if it is of the kind that knows nodes in advance.
-    pub(super) async fn announce_node(&self, node: &Node) -> Result<()> {
+    pub(super) async fn announce_to_load_balancer(&self, node: &Node) -> Result<()> {
         Ok(self.cluster.add_backend_in_advance(node).await?)
     }
 
@@ -212,6 +212,7 @@ async fn read_discovery(
         .await
         .unwrap_or(cluster.first_node());
 
+    // The configuration may be asked for before `kubeadm init` has created these files.
     let may_be_missing = settings.kubeadm_overrides.allow_no_ca;
     let ca_path = source.layout().await?.locate(path::CLUSTER_CA);
     let ca = read_file(source, &ca_path, may_be_missing).await?;

@@ -29,6 +29,7 @@ pub(super) async fn restart_when_api_server_answers(node: &Node, events: &Bus) {
         sleep(POLL_INTERVAL).await;
     }
 
+    // A kubelet that has registered its Node already has little to gain from a restart.
     if has_registered_since(node, began, events) {
         return;
     }

@@ -12,7 +12,8 @@ use crate::sys::stop::Stop;
 const TOKEN_LIFETIME: &str = "2h";
 const TOKEN_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Creates a token and uploads the certificates with a new key, unless this process knows the cluster's secrets.
+/// Lets nodes join a cluster whose secrets only another process of joinder knew: creates a new token, and uploads the
+/// certificates with a new key. Does nothing if this process knows the secrets.
 pub(in crate::step) async fn renew_secrets_if_unknown(
     context: &mut CaseContext,
     stop: &Stop,

@@ -53,18 +53,20 @@ async fn join_control_plane(
 ) -> Result<()> {
     let began = Stamp::now();
     let config = joiner.prepare_node(node).await?;
-    joiner.announce_node(node).await?;
+    joiner.announce_to_load_balancer(node).await?;
 
     let run_stages = async {
-        let before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];
+        let only_phases_before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];
         joiner
-            .run_kubeadm(node, "join", &config, &before_etcd)
+            .run_kubeadm(node, "join", &config, &only_phases_before_etcd)
             .await?;
 
         run_etcd_phase(joiner, node, &config, learner_slot, observer).await?;
 
-        let after_etcd = ["--skip-phases", SKIPPED_AFTER_ETCD];
-        joiner.run_kubeadm(node, "join", &config, &after_etcd).await
+        let only_phases_after_etcd = ["--skip-phases", SKIPPED_AFTER_ETCD];
+        joiner
+            .run_kubeadm(node, "join", &config, &only_phases_after_etcd)
+            .await
     };
     joiner.with_kubelet_restart(node, run_stages).await?;
 

@@ -85,13 +85,12 @@ impl Operation<'_> {
 }
 
 impl UpdateMember {
-    /// Changes the member's peer URL, in the same way as other changes of a member, but without retries.
+    /// Changes the member's peer URL. This has no `within`, so a refusal by etcd is not retried.
     pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
-        let time_for_retries = None;
         let change = ChangeMember {
             node: self.node.clone(),
             via: self.via.clone(),
-            within: time_for_retries,
+            within: None,
         };
         let operation = Operation::Update {
             peer_url: &self.peer_url,

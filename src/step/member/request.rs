@@ -128,15 +128,16 @@ impl ChangeRequest<'_> {
     /// Sends the change to etcd, and returns the member list after it. If etcd refuses for a temporary reason, tries again until
     /// `retry_for` has passed since the first refusal.
     pub(in crate::step) async fn send(&self, stop: &Stop) -> Result<Vec<Member>> {
-        let mut result = self.send_once().await;
-        // The time counts from here, because on a slow machine the first answer alone may take longer than `retry_for`.
-        let deadline = Instant::now() + extend_by_patience(self.retry_for);
-
+        let mut retry_deadline = None;
         loop {
-            let failure = match result {
+            let failure = match self.send_once().await {
                 Ok(members) => return Ok(members),
                 Err(failure) => failure,
             };
+            // The time counts from the first failure: on a slow machine, one answer may take longer than `retry_for`.
+            let deadline = *retry_deadline
+                .get_or_insert_with(|| Instant::now() + extend_by_patience(self.retry_for));
+
             if let Some(members) = self.members_if_change_was_made().await {
                 return Ok(members);
             }
@@ -146,7 +147,6 @@ impl ChangeRequest<'_> {
                 return Err(failure.error);
             }
             sleep_before_retry(stop).await?;
-            result = self.send_once().await;
         }
     }
 

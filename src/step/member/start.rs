@@ -265,7 +265,7 @@ async fn check_started(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
     Err(errors.join("; ").into())
 }
 
-/// `members` is the list that `asked_node` has returned.
+/// Checks that the list `members`, which `asked_node` has returned, shows the member of `node` as started.
 fn check_listed_as_started(
     node: &Node,
     members: &[Member],

@@ -46,10 +46,11 @@ impl StopMember {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
 
-        // The event comes before the stop, so that invariants do not blame etcd for the outage. If the stop fails, a second one undoes it.
+        // The outage is announced beforehand, so that the invariants do not blame etcd for it.
         let began = Stamp::now();
         context.publish_node_change(&node, NodeChange::EtcdStopped { began });
         if let Err(error) = stop_etcd(&node, self.how).await {
+            // Withdraw the announcement.
             context.publish_node_change(&node, NodeChange::EtcdStarted);
             return Err(error);
         }

@@ -172,8 +172,8 @@ impl UpgradeProcedure<'_> {
         .await
     }
 
-    /// Runs `kubeadm upgrade plan`, `diff` and `apply`, with the configuration file `config`. An older kubeadm has no such file for
-    /// upgrades. Only then are the version and the options passed as arguments.
+    /// Runs `kubeadm upgrade plan`, `diff` and `apply`. Each gets the configuration file `config`, or, if kubeadm is
+    /// too old for such a file, the arguments that are listed here.
     async fn upgrade_first_control_plane(&self, node: &Node, config: Option<&str>) -> Result<()> {
         let plan_args = [
             "--allow-experimental-upgrades",
@@ -315,8 +315,8 @@ async fn check_can_read_config(node: &Node, has_kube_proxy: bool) -> Result<(), 
         .run_script(CAN_READ_CONFIG_MAPS, &config_maps, COMMAND_TIMEOUT)
         .await?;
 
-    let can_read_all = output.lines().filter(|line| *line == "yes").count() >= config_maps.len();
-    if can_read_all {
+    let readable_count = output.lines().filter(|line| *line == "yes").count();
+    if readable_count >= config_maps.len() {
         Ok(())
     } else {
         Err(output.trim().into())

@@ -86,12 +86,13 @@ impl RunStep for Upgrade {
         )
     }
 
+    /// A fault can wait for the calls and phases of `kubeadm upgrade` on the selected nodes.
     fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.selector());
         Some(StepActivity {
-            calls: &[EtcdMethod::MemberList, EtcdMethod::Status],
-            api_calls: true,
-            phases: true,
+            etcd_calls: &[EtcdMethod::MemberList, EtcdMethod::Status],
+            records_api_calls: true,
+            reports_phases: true,
             kubeadm_on: selected.certain_nodes(),
             ..StepActivity::default()
         })
@@ -161,6 +162,7 @@ impl RunStep for Upgrade {
             .await?;
         let expected_etcd_tag = match etcd_change {
             EtcdChange::ToRelease => new_etcd_tag,
+            // etcd's image stays as it is, so there is nothing to wait for.
             EtcdChange::KeepNewer { .. } => None,
         };
 
@@ -268,9 +270,8 @@ impl Upgrade {
     /// Returns the minor version of the step's `to`, such as 37 for `v1.37.3`. If `to` is not a version, reports that and returns
     /// `None`.
     fn check_kubernetes_version(&self, path: &KeyPath, findings: &mut Findings<'_>) -> Option<u64> {
-        if let Some(minor) = kubernetes_minor(&self.to)
-            && VersionRequest::parse(&self.to).is_ok()
-        {
+        let is_well_formed = VersionRequest::parse(&self.to).is_ok();
+        if is_well_formed && let Some(minor) = kubernetes_minor(&self.to) {
             return Some(minor);
         }
 
@@ -345,8 +346,7 @@ impl Upgrade {
         )))
     }
 
-    /// Tells kubeadm to install the etcd image with `new_etcd_tag`, and finds out whether kubeadm will do so. kubeadm
-    /// does not touch an external etcd, so then there is nothing to prepare.
+    /// Tells kubeadm to install the etcd image with `new_etcd_tag`, and predicts whether kubeadm will do so.
     async fn prepare_etcd_upgrade(
         &self,
         context: &CaseContext,
@@ -355,6 +355,7 @@ impl Upgrade {
         new_etcd_tag: Option<&str>,
         stop: &Stop,
     ) -> Result<EtcdChange> {
+        // kubeadm does not touch an external etcd, so there is nothing to prepare.
         if cluster.external_etcd.is_some() {
             return Ok(EtcdChange::ToRelease);
         }

@@ -5,7 +5,7 @@ use super::template_values::ClusterValues;
 use super::unknown_name::TemplateSource;
 use crate::workflow::file::{Problem, YamlNode, YamlValue, closest_name};
 
-const PREFIX: &str = ".cluster";
+const CLUSTER_PREFIX: &str = ".cluster";
 
 /// Returns whether any template in this YAML tree refers to a value below `.cluster`.
 pub(crate) fn uses_cluster_values(node: &YamlNode) -> bool {
@@ -30,14 +30,17 @@ pub(super) fn insert_cluster_values(
 
     for reference in find_cluster_references(source.text) {
         let path = leading_path(&source.text[reference.offset..]);
-        let name = path[PREFIX.len()..].trim_start_matches('.');
+        // `.cluster.cp2.address` has the name `cp2.address`.
+        let name = path[CLUSTER_PREFIX.len()..].trim_start_matches('.');
         let Some(value) = values.get(name) else {
             let problem = Problem::at(source.locate(&reference), format!("there is no `{path}`"));
             return Err(problem.with_help(advise_on_unknown_value(name, values)));
         };
 
         text += &source.text[copied_until..reference.offset];
-        text.extend(["\"", value, "\""]);
+        text.push('"');
+        text += value;
+        text.push('"');
         copied_until = reference.offset + path.len();
     }
     Ok(text + &source.text[copied_until..])
@@ -51,7 +54,7 @@ fn leading_path(text: &str) -> &str {
 
 fn find_cluster_references(text: &str) -> Vec<Reference> {
     let mut references = find_references(text);
-    references.retain(|reference| reference.source_text() == PREFIX);
+    references.retain(|reference| reference.source_text() == CLUSTER_PREFIX);
     references
 }
 

@@ -82,13 +82,9 @@ impl Importer<'_> {
             return None;
         }
 
-        let is_imported = !self.import_chain.is_empty();
-        let is_valid = if is_imported {
-            check_imported_file(&root, self.problems)
-        } else {
-            // The keys of the main file are checked when it is decoded.
-            true
-        };
+        // The keys of the main file are checked later, when it is decoded.
+        let is_main_file = self.import_chain.is_empty();
+        let is_valid = is_main_file || check_imported_file(&root, self.problems);
         let mut file = FlattenedFile {
             vars: collect_scalars(root.get("vars")),
             env: collect_scalars(root.get("env")),
@@ -143,7 +139,10 @@ impl Importer<'_> {
             file.is_complete = false;
         }
 
-        let tasks = imported.tasks_mut().map(std::mem::take).unwrap_or_default();
+        let tasks = match imported.tasks_mut() {
+            Some(tasks) => std::mem::take(tasks),
+            None => Vec::new(),
+        };
         file.add_defaults(imported);
         tasks
     }
@@ -155,14 +154,14 @@ impl Importer<'_> {
         target: &YamlNode,
         importing_file: &Path,
     ) -> Option<FlattenedFile> {
-        // The caller has already reported a value that is a list or a map.
+        // The caller has already reported a list, a map, and an `import:` without a value.
         let name = target.as_scalar()?;
+        if name.text.is_empty() && name.is_null() {
+            return None;
+        }
         if name.text.is_empty() {
-            // The caller has also reported a key without any value (null). Only the empty text `""` is left to report.
-            if !name.is_null() {
-                self.problems
-                    .push(Problem::at(target.position, "the import names no file"));
-            }
+            self.problems
+                .push(Problem::at(target.position, "the import names no file"));
             return None;
         }
 

@@ -32,7 +32,7 @@ const UNCOUNTED_COPY_BYTES: usize = 64 << 10;
 
 thread_local! {
     // The engine only accepts plain functions, which cannot capture values.
-    static LABELS: RefCell<ReleaseLabels> = RefCell::default();
+    static CURRENT_RELEASE_LABELS: RefCell<ReleaseLabels> = RefCell::default();
 }
 
 /// Evaluates a Go template, such as `{{ .vars.x }}`, that stands at `position` of a workflow file.
@@ -130,9 +130,9 @@ fn explain_render_error(
 /// Calls `render` while the template function `resolve` can look up release labels such as `ci/latest`. The engine only accepts
 /// functions that capture nothing, so the labels are passed in a thread-local variable.
 fn with_release_labels<T>(labels: &ReleaseLabels, render: impl FnOnce() -> T) -> T {
-    LABELS.set(labels.clone());
+    CURRENT_RELEASE_LABELS.set(labels.clone());
     let result = render();
-    LABELS.take();
+    CURRENT_RELEASE_LABELS.take();
     result
 }
 
@@ -195,7 +195,8 @@ fn resolve_label(args: &[Value]) -> Result<Value, FuncError> {
         ));
     };
 
-    let labels = LABELS.with_borrow(Clone::clone);
+    // `with_release_labels` has set these for the template that is being evaluated.
+    let labels = CURRENT_RELEASE_LABELS.with_borrow(Clone::clone);
     let version = labels
         .resolve(label)
         .map_err(|error| FuncError::Generic(error.to_string()))?;

@@ -64,7 +64,9 @@ pub(crate) fn decode<T: DeserializeOwned>(
         };
 
         let faulty_node_id = error.node_id;
-        problems.extend(to_users_mistake(error, &removals));
+        if let Some(problem) = to_new_problem(error, &removals) {
+            problems.push(problem);
+        }
         if problems.len() >= MAX_PROBLEMS {
             break;
         }
@@ -84,7 +86,7 @@ pub(crate) fn decode<T: DeserializeOwned>(
 
 /// The error as it is shown to the user. Returns `None` if it was reported before, or is only a consequence of the
 /// `removals`.
-fn to_users_mistake(error: DecodeError, removals: &[Removal]) -> Option<Problem> {
+fn to_new_problem(error: DecodeError, removals: &[Removal]) -> Option<Problem> {
     if removals.iter().any(|removal| removal.explains(&error)) {
         return None;
     }

@@ -83,7 +83,7 @@ impl<'a> NodeDeserializer<'a> {
         let expected = if fields.is_empty() {
             "a map".to_owned()
         } else {
-            format!("a map of {}", keys_of_fields(fields).join(", "))
+            format!("a map of {}", keys_in_file(fields).join(", "))
         };
         let error = DecodeError::invalid_type(found, &expected.as_str());
 
@@ -175,6 +175,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
                 visitor.visit_map(MapEntries::new(self.node, &[]).into_reader(fields))
             }
             YamlValue::Scalar(_) => {
+                // A template that has failed ends here, so that it is not reported twice.
                 let scalar = self.read_scalar(&visitor)?;
                 Err(self.not_a_map(Unexpected::Str(&scalar.text), fields, visitor))
             }
@@ -224,7 +225,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
 
 /// Returns the keys that a struct with these fields has in a file. [`ONE_OF`] is left out, because it is not a real
 /// key, but stands for the variants of an enum.
-fn keys_of_fields(keys: &[&'static str]) -> Vec<&'static str> {
+fn keys_in_file(keys: &[&'static str]) -> Vec<&'static str> {
     keys.iter().copied().filter(|key| *key != ONE_OF).collect()
 }
 
@@ -281,9 +282,9 @@ impl<'a> MapEntries<'a> {
         &self,
         variants: &'static [&'static str],
     ) -> Result<&'a MapEntry, DecodeError> {
-        let candidates = self.entries_without_cmd_options();
+        let candidates = self.entries_that_may_name_variant();
         for entry in &candidates {
-            self.check_names_variant(entry, variants)?;
+            self.check_key_is_variant(entry, variants)?;
         }
 
         match candidates.as_slice() {
@@ -301,8 +302,8 @@ impl<'a> MapEntries<'a> {
         }
     }
 
-    /// The options `args` and `dir` of the step `cmd` stand next to its key, and not below it. They name no variant.
-    fn entries_without_cmd_options(&self) -> Vec<&'a MapEntry> {
+    /// All entries, except for the options `args` and `dir` of the step `cmd`, which stand next to its key.
+    fn entries_that_may_name_variant(&self) -> Vec<&'a MapEntry> {
         let mut entries = self.entries.clone();
         let has_cmd = entries.iter().any(|entry| entry.key == "cmd");
         if has_cmd {
@@ -311,7 +312,9 @@ impl<'a> MapEntries<'a> {
         entries
     }
 
-    fn check_names_variant(
+    /// Fails unless the entry's key is one of the enum's `variants`. The error's advice also considers the other keys
+    /// that the map may have.
+    fn check_key_is_variant(
         &self,
         entry: &MapEntry,
         variants: &[&'static str],
@@ -319,7 +322,7 @@ impl<'a> MapEntries<'a> {
         if variants.contains(&entry.key.as_str()) {
             return Ok(());
         }
-        let mut valid_keys = keys_of_fields(self.sibling_keys);
+        let mut valid_keys = keys_in_file(self.sibling_keys);
         valid_keys.extend(variants);
         Err(DecodeError::for_unknown_key(&entry.key, &valid_keys).at_key(entry))
     }

@@ -72,7 +72,11 @@ impl Problems {
         for problem in &self.list {
             let existing = groups.iter_mut().find(|group| group.has_same_text(problem));
             match existing {
-                Some(group) => group.repetitions.extend(problem.position),
+                Some(group) => {
+                    if let Some(position) = problem.position {
+                        group.repetitions.push(position);
+                    }
+                }
                 None => groups.push(DistinctProblem {
                     first: problem,
                     repetitions: Vec::new(),

@@ -136,17 +136,17 @@ fn rewrite_as_yaml11_key(entry: &mut MapEntry) -> Result<(), Problem> {
 }
 
 /// Parses the first YAML document of a text into a tree with positions. `file` is the index of the text among all files of the workflow.
-/// The nodes get ids above `first_node_id`, and their size is added to `total_size`, which is limited for all files together.
+/// The nodes get ids above `node_id_offset`, and their size is added to `total_size`, which is limited for all files together.
 ///
 /// # Errors
 /// A syntax error or an exceeded limit. Lesser errors are kept in the document.
 pub(super) fn parse_document(
     file: usize,
     text: &str,
-    first_node_id: usize,
+    node_id_offset: usize,
     total_size: &mut TreeSize,
 ) -> Result<Document, Problem> {
-    let mut builder = TreeBuilder::new(file, text, first_node_id, total_size);
+    let mut builder = TreeBuilder::new(file, text, node_id_offset, total_size);
 
     let mut document_count = 0;
     for parsed in Parser::new_from_str(text) {
@@ -176,8 +176,8 @@ pub(super) fn parse_all_documents(
     text: &str,
     total_size: &mut TreeSize,
 ) -> Result<Vec<YamlNode>, Problem> {
-    let first_node_id = 0;
-    let mut builder = TreeBuilder::new(file, text, first_node_id, total_size);
+    let node_id_offset = 0;
+    let mut builder = TreeBuilder::new(file, text, node_id_offset, total_size);
 
     let mut documents = Vec::new();
     for parsed in Parser::new_from_str(text) {
@@ -227,13 +227,18 @@ struct OpenCollection {
 }
 
 impl<'a> TreeBuilder<'a> {
-    /// A builder for the tree of `text`, which is the file with the index `file`. Its nodes get ids above `first_node_id`, and their
+    /// A builder for the tree of `text`, which is the file with the index `file`. Its nodes get ids above `node_id_offset`, and their
     /// size is added to `total_size`.
-    fn new(file: usize, text: &'a str, first_node_id: usize, total_size: &'a mut TreeSize) -> Self {
+    fn new(
+        file: usize,
+        text: &'a str,
+        node_id_offset: usize,
+        total_size: &'a mut TreeSize,
+    ) -> Self {
         Self {
             file,
             text,
-            last_node_id: first_node_id,
+            last_node_id: node_id_offset,
             total_size,
             cached_line: 0..0,
             open_collections: Vec::new(),

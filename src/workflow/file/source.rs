@@ -162,19 +162,19 @@ impl Sources {
 
     /// Parses the text of the file with the index `file`, and adds its size to the total of all files.
     fn count_and_parse(&mut self, file: usize, text: &str) -> Result<Document, Problem> {
-        let first_node_id = self.reserve_node_ids(text);
+        let node_id_offset = self.reserve_node_ids(text);
 
         self.total_size.bytes += text.len();
         EXPANDED_SIZE_LIMIT.check(self.total_size.bytes, Position::start_of_file(file))?;
-        parse_document(file, text, first_node_id, &mut self.total_size)
+        parse_document(file, text, node_id_offset, &mut self.total_size)
     }
 
     /// Reserves a range of ids for the nodes of a text, so that ids are unique across files, and returns its start. A
     /// text cannot have more values than bytes.
     fn reserve_node_ids(&mut self, text: &str) -> usize {
-        let first_node_id = self.next_node_id;
+        let node_id_offset = self.next_node_id;
         self.next_node_id += text.len() + 1;
-        first_node_id
+        node_id_offset
     }
 
     /// Adds the text of another program's file to the sources, and parses each of its documents.
@@ -187,7 +187,8 @@ impl Sources {
         text: &str,
     ) -> Result<Vec<YamlNode>, Problem> {
         let text = input::replace_cr_line_ends(text);
-        let result = parse_all_documents(self.files.len(), &text, &mut self.total_size);
+        let file_index = self.files.len();
+        let result = parse_all_documents(file_index, &text, &mut self.total_size);
         self.files.push(SourceFile {
             path: path.to_owned(),
             text,

@@ -178,6 +178,7 @@ impl YamlNode {
         }
     }
 
+    /// The value as JSON, with all its keys.
     fn to_complete_json(&self) -> serde_json::Value {
         let no_omitted_keys = &[];
         self.to_json(no_omitted_keys)

@@ -128,6 +128,7 @@ pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
         PlainScalar::Int(value) if value > i128::from(i64::MAX) => None,
         PlainScalar::Null => None,
         PlainScalar::Float(value) if value.is_nan() => Some(".nan".into()),
+        // The library formats floats with 32 bits, so a number such as `1e39` is infinite too.
         PlainScalar::Float(value) if round_to_f32(value) == f32::INFINITY => Some(".inf".into()),
         PlainScalar::Float(value) if round_to_f32(value) == f32::NEG_INFINITY => {
             Some("-.inf".into())
@@ -149,24 +150,20 @@ fn format_as_go_float(value: f64) -> String {
         f32::INFINITY => "+Inf".into(),
         f32::NEG_INFINITY => "-Inf".into(),
         rounded if rounded.is_nan() => "NaN".into(),
-        rounded => choose_notation(&format!("{rounded:e}")),
+        rounded => format_finite_float(rounded),
     }
 }
 
-/// Rewrites Rust's scientific notation, such as `1.2345e-5`, in Go's format `%g`. Numbers from 1e-4 to below 1e6 are written without
-/// an exponent. For all others, the exponent has a sign and at least two digits: `1.2345e-05`.
-fn choose_notation(scientific: &str) -> String {
-    let (mantissa, exponent_text) = scientific.split_once('e').unwrap_or((scientific, "0"));
+/// Formats a number as Go's `%g` does. From 1e-4 to below 1e6 it has no exponent: `0.00012`. Otherwise the exponent has
+/// a sign and at least two digits: `1.2e-05`.
+fn format_finite_float(value: f32) -> String {
+    let scientific = format!("{value:e}");
+    let (mantissa, exponent_text) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent_text.parse().unwrap_or(0);
 
     if (-4..6).contains(&exponent) {
-        // Rust displays a float without an exponent
-        return match scientific.parse::<f64>() {
-            Ok(value) => value.to_string(),
-            Err(_) => scientific.to_owned(),
-        };
+        return value.to_string();
     }
-
     let sign = if exponent < 0 { '-' } else { '+' };
     format!("{mantissa}e{sign}{:02}", exponent.abs())
 }

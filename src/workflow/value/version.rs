@@ -31,9 +31,9 @@ impl VersionConstraint {
     /// version.
     pub fn matches_any_patch_of(&self, minor: &str) -> Option<bool> {
         let first = Version::parse(&format!("{minor}.0")).ok()?;
-        // `1.34.2-rc` also parses with `.0` after it, as a pre-release
-        let is_plain_release = first == Version::new(first.major, first.minor, 0);
-        if !is_plain_release {
+        // A text such as `1.34.2-rc` is no minor version, but `1.34.2-rc.0` parses too.
+        let is_minor_version = first == Version::new(first.major, first.minor, 0);
+        if !is_minor_version {
             return None;
         }
 
