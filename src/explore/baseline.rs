@@ -51,7 +51,7 @@ pub(super) struct GoodRuns {
     pub(super) cluster_count: usize,
     /// The cluster before the task, and after it was undone.
     pub(super) facts_before: Vec<ClusterFacts>,
-    pub(super) preparation: Duration,
+    pub(super) time_between_runs: Duration,
     pub(super) initial_kubernetes: String,
     pub(super) api_calls_unwatched: Option<String>,
     /// The folder of the last good run, and those of the runs that had to be repeated.
@@ -84,13 +84,16 @@ impl GoodRuns {
 }
 
 impl Baseline {
+    /// Sums up several runs of the subject's task without faults: which calls kubeadm makes, and which state the
+    /// cluster has before and afterwards.
     pub(super) fn new(subject: &Subject, runs: &GoodRuns) -> Self {
         let logs = &runs.tasks;
         let stable_names = intersect_all(logs.iter().map(exact_call_names));
         let names = CallNames {
             cluster_name: &subject.cluster_name,
-            stable: &stable_names,
+            made_by_all_runs: &stable_names,
         };
+        // A trace lists the calls and phases of one run, in order.
         let traces: Vec<Vec<Visit>> = logs.iter().map(|log| list_visits(log, &names)).collect();
 
         let calls_of_first_run = match traces.first() {
@@ -110,7 +113,7 @@ impl Baseline {
             before: common_state(&runs.facts_before),
             after: common_state(&runs.facts_after()),
             duration: runs.longest_duration(),
-            preparation: runs.preparation,
+            preparation: runs.time_between_runs,
             api_calls_unwatched: runs.api_calls_unwatched.clone(),
             failed_runs: runs.failed_runs.clone(),
             stable_names,
@@ -127,7 +130,7 @@ impl Baseline {
     pub(super) fn unusual_calls(&self, subject: &Subject, log: &TaskLog) -> Vec<CallPoint> {
         let names = CallNames {
             cluster_name: &subject.cluster_name,
-            stable: &self.stable_names,
+            made_by_all_runs: &self.stable_names,
         };
         let trace = list_visits(log, &names);
         calls_in(&trace)
@@ -156,7 +159,8 @@ fn calls_in(trace: &[Visit]) -> impl Iterator<Item = &CallPoint> {
     })
 }
 
-/// Returns the points that every run has reached, in the order of the first run, without the polls.
+/// Returns the calls and phases that every run has reached, in the order of the first run. Polls, which kubeadm repeats
+/// while it waits, are left out because their number varies.
 fn common_points(traces: &[Vec<Visit>]) -> Vec<Point> {
     let Some(first_trace) = traces.first() else {
         return Vec::new();
@@ -210,8 +214,8 @@ fn count_successful_api_writes(log: &TaskLog, names: &CallNames<'_>) -> BTreeMap
     counts
 }
 
-/// Builds the state that all samples meet. For each source, such as etcd or a node, a fact is required if all of the
-/// source's answers have it, and allowed if only some have it.
+/// Builds the expected state from several samples of the cluster. A fact that every sample has is required, and one
+/// that only some have is allowed. Each source of facts, such as etcd or a node, is treated separately.
 fn common_state(samples: &[ClusterFacts]) -> ExpectedState {
     let mut state = ExpectedState::default();
     let Some(ClusterFacts(first_sample)) = samples.first() else {
@@ -219,18 +223,19 @@ fn common_state(samples: &[ClusterFacts]) -> ExpectedState {
     };
 
     for source in first_sample.keys() {
-        let answers: Vec<BTreeSet<String>> = samples
+        // A sample in which the source has not answered is left out.
+        let fact_sets: Vec<BTreeSet<String>> = samples
             .iter()
             .filter_map(|sample| sample.of(source))
             .cloned()
             .collect();
-        if answers.is_empty() {
+        if fact_sets.is_empty() {
             continue;
         }
 
-        let in_any_answer: BTreeSet<String> = answers.iter().flatten().cloned().collect();
-        let required = intersect_all(answers.into_iter());
-        let allowed = in_any_answer.difference(&required).cloned().collect();
+        let all_facts: BTreeSet<String> = fact_sets.iter().flatten().cloned().collect();
+        let required = intersect_all(fact_sets.into_iter());
+        let allowed = all_facts.difference(&required).cloned().collect();
         state.has.insert(source.clone(), required);
         state.may_have.insert(source.clone(), allowed);
     }

@@ -113,6 +113,7 @@ impl LocalRunner<'_> {
         // The future of a whole run is large, so it is boxed.
         let ended = Box::pin(run.execute(cases)).await?;
 
+        // The run's record ends with an event that has its exit code and its duration.
         let conclusion = match ended.setup_error {
             Some(_) => Conclusion::Inconclusive,
             None => ended.summary.conclusion,

@@ -109,9 +109,9 @@ impl Search<'_> {
         })
     }
 
-    /// Decides on a suspect that has shown `bug` in its `first` run alone: shrinks its workflow, and repeats that.
+    /// Checks whether a bug can be reproduced: makes the workflow as small as possible, and then runs it several times.
     ///
-    /// `bug` can differ from the symptom in the batch, because a batch has short timeouts.
+    /// `first` is a run of the trial on a cluster of its own, which has shown `bug`.
     async fn verify_bug(
         &self,
         original: Repetition<'_>,
@@ -129,13 +129,14 @@ impl Search<'_> {
         Ok(smallest.failure.into_verification(verdict))
     }
 
-    /// Repeats a trial that has gone wrong once, until `RUNS_TO_CONFIRM` runs have had this severity. A run without any
-    /// symptom makes the trial intermittent.
+    /// Repeats a trial until `RUNS_TO_CONFIRM` runs have gone wrong with this severity. The trial is intermittent if a
+    /// run does not go wrong, or if `MAX_RUNS_TO_CONFIRM` runs are not enough.
     async fn repeat_until_confirmed(
         &self,
         repetition: Repetition<'_>,
         severity: Severity,
     ) -> Result<VerificationVerdict, ExploreError> {
+        // The caller has already made the first run.
         let mut runs_with_severity = 1;
         for _run_number in 2..=MAX_RUNS_TO_CONFIRM {
             let result = self.repeat(repetition).await?;
@@ -152,7 +153,8 @@ impl Search<'_> {
         Ok(VerificationVerdict::Intermittent)
     }
 
-    /// Decides on a suspect whose `first` run alone has shown no symptom. It is dismissed if a second run passes too.
+    /// Decides on a trial that went wrong in a batch, but not in its `first` run on a cluster of its own. It is
+    /// dismissed if that run and a second one both pass, and otherwise counts as intermittent.
     async fn verify_pass(
         &self,
         original: Repetition<'_>,
@@ -235,7 +237,7 @@ impl Search<'_> {
         })
     }
 
-    /// Records good runs with the other version if the journal lacks them, and then runs the trial with that version.
+    /// Runs the trial with the other version, and returns whether that shows the same bug.
     async fn other_version_shows_bug(
         &mut self,
         other: &OtherVersion<'_>,
@@ -245,9 +247,11 @@ impl Search<'_> {
         let Some(subject) = self.options.subject_with_other_version(&trial.subject) else {
             return Ok(false);
         };
-        let key = format!("{} with {}", trial.subject, other.version);
-        self.record_baseline(subject, &key, other.runner).await?;
-        let Some(baseline) = self.folder.journal.baselines.get(&key) else {
+        // The trial is judged against good runs of that version, which are recorded on first use.
+        let baseline_name = format!("{} with {}", trial.subject, other.version);
+        self.record_baseline(subject, &baseline_name, other.runner)
+            .await?;
+        let Some(baseline) = self.folder.journal.baselines.get(&baseline_name) else {
             return Ok(false);
         };
 
@@ -280,7 +284,7 @@ impl Search<'_> {
             symptom,
             runner,
         } = repetition;
-        let run = self.folder.next_run("alone");
+        let run = self.folder.next_run_folder("alone");
         if self.is_stopped() {
             return Ok(RepetitionResult { result: None, run });
         }
@@ -328,7 +332,8 @@ fn list_reductions(subject: &Subject) -> Vec<Reduction> {
     }
     reductions.push(Reduction::WithoutWorkers);
 
-    // There are no more control planes than nodes. A reduction that finds nothing to remove is skipped.
+    // Control planes are removed one at a time. Their number is at most that of all nodes, and surplus attempts are
+    // skipped.
     let node_count = subject.short_names.len();
     for _ in 0..node_count {
         reductions.push(Reduction::OneControlPlaneLess);

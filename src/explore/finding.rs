@@ -23,10 +23,14 @@ impl Suspect<'_> {
         if self.symptom.severity != other.symptom.severity {
             return false;
         }
-        if fault.kind.ends_kubeadm() != other_fault.kind.ends_kubeadm() {
+
+        // A kill tests the recovery afterwards, while any other fault tests kubeadm's handling of an error.
+        let is_kill = fault.kind.ends_kubeadm();
+        if is_kill != other_fault.kind.ends_kubeadm() {
             return false;
         }
-        if fault.point == other_fault.point && !fault.kind.ends_kubeadm() {
+        // Errors of the same call are handled by the same code.
+        if !is_kill && fault.point == other_fault.point {
             return true;
         }
 
@@ -48,7 +52,9 @@ pub(super) struct Finding<'a> {
 }
 
 impl<'a> Finding<'a> {
+    /// Starts a finding with a suspect that `verification` has confirmed by repeating it on a cluster of its own.
     fn new(suspect: Suspect<'a>, verification: &'a Verification) -> Self {
+        // The repetition's symptom is preferred, because it ran without the short timeouts of a batch.
         let confirmed = Suspect {
             trial: suspect.trial,
             symptom: verification.symptom.as_ref().unwrap_or(suspect.symptom),

@@ -32,10 +32,12 @@ pub struct SearchFolder {
 }
 
 impl SearchFolder {
-    /// Creates the folder, or reads the results that it has. `fingerprint` stands for all that they depend on.
+    /// Opens the folder of a search, and loads the results that it already has. A missing folder is created.
+    ///
+    /// `fingerprint` identifies what is explored, so that the results of different searches are not mixed.
     ///
     /// # Errors
-    /// If another process uses it, or its results have another fingerprint.
+    /// If another process uses the folder, or its results have another fingerprint.
     pub fn open(path: &Path, fingerprint: &str) -> Result<Self, ExploreError> {
         fs::create_dir_all(path).map_err(ExploreError::file(path))?;
         let mut folder = Self {
@@ -203,7 +205,7 @@ impl SearchFolder {
     }
 
     /// Returns a name for the next run's folder, relative to the search's folder, such as `runs/007-trials`.
-    pub(super) fn next_run(&self, purpose: &str) -> String {
+    pub(super) fn next_run_folder(&self, purpose: &str) -> String {
         let number = self.highest_run_number().unwrap_or(0).saturating_add(1);
         format!("{RUNS_FOLDER}/{number:03}-{purpose}{}", self.run_suffix)
     }

@@ -95,22 +95,19 @@ pub(super) struct Journal {
 }
 
 impl Journal {
+    /// Updates the search's results with one line of the journal file.
     pub(super) fn apply(&mut self, entry: Entry) {
         match entry {
             Entry::Started {
                 format,
                 fingerprint,
             } => {
-                // A journal of another format counts as that of another search.
-                let fingerprint = if format == JOURNAL_FORMAT {
-                    fingerprint
-                } else {
-                    String::new()
-                };
-                self.fingerprint = Some(fingerprint);
+                // Without a fingerprint, no search continues a journal of another format.
+                let is_current_format = format == JOURNAL_FORMAT;
+                self.fingerprint = is_current_format.then_some(fingerprint);
             }
             Entry::Recorded { subject, baseline } => {
-                // Several pods record the same subject. All later results refer to the first one.
+                // Several pods can each record a baseline for the same subject. The first one is kept.
                 self.baselines.entry(subject).or_insert(*baseline);
             }
             Entry::Tried { trial, attempt } => self.attempts.push((trial, attempt)),

@@ -43,10 +43,11 @@ impl Judge<'_> {
         run: &RunLog<'_>,
     ) -> Option<TrialResult> {
         let disturbed = run.ended(&tasks.disturbed)?;
-        if let Some(reason) = reason_without_effect(trial, disturbed) {
+        if let Some(reason) = explain_ineffective_fault(trial, disturbed) {
             return Some(TrialResult::Undecided { reason });
         }
 
+        // Check the task with the fault and, if the fault has killed kubeadm, the repair and the second attempt.
         let mut logs = Vec::new();
         for name in tasks.disturbed_and_recovery() {
             let log = run.ended(name)?;
@@ -57,6 +58,7 @@ impl Judge<'_> {
             logs.push(log);
         }
 
+        // Some damage only shows in the task that follows the trial.
         let last_attempt = logs.last()?;
         if let Some(name) = &tasks.afterwards
             && let Some(afterwards) = run.ended(name)
@@ -93,27 +95,32 @@ impl Judge<'_> {
     }
 
     /// Builds the symptom of a task that has gone wrong, with the worst severity that applies.
-    ///
-    /// If kubeadm has failed, the cluster is compared with its state before the task, to find what kubeadm has left. If
-    /// kubeadm has reported success, the cluster is compared with the result of the good runs.
     fn describe_failure(&self, log: &TaskLog, trial: &Trial) -> Symptom {
-        let error = command_error(log);
-        let reports_success = error.is_none();
-        let expected_state = if reports_success {
-            &self.baseline.after
-        } else {
-            &self.baseline.before
-        };
         let facts = log.facts.clone().unwrap_or_default();
-        let differences = expected_state.differences(&facts);
+        let mut symptom = match command_error(log) {
+            Some(error) => self.describe_failed_command(log, &facts, error, trial),
+            None => self.describe_false_success(log, &facts),
+        };
 
-        let severity = if log.with_verdict(Verdict::Fail).any(shows_lost_data) {
-            Severity::LostData
+        if log.with_verdict(Verdict::Fail).any(shows_lost_data) {
+            symptom.severity = Severity::LostData;
         } else if self.has_lost_quorum(&facts) {
-            Severity::LostQuorum
-        } else if reports_success {
-            Severity::FalseSuccess
-        } else if differences.is_empty() && !trial.fault.kind.ends_kubeadm() {
+            symptom.severity = Severity::LostQuorum;
+        }
+        symptom
+    }
+
+    /// Builds the symptom of a task in which kubeadm has failed with `error`. The cluster's `facts` are compared with
+    /// its state before the task, to find what kubeadm has left behind.
+    fn describe_failed_command(
+        &self,
+        log: &TaskLog,
+        facts: &ClusterFacts,
+        error: String,
+        trial: &Trial,
+    ) -> Symptom {
+        let differences = self.baseline.before.differences(facts);
+        let severity = if differences.is_empty() && !trial.fault.kind.ends_kubeadm() {
             Severity::CleanFailure
         } else {
             Severity::FailureWithRemains
@@ -121,15 +128,25 @@ impl Judge<'_> {
 
         Symptom {
             severity,
-            missing_writes: if reports_success {
-                missing_writes(log)
-            } else {
-                Vec::new()
-            },
-            error,
+            error: Some(error),
             warning: self.first_unusual_warning(log).cloned(),
-            shows_late: false,
             differences,
+            missing_writes: Vec::new(),
+            shows_late: false,
+            failure: log.failure().unwrap_or_default(),
+        }
+    }
+
+    /// Builds the symptom of a task that has gone wrong although kubeadm has reported success. The cluster's `facts`
+    /// are compared with the result of the good runs.
+    fn describe_false_success(&self, log: &TaskLog, facts: &ClusterFacts) -> Symptom {
+        Symptom {
+            severity: Severity::FalseSuccess,
+            error: None,
+            warning: self.first_unusual_warning(log).cloned(),
+            differences: self.baseline.after.differences(facts),
+            missing_writes: missing_writes(log),
+            shows_late: false,
             failure: log.failure().unwrap_or_default(),
         }
     }
@@ -166,19 +183,20 @@ impl Judge<'_> {
 }
 
 /// Explains why the trial's fault has not taken effect. Returns `None` if it has.
-fn reason_without_effect(trial: &Trial, disturbed: &TaskLog) -> Option<String> {
-    let fault_verdicts: Vec<&Judgement> = disturbed
+fn explain_ineffective_fault(trial: &Trial, disturbed: &TaskLog) -> Option<String> {
+    // A fault has a check of its own, which passes if the fault has taken effect.
+    let fault_checks: Vec<&Judgement> = disturbed
         .verdicts
         .iter()
-        .filter(|verdict| is_about_fault(verdict))
+        .filter(|check| is_about_fault(check))
         .collect();
-    if fault_verdicts.is_empty() {
+    if fault_checks.is_empty() {
         let failure = disturbed.failure();
         return Some(failure.unwrap_or_else(|| "the fault has no verdict".to_owned()));
     }
-    for judgement in fault_verdicts {
-        if judgement.verdict != Verdict::Pass {
-            return Some(describe_verdict(judgement));
+    for check in fault_checks {
+        if check.verdict != Verdict::Pass {
+            return Some(describe_verdict(check));
         }
     }
     if trial.fault.kind.ends_kubeadm() && disturbed.has_step_passed() {
@@ -206,7 +224,7 @@ fn command_error(log: &TaskLog) -> Option<String> {
     if let Some(failed) = log.commands.iter().find(|command| !command.has_succeeded) {
         return failed.error.clone().or_else(|| log.failure());
     }
-    // A step also checks some of kubeadm's work, so its error stands for kubeadm's only if no command was recorded.
+    // If no command was recorded, the error of the task's step is the only hint that kubeadm has failed.
     if log.commands.is_empty() && !log.has_step_passed() {
         return log.failure();
     }

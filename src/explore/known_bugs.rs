@@ -23,6 +23,7 @@ pub(super) struct KnownBug {
     entries: Vec<KnownBad>,
 }
 
+/// Loads the known bugs from the built-in workflows in `bugs/`. A workflow that cannot be planned is skipped.
 pub(super) fn load_known_bugs() -> Vec<KnownBug> {
     let mut bugs = Vec::new();
     for example in list_examples() {
@@ -30,7 +31,13 @@ pub(super) fn load_known_bugs() -> Vec<KnownBug> {
             continue;
         }
         let path = Path::new(&example.name);
-        let Ok(file) = plan_text(path, &example.text, &PlanOptions::default(), None) else {
+        let kinder_language = None;
+        let Ok(file) = plan_text(
+            path,
+            &example.text,
+            &PlanOptions::default(),
+            kinder_language,
+        ) else {
             continue;
         };
         for plan in &file.plans {
@@ -62,7 +69,8 @@ impl KnownBug {
         })
     }
 
-    /// Whether this bug is about the suspect's call and kubeadm command, and affects the version that has run.
+    /// Whether this known bug explains why the suspect has gone wrong: both disturb the same call of the same kubeadm
+    /// command, and the bug is in the version that has run.
     pub(super) fn explains(
         &self,
         suspect: &Suspect<'_>,
@@ -74,9 +82,12 @@ impl KnownBug {
             return false;
         };
 
+        // A known bug is about how kubeadm handles one failed call, which a killed kubeadm never does.
+        if !self.disturbs_one_call() || fault.kind.ends_kubeadm() {
+            return false;
+        }
+
         self.command == kubeadm_command(&subject.step)
-            && self.disturbs_one_call()
-            && !fault.kind.ends_kubeadm()
             && self.affects_release(&baseline.kubernetes)
             && self.selected_call(&baseline.calls, &point.node) == Some(point)
     }
@@ -113,7 +124,8 @@ impl KnownBug {
         }
     }
 
-    /// The call of a good run that the workflow's fault would disturb on this node.
+    /// Finds the call at which this bug's fault would be triggered, among the `calls` that `node` makes in a good run.
+    /// A trigger says, for example: the second `MemberList` since `MemberAdd`.
     fn selected_call<'a>(&self, calls: &'a [CallPoint], node: &str) -> Option<&'a CallPoint> {
         let trigger = &self.fault.on;
         let Some(TriggerCause::Call(selector)) = &trigger.cause else {

@@ -13,6 +13,7 @@ impl Receiver for Search<'_> {
         self.folder.result_lines()
     }
 
+    /// Adds a pod's results to the journal, shows each new trial, and updates the page and the findings.
     fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
         let new_entries = self
             .folder
@@ -20,7 +21,7 @@ impl Receiver for Search<'_> {
             .map_err(io::Error::other)?;
         for entry in &new_entries {
             if let Entry::Tried { trial, .. } = entry {
-                Search::show(self, &self.progress().describe_attempt(trial));
+                self.show(&self.progress().describe_attempt(trial));
             }
         }
 

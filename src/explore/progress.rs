@@ -110,6 +110,7 @@ pub(super) struct Progress<'a> {
 }
 
 impl<'a> Progress<'a> {
+    /// Works out from the folder's journal which trials the search has, and what they have found so far.
     pub(super) fn new(
         options: &'a SearchOptions<'a>,
         folder: &'a SearchFolder,
@@ -120,7 +121,7 @@ impl<'a> Progress<'a> {
         let mut findings = merged.findings;
         let mut other_suspects = merged.without_finding;
 
-        // The folder may also have the results of a deeper search.
+        // An earlier search with `--deep` may have left results of trials that this search does not have.
         findings.retain(|finding| trials.contains(finding.confirmed.trial));
         other_suspects.retain(|suspect| trials.contains(suspect.trial));
         Self {
@@ -149,15 +150,17 @@ impl<'a> Progress<'a> {
         Some(RecordedSubject { subject, baseline })
     }
 
+    /// What a trial has shown so far. A trial that has gone wrong is repeated alone, and that verification overrides
+    /// its first result.
     pub(super) fn status(&self, trial: &Trial) -> Status<'a> {
         if !trial.fits_in_workflow() {
             return Status::Undecided("a workflow cannot select this call");
         }
-        if let Some(index) = self
+        let finding_index = self
             .findings
             .iter()
-            .position(|finding| finding.includes(trial))
-        {
+            .position(|finding| finding.includes(trial));
+        if let Some(index) = finding_index {
             return Status::Finding(index);
         }
         let Some(attempt) = self.journal().last_attempt_of(trial) else {
@@ -190,6 +193,8 @@ impl<'a> Progress<'a> {
                 return Novelty::Known(&bug.workflow);
             }
         }
+        // No known bug explains it. If another version is compared, that has shown the bug too, or the finding would
+        // have counted as new above.
         match &self.options.other_version {
             Some(other) => Novelty::AlsoIn(&other.version),
             None => Novelty::New,
@@ -250,7 +255,11 @@ impl<'a> Progress<'a> {
 
     /// Returns a suspect of a finding that no known bug explains, and that has not run with the other version yet.
     pub(super) fn next_suspect_to_compare(&self) -> Option<(Trial, Symptom)> {
-        self.options.other_version.as_ref()?;
+        let compares_versions = self.options.other_version.is_some();
+        if !compares_versions {
+            return None;
+        }
+
         for finding in &self.findings {
             for suspect in self.unexplained_suspects(finding) {
                 let comparison = self.result_with_other_version(&suspect);
@@ -300,6 +309,7 @@ impl<'a> Progress<'a> {
         pending
     }
 
+    /// Whether a trial has to run: it has never run, or it was undecided and has an attempt left.
     fn needs_attempt(&self, trial: &Trial) -> bool {
         let attempts = self.journal().attempts_of(trial);
         let Some(last_attempt) = attempts.last() else {
@@ -330,11 +340,13 @@ impl<'a> Progress<'a> {
             let Some(RecordedSubject { subject, baseline }) = self.find_subject(trial) else {
                 continue;
             };
-            // The average leaves out the time for a new cluster, which each trial needs if its task cannot be undone.
-            total += match average {
-                Some(average) if subject.can_be_undone() => average,
-                _ => baseline.duration + baseline.preparation,
-            };
+            // The average does not include the time to create a cluster, so it only fits trials that share one.
+            let shares_cluster = subject.can_be_undone();
+            if shares_cluster && let Some(average) = average {
+                total += average;
+            } else {
+                total += baseline.duration + baseline.preparation;
+            }
         }
 
         let part_count = u32::try_from(self.options.part.count).unwrap_or(u32::MAX);
@@ -363,10 +375,11 @@ impl<'a> Progress<'a> {
         )
     }
 
-    /// One line about a trial that has just ended.
+    /// Returns the line of progress for a trial that has just ended: `[12/66, 9 min left] TRIAL: passed`.
     pub(super) fn describe_attempt(&self, trial: &Trial) -> String {
         let pending = self.pending_trials();
         let result = match self.status(trial) {
+            // `NotTried` does not occur, because the trial has just run.
             Status::NotTried | Status::Passed => "passed".to_owned(),
             Status::Undecided(reason) => format!("undecided ({reason})"),
             Status::Suspect(symptom) => symptom.severity.label().to_uppercase(),
@@ -388,10 +401,8 @@ impl<'a> Progress<'a> {
             let position = self.position_in_good_run(trial);
             (&trial.subject, position, &trial.earlier_fault, &trial.fault)
         });
-        trials
-            .chunk_by(|left, right| left.has_same_point(right))
-            .map(<[_]>::to_vec)
-            .collect()
+        let groups = trials.chunk_by(|left, right| left.has_same_point(right));
+        groups.map(Vec::from).collect()
     }
 
     /// Returns where the point of the trial's first fault is among the points of a good run.
@@ -444,6 +455,7 @@ impl<'a> Progress<'a> {
             .flat_map(|baseline| &baseline.failed_runs)
     }
 
+    /// Sums up the search for the command's output and its exit code.
     pub(super) fn result(&self) -> SearchResult {
         let counts = self.count_trials();
         let new_findings = self
@@ -454,10 +466,13 @@ impl<'a> Progress<'a> {
             .findings
             .iter()
             .map(|finding| self.workflow_path(finding));
+        let without_verdict = counts.not_tried + counts.undecided + counts.suspect;
+        let were_api_calls_unrecorded = self.reason_without_api_calls().is_some();
+
         SearchResult {
             passed: counts.passed,
-            open: counts.not_tried + counts.undecided + counts.suspect,
-            lacks_points: self.reason_without_api_calls().is_some(),
+            open: without_verdict,
+            lacks_points: were_api_calls_unrecorded,
             has_unexplained_failure: self.failures_without_fault().next().is_some(),
             new_findings: new_findings.count(),
             workflows: workflows.collect(),
@@ -473,8 +488,9 @@ fn list_trials(options: &SearchOptions<'_>, journal: &Journal) -> Vec<Trial> {
         let Some(baseline) = journal.baselines.get(&subject.name) else {
             continue;
         };
-        // The later subjects are variants that a deep search adds, and they only get the basic faults.
-        let is_deep = options.is_deep && index == 0;
+        // Only the task that the user has named gets the extra trials of `--deep`. The others are variants of it.
+        let is_main_subject = index == 0;
+        let is_deep = options.is_deep && is_main_subject;
         trials.extend(single_fault_trials(subject, baseline, is_deep));
         if is_deep {
             trials.extend(follow_up_trials(subject, journal));

@@ -17,11 +17,14 @@ use super::known_bugs::{KnownBug, load_known_bugs};
 use super::options::SearchOptions;
 use super::progress::{ListedPoint, Progress, SearchResult};
 use super::subject::Subject;
-use super::task_log::RunLog;
+use super::task_log::{RunLog, TaskLog};
 use super::workflows::{Recording, plan_yaml};
 use super::yaml_text::to_yaml;
 use crate::plan::Plan;
 use crate::sys::clock::human_duration;
+
+/// After a task has failed on so many clusters without any fault, the machine is no longer taken to be the cause.
+const MAX_FAILED_CLUSTERS: usize = RUNS_TO_CONFIRM;
 
 /// How many good runs are recorded. What these runs do not have in common is not compared.
 struct GoodRunSchedule {
@@ -30,6 +33,8 @@ struct GoodRunSchedule {
 }
 
 impl GoodRunSchedule {
+    /// A task that can be undone is repeated on one cluster. Any other task needs a new cluster for each run, which is
+    /// slow, so it only gets the two runs that a comparison needs.
     fn for_subject(subject: &Subject) -> Self {
         if subject.can_be_undone() {
             Self {
@@ -119,7 +124,7 @@ impl<'a> Search<'a> {
     /// Confirms suspects, compares findings with the other version, and runs batches, until this job's part is done,
     /// the budget is used up, or a stop is requested.
     async fn work(&mut self) -> Result<(), ExploreError> {
-        let mut fruitless_batches = 0;
+        let mut batches_without_result = 0;
         while self.may_go_on() {
             // Confirming comes first, so that a search that runs out of time has its findings.
             if let Some((trial, symptom)) = self.progress().next_suspect_to_confirm() {
@@ -127,7 +132,7 @@ impl<'a> Search<'a> {
             } else if let Some((trial, symptom)) = self.progress().next_suspect_to_compare() {
                 self.compare(&trial, &symptom).await?;
             } else if let Some(batch) = self.progress().next_batch() {
-                self.run_batch(&batch, &mut fruitless_batches).await?;
+                self.run_batch(&batch, &mut batches_without_result).await?;
             } else {
                 break;
             }
@@ -181,17 +186,18 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Makes sure that the journal has the subject's baseline under `key`, unless the search is stopped.
+    /// Runs the subject's task without faults, and stores what these runs have in common in the journal, as the
+    /// baseline `baseline_name`. Does nothing if the journal already has that baseline, or the search is stopped.
     pub(super) async fn record_baseline(
         &mut self,
         subject: &Subject,
-        key: &str,
+        baseline_name: &str,
         runner: &dyn CaseRunner,
     ) -> Result<(), ExploreError> {
-        if self.folder.journal.baselines.contains_key(key) || self.is_stopped() {
+        if self.folder.journal.baselines.contains_key(baseline_name) || self.is_stopped() {
             return Ok(());
         }
-        let Some(good_runs) = self.make_good_runs(subject, key, runner).await? else {
+        let Some(good_runs) = self.make_good_runs(subject, baseline_name, runner).await? else {
             return Ok(());
         };
 
@@ -202,29 +208,33 @@ impl<'a> Search<'a> {
                 report: self.folder.report_of(&good_runs.last_run),
             });
         }
-        let subject = key.to_owned();
-        self.folder.append(&Entry::Recorded { subject, baseline })
+        self.folder.append(&Entry::Recorded {
+            subject: baseline_name.to_owned(),
+            baseline,
+        })
     }
 
-    /// Runs the subject's task several times without faults, and returns the recorded runs, or `None` if the search is
-    /// stopped. A cluster in which anything fails is replaced, because the machine may be the cause.
+    /// Runs the subject's task several times without faults, and returns what these runs have recorded. Returns `None`
+    /// if the search is stopped.
     async fn make_good_runs(
         &self,
         subject: &Subject,
-        key: &str,
+        baseline_name: &str,
         runner: &dyn CaseRunner,
     ) -> Result<Option<GoodRuns>, ExploreError> {
         let schedule = GoodRunSchedule::for_subject(subject);
         let run_count = schedule.clusters * schedule.runs_per_cluster;
-        self.show(&format!("recording {run_count} good runs of {key}"));
+        self.show(&format!(
+            "recording {run_count} good runs of {baseline_name}"
+        ));
 
         let recording = subject.recording_workflow(schedule.runs_per_cluster);
         let mut good_runs = GoodRuns::default();
         while good_runs.cluster_count < schedule.clusters {
-            let run = self.folder.next_run("good");
+            let run_folder = self.folder.next_run_folder("good");
             let began = Instant::now();
             let log = self
-                .run_to_end(subject, &recording.workflow, &run, runner)
+                .run_to_end(subject, &recording.workflow, &run_folder, runner)
                 .await?;
             if self.is_stopped() {
                 return Ok(None);
@@ -234,15 +244,16 @@ impl<'a> Search<'a> {
             }
 
             if let Some(reason) = log.any_failure() {
-                good_runs.failed_runs.push(run.clone());
-                if good_runs.failed_runs.len() == RUNS_TO_CONFIRM {
-                    return Err(self.failure_without_fault(subject, runner, &run, reason));
+                good_runs.failed_runs.push(run_folder.clone());
+                if good_runs.failed_runs.len() == MAX_FAILED_CLUSTERS {
+                    return Err(self.failure_without_fault(subject, runner, &run_folder, reason));
                 }
+                // The machine may be the cause, so another cluster may work.
                 self.show(&format!("it fails without any fault: {reason}"));
                 self.show("trying again on a new cluster");
             } else {
                 add_good_runs(&mut good_runs, &recording, &log, began.elapsed());
-                good_runs.last_run = run;
+                good_runs.last_run = run_folder;
             }
         }
         Ok(Some(good_runs))
@@ -258,7 +269,7 @@ impl<'a> Search<'a> {
         let workflow = self.folder.path().join(last_run).join(WORKFLOW_FILE);
         ExploreError::FailsWithoutFault {
             task: subject.task_name.clone(),
-            cluster_count: RUNS_TO_CONFIRM,
+            cluster_count: MAX_FAILED_CLUSTERS,
             reason,
             report: self.folder.report_of(last_run),
             command: runner.command_for(&workflow),
@@ -284,12 +295,12 @@ impl<'a> Search<'a> {
     ) -> Result<RunLog<'s>, ExploreError> {
         let plan = self.prepare_run(workflow, run)?;
         let mut log = RunLog::new(subject, &plan);
-        let mut on_event = |entry: &_| {
-            log.apply(entry);
-            ControlFlow::Continue(())
-        };
+        let artifacts = self.folder.path().join(run);
         runner
-            .run(plan, &self.folder.path().join(run), &mut on_event)
+            .run(plan, &artifacts, &mut |entry| {
+                log.apply(entry);
+                ControlFlow::Continue(())
+            })
             .await?;
         self.folder.finish_run(run)?;
         Ok(log)
@@ -303,16 +314,9 @@ pub(super) fn add_good_runs(
     log: &RunLog<'_>,
     total: Duration,
 ) {
-    let runs = log.ended_among(&recording.runs);
-    let preparations = log.ended_among(&recording.preparations);
-    let time_in_task: Duration = runs.iter().map(|run| run.duration).sum();
-
-    // A task that can be undone is ready for its next run after the undo. Any other task needs a new cluster, which
-    // costs the time of the whole run without the task itself.
-    good_runs.preparation = match preparations.as_slice() {
-        [_before, .., last_undo] => last_undo.duration,
-        _ => total.saturating_sub(time_in_task),
-    };
+    let runs = log.ended_among(&recording.run_names);
+    let preparations = log.ended_among(&recording.preparation_names);
+    good_runs.time_between_runs = time_between_runs(&runs, &preparations, total);
 
     let facts_before = preparations.iter().filter_map(|task| task.facts.clone());
     good_runs.facts_before.extend(facts_before);
@@ -322,4 +326,16 @@ pub(super) fn add_good_runs(
     if let Some(reason) = &log.api_calls_unwatched {
         good_runs.api_calls_unwatched = Some(reason.clone());
     }
+}
+
+/// Estimates how long it takes until a task can run again. `preparations` are a first check of the cluster, followed by
+/// an undo after each of the `runs` if the task can be undone.
+fn time_between_runs(runs: &[&TaskLog], preparations: &[&TaskLog], total: Duration) -> Duration {
+    if let [_first_check, .., last_undo] = preparations {
+        return last_undo.duration;
+    }
+
+    // Without an undo, each run needs a new cluster.
+    let time_in_task: Duration = runs.iter().map(|run| run.duration).sum();
+    total.saturating_sub(time_in_task)
 }

@@ -32,15 +32,17 @@ pub struct Subject {
 }
 
 impl Subject {
+    /// Takes the task to explore from a plan, together with the tasks before it, which set up its cluster.
+    ///
     /// # Errors
     /// If the plan has no such task, or the task cannot run kubeadm with faults.
     pub fn new(plan: &Plan, task_name: &str) -> Result<Self, ExploreError> {
         let position = find_task(plan, task_name)?;
         let step = plan.tasks[position].step.clone();
 
-        let mut setup = written_tasks(plan);
-        setup.truncate(position + 1);
-        let mut task = setup.pop().unwrap_or_default();
+        let mut tasks = written_tasks(plan).into_iter();
+        let setup = tasks.by_ref().take(position).collect();
+        let mut task = tasks.next().unwrap_or_default();
         remove_keys(
             &mut task,
             &["expect", "ignoreError", "force", "description"],
@@ -93,7 +95,7 @@ impl Subject {
 fn written_settings(plan: &Plan) -> Value {
     let mut settings = plan.workflow.clone();
     remove_keys(&mut settings, &["knownBad", "summary", "tasks"]);
-    // `--name` is not part of a plan's workflow.
+    // `plan.workflow` lacks the environment and a name that was given with `--name`, so both are added.
     settings["cluster"]["name"] = json!(plan.topology.name);
     if !plan.env.is_empty() {
         let variables = plan
@@ -147,7 +149,9 @@ fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
     Ok(position)
 }
 
+/// Returns the error for a name that none of the plan's top-level tasks has.
 fn explain_missing_task(plan: &Plan, name: &str) -> ExploreError {
+    // `all_tasks` also has the tasks inside groups.
     let is_in_group = plan.all_tasks().any(|task| task.name == name);
     if is_in_group {
         return unsuitable_task(name, "it is in a group; name the group");
@@ -180,13 +184,14 @@ fn can_run_kubeadm(step: &Step) -> bool {
     )
 }
 
-/// Returns the step that undoes `step`, so that trials can share a cluster: a reset of the nodes that have joined, or a
-/// join of those that were reset. Returns `None` for other steps, and if the nodes do not allow this.
+/// Returns the step that undoes `step`, so that trials can share a cluster: a `reset` undoes a `join`, and a `join`
+/// undoes a `reset`. Returns `None` if the step cannot be undone.
 fn undo_step(step: &Step, topology: &Topology) -> Option<Value> {
-    let (opposite, selected) = match step {
+    let (opposite_step, selected) = match step {
         Step::Join(join) => {
             let selector = join.nodes.clone().unwrap_or_else(Selector::all);
             let mut selected = topology.select(&selector);
+            // The first control plane has run `init`, so it is never among the nodes that join.
             selected.nodes.remove(&FIRST_CONTROL_PLANE);
             ("reset", selected)
         }
@@ -196,10 +201,10 @@ fn undo_step(step: &Step, topology: &Topology) -> Option<Value> {
 
     // A selector such as `leader` does not tell in advance which nodes it means.
     let nodes = selected.certain_nodes()?;
-    // The first control plane cannot join.
+    // A reset of the first control plane cannot be undone, because that node cannot join.
     if nodes.is_empty() || nodes.contains(&FIRST_CONTROL_PLANE) {
         return None;
     }
     let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-    Some(json!({opposite: {"nodes": names}}))
+    Some(json!({opposite_step: {"nodes": names}}))
 }

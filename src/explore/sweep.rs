@@ -13,27 +13,30 @@ use super::workflows::TrialTasks;
 use crate::event::EventRecord;
 
 /// After so many batches without a result, the machine is taken to be unusable.
-const MAX_FRUITLESS_BATCHES: usize = 3;
+const MAX_BATCHES_WITHOUT_RESULT: usize = 3;
 
 impl Search<'_> {
-    /// Runs a batch, and counts in `fruitless_batches` the batches in a row in which no trial got a result. Too many of
-    /// those are an error, because the search would otherwise repeat the same batch until its budget is used up.
+    /// Runs a batch of trials on one new cluster. `batches_without_result` counts the batches in a row that gave no
+    /// result at all.
+    ///
+    /// # Errors
+    /// If that count reaches its limit, because the search would otherwise repeat the same batch until its time is up.
     pub(super) async fn run_batch(
         &mut self,
         batch: &Batch,
-        fruitless_batches: &mut usize,
+        batches_without_result: &mut usize,
     ) -> Result<(), ExploreError> {
-        let run = self.folder.next_run("trials");
+        let run = self.folder.next_run_folder("trials");
         let judged_count = self.run_and_judge_trials(batch, &run).await?;
         if judged_count > 0 {
-            *fruitless_batches = 0;
+            *batches_without_result = 0;
             return Ok(());
         }
 
-        *fruitless_batches += 1;
-        if *fruitless_batches >= MAX_FRUITLESS_BATCHES && !self.is_stopped() {
+        *batches_without_result += 1;
+        if *batches_without_result >= MAX_BATCHES_WITHOUT_RESULT && !self.is_stopped() {
             return Err(ExploreError::RepeatedSetupFailure {
-                count: MAX_FRUITLESS_BATCHES,
+                count: MAX_BATCHES_WITHOUT_RESULT,
                 report: self.folder.report_of(&run),
             });
         }
@@ -94,27 +97,34 @@ impl BatchFollower<'_, '_> {
         self.flow
     }
 
-    /// Judges the current trial if `task` was its last task, and decides whether the batch goes on.
+    /// Called when a task of the batch has ended. If that completes a trial, the trial is judged. Returns `Break` to
+    /// give up the batch's remaining trials.
     fn on_task_end(&mut self, task: &str) -> ControlFlow<()> {
         // After a failure, later trials could not rely on the state of the cluster.
         if self.log.any_failure().is_some() {
             return ControlFlow::Break(());
         }
-        // `finish` judges the last trial, so that a used-up budget does not cut off the checks at the end of the run.
+        if !self.completes_current_trial(task) {
+            return ControlFlow::Continue(());
+        }
+        // The last trial is judged after the run, because a `Break` here would skip the run's final checks.
         let is_last_trial = self.judged_count + 1 == self.tasks.len();
-        if is_last_trial || !self.completes_current_trial(task) {
+        if is_last_trial {
             return ControlFlow::Continue(());
         }
 
-        match self.judge_current_trial() {
-            Ok(Some(attempt)) if attempt.has_passed() && self.search.may_go_on() => {
-                ControlFlow::Continue(())
-            }
-            Ok(_) => ControlFlow::Break(()),
+        let has_passed = match self.judge_current_trial() {
+            Ok(Some(attempt)) => attempt.has_passed(),
+            Ok(None) => false,
             Err(error) => {
                 self.error = Some(error);
-                ControlFlow::Break(())
+                false
             }
+        };
+        if has_passed && self.search.may_go_on() {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
         }
     }
 

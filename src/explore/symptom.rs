@@ -62,7 +62,8 @@ impl Symptom {
         gist(&self.failure)
     }
 
-    /// What has happened, as sentences without a full stop.
+    /// Describes how the trial has gone wrong, as sentences without a full stop: kubeadm's result, the writes that it
+    /// has not made, and the wrong state of the cluster.
     pub(super) fn describe(&self) -> Vec<String> {
         let mut lines = vec![self.describe_kubeadm_result()];
         if !self.missing_writes.is_empty() {
@@ -79,6 +80,7 @@ impl Symptom {
             let differences = describe_differences(&self.differences);
             lines.push(format!("compared with {reference}: {differences}"));
         } else if reports_success {
+            // Neither an error nor the cluster's state shows what is wrong, so name the check that has failed.
             lines.push(self.failure.clone());
         }
         lines
@@ -99,7 +101,7 @@ impl Symptom {
 ///
 /// `cannot remove 8e9e on "cp2": timeout` becomes `cannot remove on : timeout`.
 pub(super) fn gist(message: &str) -> String {
-    let outside_quotes: String = message.split('"').step_by(2).collect();
+    let outside_quotes = remove_quoted_parts(message);
     let clauses: Vec<&str> = outside_quotes.split(": ").take(GIST_CLAUSES).collect();
     let beginning = clauses.join(": ");
 
@@ -108,6 +110,12 @@ pub(super) fn gist(message: &str) -> String {
         .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
         .collect();
     without_numbers.join(" ")
+}
+
+/// Turns `node "cp2" is down` into `node  is down`.
+fn remove_quoted_parts(text: &str) -> String {
+    // The pieces between quotation marks are alternately outside and inside the quotes.
+    text.split('"').step_by(2).collect()
 }
 
 #[cfg(test)]

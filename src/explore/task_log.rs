@@ -93,6 +93,7 @@ impl TaskLog {
         Some(describe_verdict(first_failed))
     }
 
+    /// Adds an event to this task's log, if it is one that a search needs. `subject` supplies the nodes' short names.
     fn apply(&mut self, entry: &EventRecord, subject: &Subject) {
         match &entry.event {
             Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {

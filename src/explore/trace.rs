@@ -28,7 +28,7 @@ pub(super) struct Visit {
 pub(super) struct CallNames<'a> {
     pub(super) cluster_name: &'a str,
     /// The calls that all good runs have made under exactly this name.
-    pub(super) stable: &'a BTreeSet<String>,
+    pub(super) made_by_all_runs: &'a BTreeSet<String>,
 }
 
 impl CallNames<'_> {
@@ -43,6 +43,7 @@ impl CallNames<'_> {
             && let Some(prefix) = self.prefix_before_variable_part(call, object_name)
         {
             request.name = if prefix.is_empty() {
+                // The whole name varies. A request without a name selects all objects.
                 None
             } else {
                 Some(format!("{prefix}*"))
@@ -51,16 +52,18 @@ impl CallNames<'_> {
         general
     }
 
-    /// Returns `None` if the object has the same name in each run.
+    /// Returns the beginning of an object's name that is the same in each run: `etcd-` for `etcd-CLUSTER-cp2`, and
+    /// `check-` for `check-x7k2p`. Returns `None` if the whole name is the same.
     fn prefix_before_variable_part<'n>(
         &self,
         call: &KubeadmCall,
         object_name: &'n str,
     ) -> Option<&'n str> {
-        if let Some((prefix, _)) = object_name.split_once(&format!("{}-", self.cluster_name)) {
+        let start_of_node_name = format!("{}-", self.cluster_name);
+        if let Some((prefix, _node)) = object_name.split_once(&start_of_node_name) {
             return Some(prefix);
         }
-        if self.stable.contains(&call.method) {
+        if self.made_by_all_runs.contains(&call.method) {
             return None;
         }
         // What follows the last dash is taken to be random.
@@ -110,8 +113,8 @@ struct CallHistory<'a> {
 }
 
 impl<'a> CallHistory<'a> {
-    /// Identifies the next call as a fault's trigger would select it: by its general name, the preceding write, and its
-    /// number among the matching calls since that write.
+    /// Describes a node's next call by its position, such as the second `MemberList` after `MemberAdd`. A fault's
+    /// trigger selects a call in the same way.
     fn next_point(&self, node: &str, name: &CallName) -> CallPoint {
         let earlier_count = self
             .since_last_write
@@ -134,9 +137,10 @@ impl<'a> CallHistory<'a> {
         continues_poll || is_repetition(next, previous)
     }
 
+    /// Adds a call to the history. A new write restarts the counting of calls.
     fn push(&mut self, call: &'a KubeadmCall, name: CallName) {
         self.was_last_call_poll = self.is_poll(call);
-        // A trigger's `since` refers to the first write with that name, so a repeated write does not restart the count.
+        // A repeated write is not new, because a fault's trigger counts from the first write with that name.
         let is_new_write = is_write(&name) && was_executed(call) && !self.writes.contains(&name);
         if is_new_write {
             self.writes.push(name);
@@ -165,7 +169,8 @@ fn was_executed(call: &KubeadmCall) -> bool {
     call.has_succeeded()
 }
 
-/// Returns a visit for the first time that each node enters each phase, unless its kubeadm ends right afterwards.
+/// Lists the phases that each node has entered, as points at which kubeadm can be killed. Only the first entry counts,
+/// and only if kubeadm ran long enough afterwards for a kill to reach it.
 fn phase_visits(log: &TaskLog) -> Vec<Visit> {
     let mut visits = Vec::new();
     let mut entered_before = BTreeSet::new();

@@ -72,6 +72,7 @@ impl FaultKind {
         }
     }
 
+    /// Returns the `do` key of a workflow's fault of this kind. `node` is the node on which kubeadm runs.
     fn action(self, node: &str) -> Value {
         match self {
             Self::Refused => json!({"refuse": {}}),
@@ -113,7 +114,7 @@ pub(super) struct Disturbance {
 }
 
 impl Disturbance {
-    /// As an item of a task's `faults`.
+    /// Writes this fault as an item of a task's `faults` in a workflow: `{id: …, on: TRIGGER, do: ACTION}`.
     fn to_fault(&self, id: &str) -> Value {
         let mut fault =
             json!({"id": id, "on": self.trigger(), "do": self.kind.action(self.point.node())});
@@ -145,6 +146,7 @@ impl Disturbance {
         trigger
     }
 
+    /// Ranks this fault by how likely it is to find a bug, which decides the order of the trials.
     fn priority(&self) -> Priority {
         let Point::Call(point) = &self.point else {
             return Priority::KilledInPhase;
@@ -295,6 +297,8 @@ fn list_disturbances(points: &[Point]) -> Vec<Disturbance> {
     disturbances
 }
 
+/// Lists the kinds of fault to try at a point. At the start of a phase, kubeadm is killed. Any call is made to fail,
+/// and a write also gets kills and a power failure.
 fn kinds_for(point: &Point) -> Vec<FaultKind> {
     let Point::Call(call) = point else {
         return vec![FaultKind::KilledBefore];

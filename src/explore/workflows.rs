@@ -68,9 +68,9 @@ fn push_undo(tasks: &mut Vec<Value>, label: &str, undo: &Value, before: &Expecte
 /// A workflow with good runs, and the names of its tasks.
 pub(super) struct Recording {
     pub(super) workflow: Value,
-    pub(super) runs: Vec<String>,
+    pub(super) run_names: Vec<String>,
     /// The tasks after which the cluster is ready for a run.
-    pub(super) preparations: Vec<String>,
+    pub(super) preparation_names: Vec<String>,
 }
 
 /// A workflow with trials, and the names of their tasks.
@@ -104,15 +104,16 @@ impl Subject {
     /// state. `count` must be 1 unless the task can be undone.
     pub(super) fn recording_workflow(&self, count: usize) -> Recording {
         let mut tasks = self.setup.clone();
-        let mut runs = Vec::new();
-        let mut preparations = Vec::new();
+        let mut run_names = Vec::new();
+        let mut preparation_names = Vec::new();
+        // A task only records the cluster's state if it has an expectation about it.
         let record_state = json!({"state": any_state()});
 
         // Before `kubeadm init`, there is no cluster whose state could be recorded.
         if !matches!(self.step, Step::Init(_)) {
             let name = "before the good runs".to_owned();
             tasks.push(json!({"name": name, "expect": record_state}));
-            preparations.push(name);
+            preparation_names.push(name);
         }
         for number in 1..=count {
             let name = format!("good run {number}");
@@ -122,17 +123,17 @@ impl Subject {
                 let undo_name = format!("{name}: undo");
                 let undo_task = json!({"name": undo_name, "expect": record_state});
                 tasks.push(with_keys(undo_task, undo.clone()));
-                preparations.push(undo_name);
+                preparation_names.push(undo_name);
             }
-            runs.push(name);
+            run_names.push(name);
         }
 
         let mut workflow = self.workflow(&format!("Good runs of {}", self.task_name), tasks);
         workflow["cluster"]["fast"] = json!(true);
         Recording {
             workflow,
-            runs,
-            preparations,
+            run_names,
+            preparation_names,
         }
     }
 
@@ -182,10 +183,12 @@ impl Subject {
         let mut tasks = self.setup.clone();
         let label = &self.task_name;
         let requirements = json!({"expect": expect});
-        let mut names = self.push_trial(&mut tasks, label, trial, baseline, &requirements);
-        let needs_invariants = symptom.is_none_or(|symptom| symptom.shows_late);
-        if needs_invariants {
-            names.afterwards = Some(push_wait_for_invariants(&mut tasks, label));
+        let mut task_names = self.push_trial(&mut tasks, label, trial, baseline, &requirements);
+
+        // Invariants need several seconds to notice a wrong state. A symptom that shows at once needs no such wait.
+        let shows_at_once = symptom.is_some_and(|symptom| !symptom.shows_late);
+        if !shows_at_once {
+            task_names.afterwards = Some(push_wait_for_invariants(&mut tasks, label));
         }
 
         let summary = format!("{label} with a fault at {trial}");
@@ -195,12 +198,12 @@ impl Subject {
         }
         TrialWorkflow {
             workflow,
-            trials: vec![names],
+            trials: vec![task_names],
         }
     }
 
-    /// Appends the tasks of a trial, and returns their names. `requirements` are keys such as `expect`, for the attempt
-    /// that must succeed: the disturbed attempt, or the next one if the fault ends kubeadm.
+    /// Appends the tasks of a trial to `tasks`, and returns their names. `requirements` are keys such as `expect` that
+    /// say what a successful attempt must achieve.
     fn push_trial(
         &self,
         tasks: &mut Vec<Value>,
@@ -212,6 +215,7 @@ impl Subject {
         let disturbed = self.disturbed_task(label, trial);
         let mut recovery_names = Vec::new();
         if trial.fault.kind.ends_kubeadm() {
+            // A killed kubeadm cannot succeed, so the requirements apply to a second attempt, after a repair.
             tasks.push(with_keys(disturbed, json!({"ignoreError": true})));
             for task in self.recovery_tasks(label, trial, baseline, requirements) {
                 recovery_names.extend(task["name"].as_str().map(str::to_owned));
@@ -267,17 +271,17 @@ impl Subject {
             return Vec::new();
         }
 
-        // A single node keeps its unused learner, as after a plain `kubeadm reset`. If several nodes join, the learner
-        // is removed, because it would block the joins of the others.
-        let is_alone = !baseline.has_several_callers();
+        // The interrupted join may have left a learner in etcd. It normally stays, as after a plain `kubeadm reset`,
+        // but it would block the joins of other nodes.
+        let several_nodes_join = baseline.has_several_callers();
         let mut tasks = vec![json!({
             "name": format!("{label}: repair"),
-            "repair": {"keepUnusedLearner": is_alone},
+            "repair": {"keepUnusedLearner": !several_nodes_join},
             "expect": {"state": any_state()},
         })];
 
         // Of several nodes, some may have joined and others failed. All of them start over.
-        if !is_alone && let Some(undo) = self.undo.clone() {
+        if several_nodes_join && let Some(undo) = self.undo.clone() {
             let name = format!("{label}: reset all");
             tasks.push(with_keys(json!({"name": name}), undo));
         }
@@ -307,15 +311,15 @@ impl Subject {
         expect
     }
 
-    /// Builds the expectations for a workflow that shows one symptom: a kubeadm with the bug fails them, and a fixed
-    /// kubeadm meets them. They name only the facts and writes that were wrong, and lost data if there was any.
+    /// Builds the `expect` section for a workflow that reproduces one symptom. It only checks what was wrong, so that a
+    /// kubeadm with the bug fails it and a fixed kubeadm meets it.
     fn expectations_against(&self, baseline: &Baseline, symptom: &Symptom) -> Value {
-        // After an error, the differences refer to the state before the task, so they do not say what a successful run
-        // should leave. The failed command is then enough to show the bug.
-        let state = if symptom.error.is_some() || symptom.differences.is_empty() {
-            any_state()
-        } else {
+        // If kubeadm fails, that already fails the task, and the state needs no check.
+        let succeeds_with_wrong_state = symptom.error.is_none() && !symptom.differences.is_empty();
+        let state = if succeeds_with_wrong_state {
             json!(state_without(&symptom.differences))
+        } else {
+            any_state()
         };
         let mut expect = json!({"state": state});
 
@@ -332,18 +336,22 @@ impl Subject {
     /// Builds a workflow from the subject's settings and these tasks. It turns off the invariants in `INVARIANTS_OFF`,
     /// in addition to those that the user has turned off.
     fn workflow(&self, summary: &str, tasks: Vec<Value>) -> Value {
-        let mut off = self.settings["invariants"]["off"]
+        let mut disabled = self.settings["invariants"]["off"]
             .as_array()
             .cloned()
             .unwrap_or_default();
         for invariant in INVARIANTS_OFF.map(Value::from) {
-            if !off.contains(&invariant) {
-                off.push(invariant);
+            if !disabled.contains(&invariant) {
+                disabled.push(invariant);
             }
         }
 
-        // Without `failFast`, the task in which an invariant is violated still gets its verdicts.
-        let keys = json!({"summary": summary, "invariants": {"failFast": false, "off": off}, "tasks": Value::Array(tasks)});
+        let keys = json!({
+            "summary": summary,
+            // `failFast` would end a task at the first violation, before its expectations are judged.
+            "invariants": {"failFast": false, "off": disabled},
+            "tasks": Value::Array(tasks),
+        });
         with_keys(self.settings.clone(), keys)
     }
 }
@@ -385,8 +393,11 @@ fn any_state() -> Value {
     json!({"has": {"cp1": [RUNS]}})
 }
 
+/// Adds the entries of the JSON object `keys` to `map`, replacing those with the same key.
 fn with_keys(mut map: Value, keys: Value) -> Value {
-    if let (Some(map), Value::Object(keys)) = (map.as_object_mut(), keys) {
+    if let Some(map) = map.as_object_mut()
+        && let Value::Object(keys) = keys
+    {
         map.extend(keys);
     }
     map

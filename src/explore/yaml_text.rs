@@ -39,7 +39,9 @@ fn write_map(text: &mut String, map: &Map<String, Value>, first_prefix: &str, in
     }
 }
 
-/// Appends `key: value` after `prefix`. A long map or list goes below its key, and so do `tasks` and `faults`.
+/// Appends `key: value`. A long map or list goes on lines of its own below the key, and so do `tasks` and `faults`.
+///
+/// The key's line begins with `prefix`, which is `indent` except that it may end in a list's dash.
 fn write_entry(text: &mut String, key: &str, value: &Value, prefix: &str, indent: &str) {
     let key_line = format!("{prefix}{}:", quote(key));
     let single_line = format!("{key_line} {}", flow_style(value));
@@ -74,11 +76,10 @@ fn write_list(text: &mut String, items: &[Value], indent: &str) {
     }
 }
 
+/// Formats a value as YAML on one line, such as `{nodes: [cp2, cp3], force: true}`.
 fn flow_style(value: &Value) -> String {
     match value {
-        // The workflow's templates are already evaluated, so a remaining `{{` is literal text. It is escaped because
-        // the written workflow is planned again.
-        Value::String(text) => quote(&text.replace("{{", r#"{{ "{{" }}"#)),
+        Value::String(text) => quote(&escape_templates(text)),
         Value::Array(items) => {
             let items: Vec<String> = items.iter().map(flow_style).collect();
             format!("[{}]", items.join(", "))
@@ -92,6 +93,12 @@ fn flow_style(value: &Value) -> String {
         }
         other => other.to_string(),
     }
+}
+
+/// Escapes each `{{`, so that it is not taken for the start of a template when the written workflow is planned. The
+/// workflow's own templates are already evaluated.
+fn escape_templates(text: &str) -> String {
+    text.replace("{{", r#"{{ "{{" }}"#)
 }
 
 fn in_usual_order(map: &Map<String, Value>) -> Vec<(&String, &Value)> {

@@ -67,8 +67,8 @@ impl SkippedLines {
         self.groups.is_empty()
     }
 
-    /// Describes the first line that could not be parsed, as evidence that the file is not a ledger. `None` if there is
-    /// no such line, or if the file is a ledger after all.
+    /// Describes the first line that could not be parsed, to show that the file is not a ledger. Returns `None` if no
+    /// line is invalid, or if a line has a newer format, which shows that the file is a ledger.
     pub(super) fn first_invalid_line(&self) -> Option<String> {
         let is_ledger_of_newer_joinder = self
             .groups

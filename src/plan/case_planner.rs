@@ -116,7 +116,7 @@ pub(super) fn plan_case(
     }
     check_tasks_and_selectors(&workflow, &topology, &mut findings);
 
-    let line_warnings = match &config {
+    let config_file_warnings = match &config {
         Some(report) => report.warnings.clone(),
         None => Vec::new(),
     };
@@ -134,7 +134,7 @@ pub(super) fn plan_case(
         known_bad: workflow.known_bad,
         invariants: workflow.invariants,
         tasks: workflow.tasks,
-        line_warnings,
+        line_warnings: config_file_warnings,
         changes_by_flags: inputs.cluster.options.cluster.describe(),
         config,
     };

@@ -111,10 +111,11 @@ fn check_endpoint(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_
     }
 
     let network = NetworkOptions::from_spec(spec);
-    let has_config_file = spec.kubeadm.as_deref().is_some_and(config_file::is_path);
     let requested_port = spec.ports.and_then(|ports| ports.endpoint);
     // Without a load balancer, the endpoint has the API servers' port, whichever port is requested.
     let is_port_ignored = requested_port.is_some_and(|port| port.get() != network.endpoint_port);
+    // A configuration file, which is not read here, may still add a load balancer or change the ports.
+    let has_config_file = spec.kubeadm.as_deref().is_some_and(config_file::is_path);
     if is_port_ignored && !has_config_file {
         findings.report_with_help(
             &path.key("ports").key("endpoint"),

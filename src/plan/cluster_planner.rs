@@ -64,6 +64,8 @@ pub(crate) fn plan_cluster(
     }
 }
 
+/// Plans a cluster from `spec` alone. A draft comes first, because choosing a subnet and finding foreign hosts both
+/// need the cluster's nodes or name.
 fn plan_without_config_file(
     mut spec: ClusterSpec,
     inputs: &ClusterInputs<'_>,
@@ -83,12 +85,14 @@ fn plan_without_config_file(
     })
 }
 
+/// Plans a cluster from `spec` and the user's kubeadm or kind configuration file. The file's addresses must be replaced
+/// by those of the test cluster, so a draft of the cluster is planned first to learn them.
 fn plan_with_config_file(
     mut spec: ClusterSpec,
     config: &ChosenConfigFile,
     options: &PlanOptions,
 ) -> Result<ClusterPlan, ClusterError> {
-    // First the file fills in the settings on which the nodes and their addresses depend.
+    // The file fills in the settings on which the nodes and their addresses depend.
     let mut report = config
         .file
         .complete_topology(&mut spec, config.version_source)?;
@@ -96,7 +100,7 @@ fn plan_with_config_file(
     let subnet = ensure_subnet(&mut spec, &mut draft, options);
     let hosts_warning = foreign_hosts_warning(&spec, &draft);
 
-    // Then its other settings are added to `spec`, with its addresses replaced by those of the test cluster.
+    // The file's other settings are added to `spec`, with the addresses of the draft.
     let network = draft.network_in(subnet);
     config
         .file
@@ -131,9 +135,14 @@ fn apply_flags(spec: &mut ClusterSpec, options: &PlanOptions) {
     let flags = &options.cluster;
     spec.ip_family = flags.ip_family.or(spec.ip_family);
 
-    let has_kubernetes = spec.etcd.members.is_none();
-    spec.fast |= options.fast && has_kubernetes;
-    if flags.endpoint.is_some() && has_kubernetes {
+    let is_etcd_only = spec.etcd.members.is_some();
+    if is_etcd_only {
+        return;
+    }
+    if options.fast {
+        spec.fast = true;
+    }
+    if flags.endpoint.is_some() {
         spec.endpoint = flags.endpoint;
         spec.load_balancer = None;
     }
@@ -188,6 +197,7 @@ fn take_config_file(
     let file = ConfigFile::read(&inputs.folder.join(path.trim()))?;
     Ok(Some(ChosenConfigFile {
         file: Arc::new(file),
+        // The workflow has chosen this file, so its own version of Kubernetes overrides the file's.
         version_source: VersionSource::PreferWorkflow,
     }))
 }
@@ -238,14 +248,16 @@ fn join_kubeadm_documents(spec: &ClusterSpec) -> String {
 pub(crate) fn set_pod_subnets(topology: &mut Topology) -> Result<(), PodSubnetError> {
     let settings = inline_patches(&topology.spec).pod_settings(topology.network.ip_family)?;
 
-    let candidate = Topology {
+    let updated = Topology {
         pod_subnets: settings.subnets,
         ..topology.clone()
     };
-    // The ranges are computed only to see that this is possible. They must avoid the network of the node containers.
-    candidate.pod_ranges(candidate.subnet, &PodRanges::new())?;
+    // The ranges are computed only to check that each node can get one.
+    let network_to_avoid = updated.subnet;
+    let no_existing_ranges = PodRanges::new();
+    updated.pod_ranges(network_to_avoid, &no_existing_ranges)?;
 
-    *topology = candidate;
+    *topology = updated;
     topology.warnings.extend(settings.warnings);
     Ok(())
 }

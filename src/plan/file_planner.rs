@@ -68,14 +68,14 @@ pub(crate) struct OtherLanguage {
 }
 
 /// Reads a workflow file, and plans each of its cases. The file may be written in joinder's own workflow language or in
-/// `other_language`, which is kinder's.
+/// that of kinder.
 pub(crate) fn plan_file(
     path: &Path,
     options: &PlanOptions,
-    other_language: OtherLanguage,
+    kinder_language: OtherLanguage,
 ) -> Result<PlannedFile, Problems> {
     let text = file::read_workflow(path)?;
-    plan_text(path, &text, options, Some(other_language)).map_err(|problems| {
+    plan_text(path, &text, options, Some(kinder_language)).map_err(|problems| {
         // If the file is a configuration of kubeadm or kind, saying so helps more than its errors as a workflow.
         match Format::of_text(&text) {
             Some(format) => explain_config_file(path, format).into(),
@@ -94,13 +94,12 @@ fn explain_config_file(path: &Path, format: Format) -> Problem {
 /// Plans each case of a workflow, whose text is treated as if it were in the file `path`. Any error makes the whole
 /// file fail, and all errors are returned together.
 ///
-/// Besides joinder's own workflow language, the text may be in `other_language`: that of kinder, kubeadm's own test
-/// tool.
+/// If `kinder_language` is given, the text may also be a workflow of kinder, kubeadm's own test tool.
 pub(crate) fn plan_text(
     path: &Path,
     text: &str,
     options: &PlanOptions,
-    other_language: Option<OtherLanguage>,
+    kinder_language: Option<OtherLanguage>,
 ) -> Result<PlannedFile, Problems> {
     let mut sources = Sources::default();
     let mut problems = Vec::new();
@@ -113,7 +112,7 @@ pub(crate) fn plan_text(
     };
 
     // kinder reads YAML 1.1, in which `yes` is a boolean, for example. joinder's own language is YAML 1.2.
-    let planned = if let Some(kinder) = other_language
+    let planned = if let Some(kinder) = kinder_language
         && (kinder.recognizes)(&document.raw_root)
     {
         let root = document.into_tree(Dialect::Yaml11, text, &mut problems);
@@ -383,13 +382,10 @@ impl MatrixPlanner<'_> {
     ) -> YamlNode {
         let mut values = values.clone();
         if cluster.needs_addresses {
-            let reported_by_second_pass = &mut Vec::new();
-            let draft = expand::render_case(
-                &self.workflow,
-                &values,
-                self.sources,
-                reported_by_second_pass,
-            );
+            // The second pass finds the same errors again.
+            let mut ignored_problems = Vec::new();
+            let draft =
+                expand::render_case(&self.workflow, &values, self.sources, &mut ignored_problems);
             values.cluster = Some(find_cluster_values(&draft, cluster).unwrap_or_default());
         }
         expand::render_case(&self.workflow, &values, self.sources, problems)

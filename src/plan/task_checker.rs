@@ -48,15 +48,18 @@ impl TaskChecker<'_> {
         self.check_expectations(task, &path.key("expect"), findings);
     }
 
-    /// Checks the tasks in a group, which run at the same time. Nothing happens if the task `group` is not a group.
+    /// Checks the tasks in a group. Nothing happens if the task `group` is not a group.
+    ///
+    /// These tasks run at the same time, so none of them can rely on a backup that another one makes. The tasks after
+    /// the group can.
     fn check_tasks_of_group(
         &mut self,
         group: &Task,
         list_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
-        let had_backup = self.cluster.has_backup;
-        let mut has_backup_afterwards = had_backup;
+        let has_backup_before_group = self.cluster.has_backup;
+        let mut has_backup_after_group = has_backup_before_group;
 
         for (position, task) in group.group_tasks().iter().enumerate() {
             let path = list_path.index(position);
@@ -66,13 +69,14 @@ impl TaskChecker<'_> {
             }
             check_keys_in_group(task, group, &path, findings);
 
-            // Only the tasks after the group can rely on a backup that a task of the group makes.
-            self.cluster.has_backup = had_backup;
+            self.cluster.has_backup = has_backup_before_group;
             self.check_task(task, &path, findings);
-            has_backup_afterwards |= self.cluster.has_backup;
+            if self.cluster.has_backup {
+                has_backup_after_group = true;
+            }
         }
 
-        self.cluster.has_backup = has_backup_afterwards;
+        self.cluster.has_backup = has_backup_after_group;
     }
 
     /// Reports a timeout that the step is certain to exceed, as when it waits for longer.

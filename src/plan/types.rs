@@ -122,17 +122,21 @@ impl Plan {
 
     /// Returns the names of the nodes whose join some task expects to fail.
     fn nodes_expected_to_fail(&self) -> BTreeSet<String> {
-        let terms = self
-            .all_tasks()
-            .flat_map(nodes_that_may_fail_to_join)
-            .collect();
-        let selected = self.topology.select(&Selector(terms)).nodes;
+        let selector = Selector(
+            self.all_tasks()
+                .flat_map(nodes_that_may_fail_to_join)
+                .collect(),
+        );
+        let failing_nodes = self.topology.select(&selector).nodes;
 
-        let nodes = self.topology.nodes.iter();
-        nodes
-            .filter(|node| selected.contains(&node.numbered()))
-            .map(|node| node.name.clone())
-            .collect()
+        // The selection identifies a node by its role and number, such as `cp2`, and not by its full name.
+        let mut names = BTreeSet::new();
+        for node in &self.topology.nodes {
+            if failing_nodes.contains(&node.numbered()) {
+                names.insert(node.name.clone());
+            }
+        }
+        names
     }
 
     /// Whether any join is delayed at random without a seed in the file, so that it depends on the seed of the round.

@@ -15,7 +15,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::delivery::Delivery;
 use super::error::PodsError;
-use super::exit_codes::{EXIT_FAILED, EXIT_TERMINATED, HOPELESS_EXIT_CODES, is_result};
+use super::exit_codes::{EXIT_TERMINATED, EXIT_TEST_FAILED, HOPELESS_EXIT_CODES, is_work_done};
 use super::inbox::Inbox;
 use super::kubectl::{Kubectl, error_message};
 use super::part_state::{Attempts, Connection, PartState};
@@ -89,7 +89,7 @@ pub(super) struct WatchedJob {
     pub(super) sent_paths: Vec<PathBuf>,
     pub(super) current_dir: PathBuf,
     /// The archive with the user's files.
-    pub(super) inputs: PathBuf,
+    pub(super) archive_path: PathBuf,
     pub(super) session_command: Vec<String>,
     pub(super) scheduling_limit: Duration,
 }
@@ -101,6 +101,11 @@ impl WatchedJob {
         let selector = format!("--selector=batch.kubernetes.io/controller-uid={}", self.uid);
         let pods = self.kubectl.list("pods", &selector).await?;
         Ok(JobAndPods { job, pods })
+    }
+
+    /// Whether `job` is the watched Job and is not being deleted. A later Job with the same name has another uid.
+    fn still_exists_as(&self, job: &Job) -> bool {
+        job.metadata.uid == self.uid && !job.is_being_deleted()
     }
 
     fn assignment_for_part(&self, index: usize, earlier_results: Vec<String>) -> Assignment {
@@ -178,6 +183,7 @@ impl<'a> Collector<'a> {
                 () = stop.soft.cancelled() => {}
                 Some((part, report)) = reports.recv() => self.apply_report(part, report)?,
                 _ = poll_timer.tick() => {
+                    // kubectl can take long to answer, so a stop also interrupts the poll.
                     let poll = self.poll_kubernetes(&sender);
                     if let Some(result) = stop.soft.run_until_cancelled(poll).await {
                         result?;
@@ -247,7 +253,7 @@ impl<'a> Collector<'a> {
         }
 
         let is_already_known = self.parts[index].end.as_ref() == Some(&end);
-        if is_result(end.exit_code) {
+        if is_work_done(end.exit_code) {
             self.receiver.show_activity(index, None);
         } else if !is_already_known {
             self.show_early_end(index, &end);
@@ -256,6 +262,7 @@ impl<'a> Collector<'a> {
         Ok(())
     }
 
+    /// Tells the user that a pod of part `index` has ended before its work was done.
     fn show_early_end(&self, index: usize, end: &CommandEnd) {
         let part_number = index + 1;
         if end.exit_code == EXIT_TERMINATED {
@@ -348,19 +355,17 @@ impl<'a> Collector<'a> {
         Ok(())
     }
 
-    /// Returns why the unfinished parts will never finish, or `None` if a pod may still start. `job` is the Job that
-    /// Kubernetes currently has under the name of the watched one.
+    /// Returns why the unfinished parts will never finish, or `None` if a pod may still start. `current_job` and `pods`
+    /// are what Kubernetes has just reported.
     ///
     /// # Errors
     /// If the pods cannot start, and no result has arrived at all.
     async fn find_reason_to_give_up(
         &self,
-        job: Option<Job>,
+        current_job: Option<Job>,
         pods: &[Pod],
     ) -> Result<Option<String>, PodsError> {
-        // A Job with another uid was created after the watched one had been deleted.
-        let own_job = job.filter(|job| job.metadata.uid == self.job.uid && !job.is_being_deleted());
-        let Some(own_job) = own_job else {
+        let Some(own_job) = current_job.filter(|job| self.job.still_exists_as(job)) else {
             return Ok(Some("the Job was deleted".to_owned()));
         };
         if own_job.has_ended() {
@@ -373,6 +378,7 @@ impl<'a> Collector<'a> {
         if self.inbox.deliveries.is_empty() {
             return Err(start_problem);
         }
+        // The results so far are still worth showing, so this only ends the collection.
         Ok(Some(start_problem.to_string()))
     }
 
@@ -440,7 +446,7 @@ impl<'a> Collector<'a> {
             self.receiver.show_activity(index, Some(activity));
         } else if let Some(end) = pod.joinder_end() {
             // A part can have several ended pods. The end that counts is that of the pod that has finished the work.
-            if part.end.is_none() || is_result(end.exit_code) {
+            if part.end.is_none() || is_work_done(end.exit_code) {
                 self.apply_end(index, end)?;
             }
         }
@@ -462,7 +468,7 @@ impl<'a> Collector<'a> {
             .map_err(PodsError::UnusableResult)?;
         let session = Session {
             assignment: job.assignment_for_part(index, earlier_results),
-            inputs: job.inputs.clone(),
+            inputs: job.archive_path.clone(),
             stored_units: self.inbox.stored_units_of_part(index),
             reports: reports.clone(),
         };
@@ -493,9 +499,9 @@ impl<'a> Collector<'a> {
                 continue;
             };
 
-            if end.exit_code == EXIT_FAILED {
+            if end.exit_code == EXIT_TEST_FAILED {
                 output_of_failure = Some(end.last_output);
-            } else if !is_result(end.exit_code) {
+            } else if !is_work_done(end.exit_code) {
                 let error = failed_in_pod(index, end);
                 // As in a local run, a command that fails before it has produced any result is an error.
                 if self.inbox.deliveries.is_empty() {
@@ -521,9 +527,12 @@ fn failed_in_pod(index: usize, end: CommandEnd) -> PodsError {
 
 /// Runs a session over the streams of `kubectl exec`, and then tells the collector that the session has ended.
 async fn run_session(session: Session, mut kubectl: Child) {
-    let result = match (kubectl.stdout.take(), kubectl.stdin.take()) {
-        (Some(from_pod), Some(to_pod)) => session.run(BufReader::new(from_pod), to_pod).await,
-        _ => Err(io::Error::other("kubectl has no pipes")),
+    let result = if let Some(from_pod) = kubectl.stdout.take()
+        && let Some(to_pod) = kubectl.stdin.take()
+    {
+        session.run(BufReader::new(from_pod), to_pod).await
+    } else {
+        Err(io::Error::other("kubectl has no pipes"))
     };
 
     let kubectl_message = wait_for_error_message(kubectl).await;

@@ -111,7 +111,8 @@ impl Inbox {
     }
 }
 
-/// Other entries are skipped, because a link could redirect later files out of the folder.
+/// Unpacks the regular files of a `.tar.gz` archive into `folder`. Other entries are skipped, because a link could
+/// redirect later files out of the folder.
 fn unpack_regular_files(archive: File, folder: &Path) -> io::Result<()> {
     let mut archive = tar::Archive::new(GzDecoder::new(archive));
     for entry in archive.entries()? {

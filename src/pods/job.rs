@@ -81,7 +81,7 @@ pub(crate) struct PodJob {
     watched: WatchedJob,
     is_new: bool,
     /// Keeps the temporary archive of the user's files, which is removed when this is dropped.
-    _inputs: Inputs,
+    _packed_files: Inputs,
 }
 
 impl PodJob {
@@ -91,8 +91,8 @@ impl PodJob {
     /// # Errors
     /// If Kubernetes cannot be used, or the existing Job was made from other files or another pod template.
     pub(crate) async fn start(request: JobRequest) -> Result<Self, PodsError> {
-        let inputs = request.pack_inputs()?;
-        let inputs_digest = request.inputs_digest(&inputs);
+        let packed_files = request.pack_inputs()?;
+        let inputs_digest = request.inputs_digest(&packed_files);
         let kubectl = Kubectl::for_current_context().await?;
         kubectl.check_rights().await?;
 
@@ -115,14 +115,14 @@ impl PodJob {
             arguments: request.arguments,
             sent_paths: request.inputs,
             current_dir: request.current_dir,
-            inputs: inputs.archive.path().to_owned(),
+            archive_path: packed_files.archive.path().to_owned(),
             session_command: request.template.session_command(),
             scheduling_limit: request.scheduling_limit,
         };
         Ok(Self {
             watched,
             is_new,
-            _inputs: inputs,
+            _packed_files: packed_files,
         })
     }
 

@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use super::exit_codes::{EXIT_TERMINATED, is_result};
+use super::exit_codes::{EXIT_TERMINATED, is_work_done};
 use super::protocol::CommandEnd;
 
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl PartState {
     pub(super) fn has_done_its_work(&self) -> bool {
         self.end
             .as_ref()
-            .is_some_and(|end| is_result(end.exit_code))
+            .is_some_and(|end| is_work_done(end.exit_code))
     }
 
     /// Returns how the command has ended by itself. Returns `None` if it has not ended, or was terminated from outside.

@@ -21,7 +21,9 @@ pub(super) fn explain_pending_pods(
 ) -> Option<PodsError> {
     let pending: Vec<&Pod> = pods.iter().filter(|pod| pod.is_pending()).collect();
 
-    if waited > TIME_FOR_SECOND_ATTEMPT.min(scheduling_limit)
+    // An image that cannot be pulled, or a container that crashes, is reported soon.
+    let retry_limit = TIME_FOR_SECOND_ATTEMPT.min(scheduling_limit);
+    if waited > retry_limit
         && let Some(problem) = start_problem_if_all_scheduled_fail(&pending)
     {
         return Some(problem);
@@ -37,7 +39,9 @@ pub(super) fn explain_pending_pods(
         });
     }
 
-    if waited > MAX_START_TIME.max(scheduling_limit) {
+    // Without a known cause, the pods get the longest time.
+    let overall_limit = MAX_START_TIME.max(scheduling_limit);
+    if waited > overall_limit {
         return Some(PodsError::CannotStart {
             problem: format!("no pod has started in {}", human_duration(waited)),
             hint: "`kubectl get events` may say why",

@@ -55,11 +55,12 @@ pub(crate) async fn supervise(folder: &Path, stop: &Stop, show: &dyn Fn(&str)) -
     Ok(end.exit_code)
 }
 
+/// Keeps the pod alive until the user's joinder has fetched its results, which would be lost when the pod exits.
 async fn wait_until_results_are_fetched(folder: &PodFolder, stop: &Stop) {
     // The user's joinder releases the pod when it has stored all results.
     wait_until(|| folder.release().exists(), MAX_WAIT_FOR_USER, stop).await;
 
-    // An open session may fetch the last results even after a stop.
+    // A stop ends the wait above, but a session that is still open gets some time to fetch the last results.
     let never_stopped = Stop::new();
     wait_until(
         || !folder.has_session(),
@@ -76,14 +77,14 @@ async fn wait_until(condition: impl Fn() -> bool, limit: Duration, stop: &Stop) 
         interval: POLL_INTERVAL,
         stop: stop.soft.clone(),
     };
-    let check = async || {
+    let _ = wait("the user's joinder", &options, async || {
         if condition() {
             Attempt::Done(())
         } else {
             Attempt::NotYet("not yet".into())
         }
-    };
-    let _ = wait("the user's joinder", &options, check).await;
+    })
+    .await;
 }
 
 /// Runs the user's command line in a child process of joinder, on the pod's copies of the user's files. Returns its

@@ -164,7 +164,8 @@ impl Candidates {
             .or_else(|| self.most_recorded.get(&side))
     }
 
-    /// Whether an image has the version of Kubernetes and the name that a side tests, whatever its etcd and its build.
+    /// Whether `image` is what this side tests: it has the side's version of Kubernetes, and is the image that the user
+    /// has named or, if the user has named no image, the release.
     fn has_version_and_name_of(&self, side: Side, image: &UsedImage) -> bool {
         let candidate = self.get(side);
         if candidate.version != image.kubernetes {
@@ -190,8 +191,8 @@ impl Candidates {
         self.has_version_and_name_of(side, image) && contents.matches(image)
     }
 
-    /// Images with the same name can differ in their etcd or their build. This returns the contents that the most
-    /// rounds of a side ran with, or `None` if that side has no rounds.
+    /// Returns the version of etcd and the build that most of a side's rounds ran with, or `None` if the side has no
+    /// rounds. Images with the same name can differ in both.
     fn most_frequent_contents(&self, side: Side, rounds: &[LedgerEntry]) -> Option<ImageContents> {
         let images = rounds
             .iter()
@@ -204,7 +205,7 @@ impl Candidates {
             *counts.entry(ImageContents::from_image(&image)).or_default() += 1;
         }
 
-        // Contents with a known version of etcd are preferred, even to more frequent ones.
+        // A known version of etcd is preferred, because a round without a recorded version matches any.
         if counts.keys().any(ImageContents::has_known_etcd) {
             counts.retain(|contents, _| contents.has_known_etcd());
         }

@@ -85,10 +85,10 @@ pub(crate) fn load_tests(
 /// Makes the upgrade test upgrade to the new version, or removes that test if kubeadm cannot make this upgrade.
 fn adapt_upgrade_test(tests: &mut Vec<Test>, versions: VersionPair<'_>) {
     if !versions.allows_upgrade() {
-        tests.retain(|test| !test.is_upgrade);
+        tests.retain(|test| !test.upgrades_old_to_new);
         return;
     }
-    for test in tests.iter_mut().filter(|test| test.is_upgrade) {
+    for test in tests.iter_mut().filter(|test| test.upgrades_old_to_new) {
         set_upgrade_target(test, versions.new);
     }
 }
@@ -123,7 +123,7 @@ fn test_from_plan(file: &WorkflowFile, plan: &Plan, durations: &Durations) -> Te
         .any(|task| matches!(task.step, Step::Upgrade(_)));
 
     Test {
-        is_upgrade: workflow == UPGRADE_TEST,
+        upgrades_old_to_new: workflow == UPGRADE_TEST,
         timed_rounds: if is_timed { MAX_TIMED_ROUNDS } else { 0 },
         round_time: durations.of(plan),
         only_side: None,

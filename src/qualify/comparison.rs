@@ -93,7 +93,7 @@ impl Comparison {
         let mut results = TestResults::default();
         for round in self.rounds(test, side) {
             let has_failure_or_known_bug = failure_reasons(round).next().is_some();
-            if test.is_upgrade && failed_before_upgrade(round) {
+            if test.upgrades_old_to_new && failed_before_upgrade(round) {
                 // The new version has not run at all, so the failure says nothing about it.
                 results.inconclusive += 1;
             } else if has_failure_or_known_bug {
@@ -109,7 +109,7 @@ impl Comparison {
 
     /// Describes the result of a test with one version so far, such as `failed in 2 of 3 rounds`.
     pub(crate) fn describe_result(&self, test: &Test, side: Side) -> String {
-        if side == Side::Old && !test.runs_with_old_version_alone() {
+        if side == Side::Old && !test.runs_separately_with_old_version() {
             return "–".to_owned();
         }
         self.results(test, side).describe()
@@ -122,7 +122,7 @@ impl Comparison {
             return false;
         }
 
-        if test.is_upgrade {
+        if test.upgrades_old_to_new {
             side == Side::New && self.candidates.upgraded_in(round)
         } else {
             self.candidates.ran_with(side, round)

@@ -98,7 +98,8 @@ impl ComparisonFolder {
         show_message: impl Fn(&str),
     ) -> Result<File, QualifyError> {
         let folder = self.create_and_open()?;
-        // Clear close-on-exec, so that the processes of tests inherit the lock: they run on if this process is killed.
+        // Child processes inherit the lock if close-on-exec is cleared. The folder then stays locked while a test runs,
+        // even if this process is killed.
         fcntl(&folder, FcntlArg::F_SETFD(FdFlag::empty())).map_err(QualifyError::ShareLock)?;
 
         if !try_lock(&folder) {

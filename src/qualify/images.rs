@@ -54,11 +54,11 @@ async fn provide_image(
     let candidate = comparison.candidate(side);
     let used_image = if let Some(name) = &candidate.image {
         let image = provider.named_image(name).await?;
-        // Whether an image counts as a custom build depends on its name, so keep the one that the user has given.
+        // The user's own name for the image is passed on, because it decides whether this counts as a custom build.
         describe_node_image(&image, name, provider).await?
     } else {
-        let recorded_etcd = comparison.etcd_version(side);
-        provide_release_image(&candidate.version, recorded_etcd, provider).await?
+        let etcd_of_earlier_rounds = comparison.etcd_version(side);
+        provide_release_image(&candidate.version, etcd_of_earlier_rounds, provider).await?
     };
     check_image(used_image, candidate)
 }

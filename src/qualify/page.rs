@@ -112,7 +112,8 @@ impl Section {
             return if is_fixed { Self::Fixed } else { Self::Passed };
         }
 
-        let awaits_old_result = test.runs_with_old_version_alone() && old.conclusive_count() == 0;
+        let awaits_old_result =
+            test.runs_separately_with_old_version() && old.conclusive_count() == 0;
         if awaits_old_result {
             Self::NoResult
         } else if new.is_worse_than(&old) {
@@ -344,7 +345,7 @@ impl<'a> PageWriter<'a> {
     fn describe_both_results(&self, test: &Test) -> String {
         let new_result = self.comparison.describe_result(test, Side::New);
         let mut text = format!("{}: {new_result}", self.new_name);
-        if test.runs_with_old_version_alone() {
+        if test.runs_separately_with_old_version() {
             let old_result = self.comparison.describe_result(test, Side::Old);
             let _ = write!(text, "; {}: {old_result}", self.old_name);
         }

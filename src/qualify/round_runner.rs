@@ -210,7 +210,7 @@ impl RoundRunner<'_> {
     ) -> Result<Program, QualifyError> {
         let tested_image = self.images.get(side);
         // The upgrade test starts with the old version, and upgrades to the tested one.
-        let initial_image = if test.is_upgrade {
+        let initial_image = if test.upgrades_old_to_new {
             self.images.get(Side::Old)
         } else {
             tested_image

@@ -97,7 +97,7 @@ impl Stage<'_> {
     /// and, if it fails there, also with the old one.
     fn next_to_find_problem_in(&self, test_index: usize) -> Option<Round> {
         let test = self.comparison.test(test_index);
-        if !test.is_due_with(Side::New) {
+        if !test.is_assigned_to_this_part(Side::New) {
             return None;
         }
         let new_results = self.comparison.results(test, Side::New);
@@ -113,12 +113,13 @@ impl Stage<'_> {
         if self.needs_another_round(with_new, required_rounds) {
             return Some(with_new);
         }
-        if !new_results.has_failures() || !test.runs_with_old_version_alone() {
+        if !new_results.has_failures() || !test.runs_separately_with_old_version() {
             return None;
         }
 
-        // If another part has the old version, that part runs only one round, which is too few for a confirmation.
-        let runs_old_version_here = test.is_due_with(Side::Old) || needs_confirmation;
+        // In a split comparison, the old version may be assigned to another part. That part runs it only once, so a
+        // failure is confirmed here.
+        let runs_old_version_here = test.is_assigned_to_this_part(Side::Old) || needs_confirmation;
         let with_old = Round::new(test_index, Side::Old);
         if runs_old_version_here && self.needs_another_round(with_old, required_rounds) {
             return Some(with_old);
@@ -131,8 +132,8 @@ impl Stage<'_> {
         for test_index in 0..self.test_count {
             let test = self.comparison.test(test_index);
             let round = Round::new(test_index, Side::Old);
-            if test.runs_with_old_version_alone()
-                && test.is_due_with(Side::Old)
+            if test.runs_separately_with_old_version()
+                && test.is_assigned_to_this_part(Side::Old)
                 && self.needs_another_round(round, MIN_ROUNDS)
             {
                 return Some(round);

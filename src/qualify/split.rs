@@ -28,12 +28,13 @@ pub(crate) fn limit_timed_rounds(tests: &mut [Test]) {
 /// Returns the tests that one part of a split comparison runs, in their original order. The parts take about equally
 /// long, so a part may get a long test with only one of the two versions.
 pub(crate) fn select_part(tests: &[Test], part: Part) -> Vec<Test> {
-    let all_units = list_units(tests, part.count);
-    let own_units = part.select(all_units, |unit| unit.duration);
+    // A unit of work is a test with both versions, or with only one of them.
+    let all_work = list_units(tests, part.count);
+    let own_work = part.select(all_work, |unit| unit.duration);
 
     let mut selected = Vec::new();
     for (test_index, test) in tests.iter().enumerate() {
-        let units_of_test: Vec<&Unit> = own_units
+        let units_of_test: Vec<&Unit> = own_work
             .iter()
             .filter(|unit| unit.test_index == test_index)
             .collect();
@@ -83,7 +84,7 @@ fn list_units(tests: &[Test], part_count: usize) -> Vec<Unit> {
 
 /// The timed test stays whole, because its times must come from one machine.
 fn can_split_by_version(test: &Test) -> bool {
-    test.runs_with_old_version_alone() && !test.is_timed()
+    test.runs_separately_with_old_version() && !test.is_timed()
 }
 
 #[cfg(test)]
@@ -113,7 +114,10 @@ mod tests {
                     .collect();
                 for side in Side::BOTH {
                     assert_eq!(
-                        copies.iter().filter(|copy| copy.is_due_with(side)).count(),
+                        copies
+                            .iter()
+                            .filter(|copy| copy.is_assigned_to_this_part(side))
+                            .count(),
                         1,
                         "{}",
                         test.name()

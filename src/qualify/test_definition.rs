@@ -16,7 +16,7 @@ pub(crate) struct Test {
     /// The options of `joinder run` that select the case.
     pub(super) options: Vec<String>,
     /// Whether it is the test that upgrades from the old version to the new one. Its rounds count for the new side only.
-    pub(super) is_upgrade: bool,
+    pub(super) upgrades_old_to_new: bool,
     /// It runs `kubeadm upgrade` by the step `upgrade`.
     pub(super) has_upgrade_step: bool,
     /// If so, that variable has to be set too: an image alone would not change the version that the test upgrades to.
@@ -38,8 +38,8 @@ impl Test {
 
     /// Whether the old version has rounds of its own. In the upgrade test it has not: each round starts with the old
     /// version, upgrades to the new one, and counts for the new one.
-    pub(super) fn runs_with_old_version_alone(&self) -> bool {
-        !self.is_upgrade
+    pub(super) fn runs_separately_with_old_version(&self) -> bool {
+        !self.upgrades_old_to_new
     }
 
     /// Whether this is the test whose times are compared.
@@ -48,14 +48,15 @@ impl Test {
     }
 
     /// Whether this part of the comparison is responsible for running the test with this side's version.
-    pub(super) fn is_due_with(&self, side: Side) -> bool {
+    pub(super) fn is_assigned_to_this_part(&self, side: Side) -> bool {
         self.only_side.is_none_or(|own_side| own_side == side)
     }
 
     /// How long all rounds of this test are expected to take in this part of the comparison, not counting repetitions
     /// that confirm a failure.
     pub(super) fn expected_time(&self) -> Duration {
-        let runs_both_versions = self.runs_with_old_version_alone() && self.only_side.is_none();
+        let runs_both_versions =
+            self.runs_separately_with_old_version() && self.only_side.is_none();
         let side_count = if runs_both_versions { 2 } else { 1 };
         let rounds_per_side = u32::try_from(self.timed_rounds.max(1)).unwrap_or(u32::MAX);
         self.round_time * side_count * rounds_per_side

@@ -33,13 +33,15 @@ impl CheckPath {
     }
 
     /// Returns the `CHECK` of a path of the form `TASK / CHECK`, or `None` if the path only names a task.
+    ///
+    /// The separator can also occur in the task's name, as in `reset / join / members`, and in the issue of a known
+    /// bug. So pieces are dropped from the front until the rest is a known bug or has no separator.
     pub(crate) fn check_id(&self) -> Option<CheckId> {
-        // A task's name may contain the separator too, so the check is what follows the last one.
         let (_task, mut rest) = self.0.split_once(SEPARATOR)?;
         while let Some((_part_of_task, after_separator)) = rest.split_once(SEPARATOR) {
-            // Only the check of a known bug can itself contain the separator, because it ends with the user's text.
-            if let known_bug @ CheckId::KnownBad { .. } = CheckId::parse(rest) {
-                return Some(known_bug);
+            let is_known_bug = matches!(CheckId::parse(rest), CheckId::KnownBad { .. });
+            if is_known_bug {
+                break;
             }
             rest = after_separator;
         }

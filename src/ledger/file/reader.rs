@@ -114,6 +114,8 @@ impl LedgerReader {
         Ok(())
     }
 
+    /// Adds a parsed round, or records in `scan` why its line is skipped: it is unreadable, or repeats an earlier
+    /// round.
     fn add_or_skip(&mut self, parsed: Result<LedgerEntry, SkipReason>, scan: &mut FileScan) {
         match parsed {
             Ok(round) => {

@@ -121,5 +121,6 @@ fn may_be_ledger(path: &Path) -> io::Result<bool> {
 
     // A ledger lacks that key if it is still empty, or if a crash has left only its first few bytes, such as `{"for`.
     let content = text.trim_matches(['\0', '\n', '\r', ' ']);
-    Ok(r#"{"format""#.starts_with(content))
+    let start_of_every_ledger = r#"{"format""#;
+    Ok(start_of_every_ledger.starts_with(content))
 }

@@ -164,7 +164,7 @@ fn example_test(workflow: &str, summary: &str) -> Test {
         case: case_of(workflow).into(),
         summary: summary.into(),
         options: Vec::new(),
-        is_upgrade: workflow == UPGRADE,
+        upgrades_old_to_new: workflow == UPGRADE,
         has_upgrade_step: workflow == UPGRADE,
         has_kubernetes_variable: workflow.starts_with("bugs/"),
         timed_rounds: if workflow == JOIN {
