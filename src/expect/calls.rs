@@ -152,27 +152,33 @@ impl CallCount {
     /// Counts kubeadm's calls during the task that have this method and the expected answer, and compares their
     /// number with the bounds. Inconclusive if no calls were recorded, or not all of them.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
-        let name = self.name();
-        let server = name.server();
-        let mut calls = calls_in_task(context, server);
-        if calls.is_empty() {
+        let method = self.name();
+        let server = method.server();
+        let calls_to_server = calls_in_task(context, server);
+        if calls_to_server.is_empty() {
             return Conclusion::inconclusive(format!(
                 "no calls from kubeadm to {server} were recorded"
             ));
         }
-        calls.retain(|recorded| name.selects(&recorded.call.name()));
 
-        let mut matching_events = self.events_with_expected_answer(&calls);
+        let calls_of_method: Vec<&RecordedCall> = calls_to_server
+            .into_iter()
+            .filter(|recorded| method.selects(&recorded.call.name()))
+            .collect();
+        let matching_events = self.events_with_expected_answer(&calls_of_method);
         let count = matching_events.len();
+
         let conclusion = if were_calls_dropped(context) {
             Conclusion::inconclusive("there were too many calls to record")
         } else {
-            let actual = format!("{count}; {} {}", self.method, describe_answers(&calls));
+            let actual = format!(
+                "{count}; {} {}",
+                self.method,
+                describe_answers(&calls_of_method)
+            );
             Conclusion::pass_if(self.count.contains(count), actual)
         };
-
-        matching_events.truncate(MAX_EVIDENCE);
-        conclusion.with_evidence(matching_events)
+        conclusion.with_evidence(matching_events.into_iter().take(MAX_EVIDENCE).collect())
     }
 
     fn events_with_expected_answer(&self, calls: &[&RecordedCall]) -> Vec<u64> {

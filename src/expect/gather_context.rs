@@ -225,9 +225,10 @@ impl<'a> GatherContext<'a> {
         Some(self.with_judge_context(&final_state, task_end, judge))
     }
 
-    /// Records where the time that the task's expectations cover ends, so that a replay of the
-    /// record judges the same events. Returns the state right after that event. It is a copy,
-    /// because some verdicts take seconds, and no event can be published while the state is read.
+    /// Publishes the end of the task as an event, so that a replay judges the same events as the live run. Returns the
+    /// state right after that event.
+    ///
+    /// The state is copied because judging can take seconds, and reading the shared state blocks all new events.
     fn publish_task_end_and_copy_state(&self, task_end: Stamp) -> ClusterState {
         let for_all_expectations = None;
         let event = Event::Evidence {

@@ -97,11 +97,12 @@ impl Joins {
         match self {
             Self::Ok => BTreeSet::new(),
             Self::Oracle => oracle::nodes_failed_as_predicted(context),
-            Self::Failing(_) => self.nodes_failed_with_listed_error(context),
+            Self::Failing(_) => self.nodes_failed_with_expected_error(context),
         }
     }
 
-    fn nodes_failed_with_listed_error(&self, context: &JudgeContext<'_>) -> BTreeSet<String> {
+    /// Returns the nodes whose join has failed with the error that the workflow expects of them.
+    fn nodes_failed_with_expected_error(&self, context: &JudgeContext<'_>) -> BTreeSet<String> {
         let joins = ended_joins(context);
 
         let mut nodes = BTreeSet::new();

@@ -69,11 +69,12 @@ impl<'a> JudgeContext<'a> {
         match scope {
             TimeScope::Step => self.window,
             TimeScope::Run => {
-                let start_of_monotonic_clock = Stamp {
+                // Zero on the monotonic clock is before everything that was recorded.
+                let before_all_events = Stamp {
                     mono: 0,
                     ..self.window.start
                 };
-                TimeRange::new(start_of_monotonic_clock, self.window.end)
+                TimeRange::new(before_all_events, self.window.end)
             }
         }
     }

@@ -138,8 +138,9 @@ impl FailurePattern {
     /// Whether this failure of a task is the known bug that the pattern describes. The name of the task and the
     /// error must match, and so must what the failed join has left in etcd (`residue`), if the pattern names that.
     fn match_failure(&self, failure: &Failure, task: &FailedTask<'_>) -> BugMatch {
-        let expected_task_name = &self.step;
-        if task.name != expected_task_name || !self.matches_error(failure, task) {
+        // In a workflow, the key `step` of a pattern holds the name of the task.
+        let is_about_this_task = self.step == task.name;
+        if !is_about_this_task || !self.matches_error(failure, task) {
             return BugMatch::No;
         }
         let Some(expected_residue) = self.residue else {
@@ -228,8 +229,8 @@ impl KnownBad {
     /// Whether the kubeadm and the etcd that ran have this known bug. If the entry lists versions
     /// of both programs, both must match.
     pub fn affects(&self, builds: &Builds) -> Affected {
-        let kubeadm = builds.kubeadm.is_affected_version(&self.kubeadm);
-        let etcd = builds.etcd.is_affected_version(&self.etcd);
+        let kubeadm = builds.kubeadm.match_versions(&self.kubeadm);
+        let etcd = builds.etcd.match_versions(&self.etcd);
         // `No` overrules `CustomBuild`, which overrules `Yes`.
         kubeadm.max(etcd)
     }
@@ -288,11 +289,9 @@ impl KnownBad {
 }
 
 impl Build {
-    /// Whether this build is one of the versions that have a known bug. If no versions are listed, all builds have it.
-    fn is_affected_version(
-        &self,
-        affected_versions: &BTreeMap<String, VersionConstraint>,
-    ) -> Affected {
+    /// Returns whether this build has a known bug, given the versions that have it: `{"1.34": ">=1.34.4"}`. If no
+    /// versions are listed, all builds have it.
+    fn match_versions(&self, affected_versions: &BTreeMap<String, VersionConstraint>) -> Affected {
         if affected_versions.is_empty() {
             return Affected::Yes;
         }
@@ -318,7 +317,7 @@ fn minor_version(version: &str) -> String {
 }
 
 /// How far the known bugs of the running releases account for the failures of a task.
-struct BugCoverage<'a> {
+struct OverallMatch<'a> {
     task_verdict: Verdict,
     /// The failures that certainly match no known bug.
     unexcused: Vec<&'a Failure>,
@@ -331,13 +330,13 @@ impl FailedTask<'_> {
     /// The task is a known failure only if each of its failures matches a bug that the running
     /// releases are known to have. Nothing is excused in the user's own build.
     pub(crate) fn explain(&self, entries: &[KnownBad], builds: &Builds) -> Explanation {
-        let coverage = self.coverage_by_bugs_of_releases(entries, builds);
+        let overall = self.match_all_failures(entries, builds);
 
         let mut judgements = Vec::new();
         for entry in entries {
             let affected = entry.affects(builds);
             let conclusion = match affected {
-                Affected::Yes => self.judge_bug_of_release(entry, &coverage),
+                Affected::Yes => self.judge_bug_of_release(entry, &overall),
                 Affected::CustomBuild => self.judge_bug_in_custom_build(entry),
                 Affected::No => None,
             };
@@ -348,21 +347,18 @@ impl FailedTask<'_> {
         judgements.extend(self.judge_other_failures_of_custom_build(entries, builds));
 
         Explanation {
-            verdict: coverage.task_verdict,
+            verdict: overall.task_verdict,
             judgements,
         }
     }
 
-    fn coverage_by_bugs_of_releases(
-        &self,
-        entries: &[KnownBad],
-        builds: &Builds,
-    ) -> BugCoverage<'_> {
+    /// Compares all failures of this task with those known bugs (`entries`) that the releases in `builds` have.
+    fn match_all_failures(&self, entries: &[KnownBad], builds: &Builds) -> OverallMatch<'_> {
         let bugs: Vec<&KnownBad> = entries
             .iter()
             .filter(|entry| entry.affects(builds) == Affected::Yes)
             .collect();
-        BugCoverage {
+        OverallMatch {
             task_verdict: self.verdict_given(&bugs),
             unexcused: self.failures_unrelated_to(&bugs),
         }
@@ -378,7 +374,8 @@ impl FailedTask<'_> {
         BugMatch::worst_of(matches).verdict()
     }
 
-    /// Whether this is the failure of the task's step or, if the step has passed, of the task's only expectation.
+    /// Whether a known bug that names no `error` refers to this failure. It refers to the failure of the task's step
+    /// or, if the step has passed, to the failure of the task's only expectation.
     fn is_main_failure(&self, failure: &Failure) -> bool {
         let has_step_failed = self
             .failures
@@ -407,27 +404,29 @@ impl FailedTask<'_> {
         BugMatch::best_of(matches)
     }
 
-    /// Judges whether this failed task shows a bug (`entry`) that the running release is known to have. Returns
-    /// `None` if the bug did not show, but other known bugs explain the task or may explain it.
+    /// Judges whether this failed task shows a bug (`entry`) that the running release is known to have. `overall` says
+    /// how well all such bugs together explain the task.
     fn judge_bug_of_release(
         &self,
         entry: &KnownBad,
-        coverage: &BugCoverage<'_>,
+        overall: &OverallMatch<'_>,
     ) -> Option<Conclusion> {
         let failures_text = self.describe_failures(entry);
 
         let conclusion = match entry.fails.match_task(self) {
-            BugMatch::Yes if coverage.unexcused.is_empty() => {
+            BugMatch::Yes if overall.unexcused.is_empty() => {
                 let actual = format!("this version has the bug: {failures_text}");
                 Conclusion::new(Verdict::KnownFailure, actual)
             }
-            BugMatch::Yes => Conclusion::fail(describe_unexcused(&coverage.unexcused)),
+            // The bug has shown, but something else has failed too.
+            BugMatch::Yes => Conclusion::fail(describe_unexcused(&overall.unexcused)),
             BugMatch::Unknown => Conclusion::inconclusive(failures_text),
             // The task has failed, but in another way than the bug predicts.
-            BugMatch::No if coverage.task_verdict == Verdict::Fail => {
+            BugMatch::No if overall.task_verdict == Verdict::Fail => {
                 let hint = self.hint_for_unspecific_entry(entry);
                 Conclusion::fail(failures_text + hint)
             }
+            // Other known bugs explain the task, or may explain it, so this one gets no verdict.
             BugMatch::No => return None,
         };
         Some(conclusion)
@@ -478,10 +477,11 @@ impl FailedTask<'_> {
     /// Returns a hint to append to the verdict if the known bug is about this task, but does not
     /// say which of the task's several expectations it breaks. Otherwise returns the empty text.
     fn hint_for_unspecific_entry(&self, entry: &KnownBad) -> &'static str {
-        let lacks_error = entry.fails.step == self.name && entry.fails.error.is_none();
+        let is_about_this_task = entry.fails.step == self.name;
+        let is_unspecific = entry.fails.error.is_none() && self.expectation_count > 1;
         let only_expectations_failed = self.failures.iter().all(is_failed_expectation);
 
-        if lacks_error && only_expectations_failed && self.expectation_count > 1 {
+        if is_about_this_task && is_unspecific && only_expectations_failed {
             "; the task has several expectations: put the verdict on the bug into `fails.error`, and name its consequences in `fails.also`"
         } else {
             ""

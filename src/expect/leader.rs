@@ -131,32 +131,29 @@ impl Leader {
     }
 
     /// Returns all reports of the run in which a voter of etcd has named a leader.
-    ///
-    /// If the expectation only covers the task's step, the member must have been a voter before that
-    /// step, because a new member may report old terms.
     fn reports_of_voters(&self, context: &JudgeContext<'_>) -> Vec<LeadershipReport> {
+        let state = context.state;
         let step_start = observed_start_of_step(context);
 
         let mut reports = Vec::new();
-        for report in &context.state.leader_reports {
-            let must_be_voter_by = match self.over {
-                TimeScope::Step => step_start,
-                TimeScope::Run => report.time,
-            };
-            if !became_voter_by(context.state, report.reporter, must_be_voter_by) {
-                continue;
-            }
-            let Some(leader) = report.leader else {
-                continue;
+        for report in &state.leader_reports {
+            let is_from_voter = match self.over {
+                // A member that joins during the step may report terms from before the step, so it does not count.
+                TimeScope::Step => became_voter_by(state, report.reporter, step_start),
+                TimeScope::Run => became_voter_by(state, report.reporter, report.time),
             };
 
-            let term = report.term;
-            reports.push(LeadershipReport {
-                voter: report.reporter,
-                time: report.time,
-                leadership: Leadership { term, leader },
-                event_number: report.seq,
-            });
+            if is_from_voter && let Some(leader) = report.leader {
+                reports.push(LeadershipReport {
+                    voter: report.reporter,
+                    time: report.time,
+                    leadership: Leadership {
+                        term: report.term,
+                        leader,
+                    },
+                    event_number: report.seq,
+                });
+            }
         }
         reports
     }

@@ -179,13 +179,16 @@ impl BoundaryList {
         let boundaries = sorted_boundaries(calls);
         let tail = FIRST_BOUNDARY + boundaries.len();
 
-        // The head is its own predecessor, and the tail its own successor.
-        let links = (HEAD..=tail).map(|position| Links {
-            previous: position.saturating_sub(1),
-            next: tail.min(position + 1),
-        });
+        // Each position is linked to its two neighbours. At the two ends, the outer link points to the position itself.
+        let mut links = Vec::new();
+        for position in HEAD..=tail {
+            let previous = if position == HEAD { HEAD } else { position - 1 };
+            let next = if position == tail { tail } else { position + 1 };
+            links.push(Links { previous, next });
+        }
+
         Self {
-            links: links.collect(),
+            links,
             positions_by_call: positions_by_call(&boundaries, calls.len()),
             boundaries,
         }
@@ -274,7 +277,7 @@ struct Searcher<'a> {
     /// The register after the calls in `order`.
     state: RegisterState,
     /// Two orders of the same calls that lead to the same state have the same continuations.
-    visited: HashSet<(CallSet, RegisterState)>,
+    visited_states: HashSet<(CallSet, RegisterState)>,
 }
 
 impl<'a> Searcher<'a> {
@@ -290,7 +293,7 @@ impl<'a> Searcher<'a> {
             order: Vec::new(),
             placed_calls: CallSet::with_capacity(calls.len()),
             state: initial,
-            visited: HashSet::new(),
+            visited_states: HashSet::new(),
         }
     }
 
@@ -321,24 +324,28 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    /// Appends a call to the order if it fits, and continues with the earliest of the remaining calls. A call that
-    /// does not fit is skipped.
+    /// Tries a call as the next one in the order that is being built, and moves the search to the next candidate. Ends
+    /// the search if it has grown too large.
     fn place_or_skip(&mut self, call_index: usize) -> ControlFlow<OrderSearch> {
-        self.position = if self.try_place(call_index) {
-            self.unplaced.first_position()
+        let was_placed = self.try_place(call_index);
+        if was_placed {
+            // Calls that were skipped may fit now, so start again with the earliest remaining one.
+            self.position = self.unplaced.first_position();
         } else {
-            self.unplaced.position_after_start_of(call_index)
-        };
+            self.position = self.unplaced.position_after_start_of(call_index);
+        }
 
-        if self.visited.len() > MAX_VISITED_STATES {
+        if self.visited_states.len() > MAX_VISITED_STATES {
             return ControlFlow::Break(OrderSearch::TooLarge);
         }
         ControlFlow::Continue(())
     }
 
-    /// Undoes the last choice, because the order cannot be continued with the call at `stuck_call_index`. Ends the
-    /// search if there is no choice left to undo.
+    /// Leaves a dead end, in which the call at `stuck_call_index` has to come next and does not fit: takes the last
+    /// call out of the order, so that the search tries the candidate after it. If the order is empty, all orders have
+    /// failed.
     fn backtrack(&mut self, stuck_call_index: usize) -> ControlFlow<OrderSearch> {
+        // If all orders fail, the user is told at which call the longest one was stuck.
         let placed_count = self.order.len();
         if placed_count >= self.deepest_dead_end.placed_count {
             self.deepest_dead_end = DeadEnd {
@@ -361,11 +368,11 @@ impl<'a> Searcher<'a> {
             return false;
         };
 
-        // If the same calls have led to the same value before, in another order, all continuations have failed.
-        self.placed_calls.insert(call_index);
-        let is_untried = self.visited.insert((self.placed_calls.clone(), next_state));
-        if !is_untried {
-            self.placed_calls.remove(call_index);
+        let mut next_placed_calls = self.placed_calls.clone();
+        next_placed_calls.insert(call_index);
+        let is_new_state = self.visited_states.insert((next_placed_calls, next_state));
+        if !is_new_state {
+            // Another order of the same calls has left the key with the same value, and was a dead end.
             return false;
         }
 
@@ -374,6 +381,7 @@ impl<'a> Searcher<'a> {
             state_before: self.state,
         });
         self.state = next_state;
+        self.placed_calls.insert(call_index);
         self.unplaced.remove(call_index);
         true
     }

@@ -2,6 +2,7 @@
 
 mod search;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -20,7 +21,7 @@ use crate::sys::clock::Stamp;
 use crate::workflow::When;
 
 /// A running component is measured once a second.
-const MEASURED_WITHIN: Duration = Duration::from_secs(2);
+const MAX_MEASUREMENT_AGE: Duration = Duration::from_secs(2);
 
 /// Texts that logs must or must not contain.
 ///
@@ -134,16 +135,14 @@ impl Expectation for Logs {
     ) -> Vec<Failure> {
         let mut failures = Vec::new();
         for (component, patterns) in self.patterns_by_component() {
-            let mut failed = patterns.judge_each_text(component, context.evidence);
-            failed.retain(|conclusion| conclusion.verdict == Verdict::Fail);
-
-            for conclusion in failed {
-                let text = format!("logs {component}: {}", conclusion.actual);
-                failures.push(Failure {
-                    part,
-                    node: None,
-                    text,
-                });
+            for conclusion in patterns.judge_each_text(component, context.evidence) {
+                if conclusion.verdict == Verdict::Fail {
+                    failures.push(Failure {
+                        part,
+                        node: None,
+                        text: format!("logs {component}: {}", conclusion.actual),
+                    });
+                }
             }
         }
         failures
@@ -192,6 +191,7 @@ impl LogPatterns {
         for (index, text) in self.texts().enumerate() {
             let matches = self.find_search(index, text, component, evidence);
 
+            // `texts` yields the required texts first.
             let is_required = index < self.some.len();
             let verdict = if is_required {
                 matches.judge_required()
@@ -217,8 +217,8 @@ impl LogPatterns {
             return LogMatches::not_searched("nobody searched");
         };
 
-        // A text can be listed twice, because a record gives different secrets the same mask. The searches ran in
-        // the order of the list, so each later copy of the text has one newer result, which is skipped.
+        // The record of a run masks secrets, so two texts that differ only in a secret look the same there. The texts
+        // were searched for in the order of the list, so the newest results belong to the copies after this one.
         let later_texts = self.texts().skip(index + 1);
         let later_copies = later_texts.filter(|later| *later == text).count();
         newest_first.get(later_copies).unwrap_or(newest).clone()
@@ -424,6 +424,16 @@ fn has_run_kubeadm_since(node: &NodeState, since: Stamp) -> bool {
         .any(|run| run.ended.is_none_or(|ended| ended >= since))
 }
 
+/// Returns the nodes on which the component was running when the task's step began, as a recent measurement shows.
+fn nodes_running_at_start(context: &JudgeContext<'_>, component: Component) -> BTreeSet<String> {
+    let measurements = &context.state.measurements;
+    measurements.nodes_running_before(
+        component.as_str(),
+        context.window.start,
+        MAX_MEASUREMENT_AGE,
+    )
+}
+
 /// Searches a component's logs since the start of the step, in all nodes that have the component,
 /// concurrently.
 async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &str) -> LogMatches {
@@ -432,15 +442,15 @@ async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &
     };
 
     // If the component was running at the start, a log that begins later has lost lines.
-    let running_at_start = context.read_current(|current| {
-        let measures = &current.state.measurements;
-        measures.nodes_running_before(component.as_str(), context.step_began, MEASURED_WITHIN)
-    });
+    let running_at_start =
+        context.read_current(|current| nodes_running_at_start(current, component));
+
     // Every node has a kubelet, but only those with an etcd member have the other components.
     let nodes = cluster
         .nodes
         .iter()
         .filter(|node| component == Component::Kubelet || node.role.has_member());
+
     let searches = nodes.map(async |node| {
         let search = Search {
             component,

@@ -80,8 +80,13 @@ impl LostWrites {
         tally.count_registers(history, final_read);
 
         let missing_evidence = tally.describe_missing_evidence(history);
-        let certainly_fails = tally.lost.len() > self.max;
-        let verdict = Verdict::from_certainty(certainly_fails, missing_evidence.is_empty());
+        let verdict = if tally.lost.len() > self.max {
+            Verdict::Fail
+        } else if missing_evidence.is_empty() {
+            Verdict::Pass
+        } else {
+            Verdict::Inconclusive
+        };
 
         let mut actual = tally.describe();
         if !missing_evidence.is_empty() {
@@ -134,6 +139,7 @@ impl WriteTally {
     fn count_registers(&mut self, history: &ClientHistory, final_read: &FinalRead) {
         for (key, register) in &history.registers {
             let read = final_read.registers.iter().find(|read| read.key == *key);
+            // Only the keys that are written directly to etcd have the prefix that `is_register` looks for.
             let is_written_directly_to_etcd = write_ids::is_register(key);
 
             match read {
@@ -256,9 +262,10 @@ fn has_numbered_key(final_read: &FinalRead, prefix: &str, number: u64) -> bool {
         return false;
     };
 
-    let lower_range_count = ranges.partition_point(|&(_first, last)| last < number);
-    match ranges.get(lower_range_count) {
-        Some(&(first, _last)) => number >= first,
+    // Only the first range that does not end below the number can contain it.
+    let candidate_index = ranges.partition_point(|&(_first, last)| last < number);
+    match ranges.get(candidate_index) {
+        Some(&(first, last)) => (first..=last).contains(&number),
         None => false,
     }
 }

@@ -29,6 +29,7 @@ impl fmt::Display for MissingLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (span, remark) = match self {
             Self::StartOfSpan(span) => (span.as_str(), ""),
+            // The line about etcd's refusal to add the member begins the span in which kubeadm waits for etcd.
             Self::Refusal => (
                 SpanKind::SlotWait.as_str(),
                 ", although it had to wait for etcd to add its member",
@@ -92,10 +93,12 @@ fn required_spans(state: &ClusterState, node: &str, runs: &[&KubeadmRun]) -> Vec
     }
 }
 
-/// Returns the spans that a join has certainly gone through if it has succeeded. `began` is when it began.
+/// Returns the spans (timed sections) that a successful `kubeadm join` has certainly gone through. `began` is when the
+/// join began.
 fn spans_of_successful_join(state: &ClusterState, node: &str, began: Stamp) -> Vec<SpanKind> {
     let mut spans = vec![SpanKind::Discovery, SpanKind::Preflight, SpanKind::Prepare];
 
+    // A new member has to start. If it was added as a learner, kubeadm also waits for it to serve after its promotion.
     let was_learner_added = member_reached(state, node, MemberMilestone::Announced, began);
     if was_learner_added {
         spans.extend([SpanKind::EtcdStart, SpanKind::EtcdPublish]);
@@ -110,7 +113,8 @@ fn spans_of_successful_join(state: &ClusterState, node: &str, began: Stamp) -> V
     spans
 }
 
-/// Returns the spans that a join has certainly reached although it has failed. `began` is when it began.
+/// Returns the spans (timed sections) that a failed `kubeadm join` has certainly reached. It may have failed anywhere,
+/// so a span only counts if something that follows from it was observed. `began` is when the join began.
 fn spans_of_failed_join(
     state: &ClusterState,
     node: &str,
@@ -167,13 +171,15 @@ fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
     let added_at = start_of_span(run, SpanKind::EtcdStart);
 
     if let Some(first_attempt) = run.first_add_attempt {
+        // kubeadm tries until it succeeds or ends. If it has done neither yet, the range is empty.
         let stopped_trying = added_at.or(run.ended).unwrap_or(first_attempt);
         return Some(TimeRange::new(first_attempt, stopped_trying));
     }
 
+    let added_at = added_at?;
     // The output shows no attempt, but kubeadm makes none before the span `Prepare`.
     let earliest_attempt = start_of_span(run, SpanKind::Prepare).unwrap_or(run.began);
-    Some(TimeRange::new(earliest_attempt, added_at?))
+    Some(TimeRange::new(earliest_attempt, added_at))
 }
 
 /// Returns when this kubeadm command printed the line that begins the span.
@@ -190,6 +196,7 @@ fn time_blocking_new_members(member: &MemberHistory, now: Stamp) -> Option<TimeR
     let announced = member.observation_of(MemberMilestone::Announced)?;
 
     let end = if let Some(promoted) = member.observation_of(MemberMilestone::Promoted) {
+        // Only a running learner is promoted, so a start that was not observed came no later than that.
         let started = member
             .observation_of(MemberMilestone::Started)
             .unwrap_or(promoted);

@@ -65,6 +65,7 @@ enum PredictionError {
 /// Reports before the run what keeps `joins: oracle` from predicting how the task's joins end:
 /// settings of the join that its rules do not cover, faults, or only workers joining.
 pub(super) fn check(context: &mut CheckContext<'_, '_>) {
+    // The only other step that may have `joins` is `scale`.
     let StepKind::Join(join) = context.step else {
         context.report_with_help(
             "the oracle cannot predict joins of nodes that `scale` creates",
@@ -114,8 +115,11 @@ fn check_faults(context: &mut CheckContext<'_, '_>) {
         );
     }
 
-    let mut earlier_faults = context.earlier_faults.iter();
-    if let Some(fault) = earlier_faults.find(|fault| waits_for_trigger(fault)) {
+    let waiting_fault = context
+        .earlier_faults
+        .iter()
+        .find(|fault| waits_for_trigger(fault));
+    if let Some(fault) = waiting_fault {
         let mistake = format!(
             "the oracle cannot predict the effect of fault `{}`, which this join may trigger",
             fault.id
@@ -174,7 +178,7 @@ async fn predict_joins(join: &Join, case: &CaseContext) -> Result<Prediction, Pr
         .observer
         .as_ref()
         .ok_or(PredictionError::NotMonitored)?;
-    require_released_programs(case, &cluster)?;
+    reject_custom_builds_and_skew(case, &cluster)?;
 
     let joining = joining_control_planes(join, &cluster).await?;
     let nodes = cluster.running_and_absent_nodes().await;
@@ -194,7 +198,10 @@ async fn predict_joins(join: &Join, case: &CaseContext) -> Result<Prediction, Pr
 
 /// Fails if kubeadm or etcd is the user's own build, or if a node has another version of kubeadm
 /// than the cluster. The rules of prediction only describe releases without such skew.
-fn require_released_programs(case: &CaseContext, cluster: &Cluster) -> Result<(), PredictionError> {
+fn reject_custom_builds_and_skew(
+    case: &CaseContext,
+    cluster: &Cluster,
+) -> Result<(), PredictionError> {
     if case.overrides.kubeadm.is_some() {
         return Err(PredictionError::CustomKubeadm);
     }
@@ -254,14 +261,18 @@ fn kubeadm_timeouts(cluster: &Cluster) -> JoinTimeouts {
 /// Judges `joins: oracle`: compares how the task's joins have ended with the prediction. Inconclusive if nothing
 /// could be predicted.
 pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
-    let judgement = context.last_evidence(|evidence| match evidence {
+    let recorded_inputs = context.last_evidence(|evidence| match evidence {
         Evidence::Prediction {
             nodes,
             preconditions,
-        } => Some(predict_and_compare(nodes, preconditions, context)),
+        } => Some((nodes, preconditions)),
         _ => None,
     });
-    judgement.unwrap_or_else(|| judgement_without_prediction("it was not asked"))
+
+    match recorded_inputs {
+        Some((nodes, preconditions)) => predict_and_compare(nodes, preconditions, context),
+        None => judgement_without_prediction("it was not asked"),
+    }
 }
 
 /// Computes the prediction for the joins of these nodes from the state that was recorded before the step, and
@@ -303,26 +314,32 @@ fn judgement_without_prediction(reason: impl Display) -> Judgement {
 /// succeeded.
 fn compare_with_prediction(prediction: &Prediction, context: &JudgeContext<'_>) -> Conclusion {
     let joins = ended_joins(context);
+    let predicted_nodes = judge_predicted_nodes(prediction, &joins, context);
+    let other_nodes = judge_other_nodes(prediction, &joins);
+    let count_verdict = judge_success_count(prediction, &joins, &predicted_nodes);
 
-    let mut node_conclusions = judge_predicted_nodes(prediction, &joins, context);
-    let verdict_if_count_differs = verdict_for_wrong_count(&node_conclusions);
-    node_conclusions.extend(judge_other_nodes(prediction, &joins));
-    let mut conclusion = Conclusion::combine(node_conclusions, "; ");
-
-    let success_count = count_successes(prediction, &joins);
-    if !prediction.successes.contains(&success_count) {
-        // The greater verdict is the worse one.
-        conclusion.verdict = conclusion.verdict.max(verdict_if_count_differs);
-    }
-
+    let mut conclusion = Conclusion::combine([predicted_nodes, other_nodes].concat(), "; ");
+    // The greater verdict is the worse one.
+    conclusion.verdict = conclusion.verdict.max(count_verdict);
     conclusion.with_evidence(end_event_numbers(&joins))
 }
 
-/// Returns the verdict on a number of successful joins that differs from the prediction. An inconclusive node,
-/// such as one whose join was not seen to end, may account for the difference.
-fn verdict_for_wrong_count(predicted_nodes: &[Conclusion]) -> Verdict {
-    let mut verdicts = predicted_nodes.iter().map(|node| node.verdict);
-    if verdicts.any(|verdict| verdict == Verdict::Inconclusive) {
+/// Judges whether as many joins have succeeded as predicted. `predicted_nodes` are the conclusions on the single joins.
+fn judge_success_count(
+    prediction: &Prediction,
+    joins: &JoinsByNode<'_>,
+    predicted_nodes: &[Conclusion],
+) -> Verdict {
+    let success_count = count_successes(prediction, joins);
+    if prediction.successes.contains(&success_count) {
+        return Verdict::Pass;
+    }
+
+    // An inconclusive node, such as one whose join was not seen to end, may account for the difference.
+    let is_any_inconclusive = predicted_nodes
+        .iter()
+        .any(|node| node.verdict == Verdict::Inconclusive);
+    if is_any_inconclusive {
         Verdict::Inconclusive
     } else {
         Verdict::Fail

@@ -74,14 +74,15 @@ impl Progress {
         conclusion.unwrap_or_else(|| Conclusion::inconclusive("nobody tried"))
     }
 
-    /// Judges a wait for the test Deployment that has ended, after `waited`, with the result `available`.
+    /// Judges the last attempt to get an available test Deployment. `result` is its success or its error, and `waited`
+    /// is the time since the first attempt began.
     fn judge_attempt(
         &self,
         context: &JudgeContext<'_>,
-        available: &Collected<()>,
+        result: &Collected<()>,
         waited: Duration,
     ) -> Conclusion {
-        match available {
+        match result {
             Ok(()) => {
                 let actual = format!("available after {}", human_duration(waited));
                 self.judge_time(context, waited, actual)

@@ -54,7 +54,8 @@ impl<'a> RegisterWrites<'a> {
             history,
             key,
             by_value,
-            newest_write: RunningMaximum::new(writes, |write| write.began),
+            // Of the writes that were acknowledged by some time, the newest is the one that began last.
+            newest_write: RunningMaximum::by_key(writes, |write| write.began),
             has_dropped_calls: register.dropped_until.is_some(),
         }
     }
@@ -72,7 +73,7 @@ impl<'a> RegisterWrites<'a> {
             return Some(ReadAnomaly::NeverWritten);
         }
 
-        let newest_write = self.newest_write.before(read_began)?;
+        let newest_write = self.newest_write.among_calls_ended_before(read_began)?;
         let is_outdated = match value {
             Some(value) => self.was_acknowledged_before(value, newest_write.began),
             // The key must exist once a write has been acknowledged.

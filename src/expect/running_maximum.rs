@@ -18,8 +18,10 @@ struct Entry<'a> {
 }
 
 impl<'a> RunningMaximum<'a> {
+    /// Finds, for the end of each call, the call with the greatest `sort_key` among those that had ended by then.
+    ///
     /// Calls without an end are left out. Of two calls with the same sort key, the one that ended later counts.
-    pub(super) fn new<K: Ord>(
+    pub(super) fn by_key<K: Ord>(
         calls: impl IntoIterator<Item = &'a RegisterCall>,
         sort_key: impl Fn(&RegisterCall) -> K,
     ) -> Self {
@@ -31,20 +33,20 @@ impl<'a> RunningMaximum<'a> {
             let Some(ended) = call.ended else {
                 continue;
             };
-            let greatest = match entries.last() {
+            let greatest_so_far = match entries.last() {
                 Some(previous) => cmp::max_by_key(previous.call, call, |call| sort_key(call)),
                 None => call,
             };
             entries.push(Entry {
                 time: ended,
-                call: greatest,
+                call: greatest_so_far,
             });
         }
         Self { entries }
     }
 
     /// Returns the greatest of the calls that ended before this time.
-    pub(super) fn before(&self, time: Stamp) -> Option<&'a RegisterCall> {
+    pub(super) fn among_calls_ended_before(&self, time: Stamp) -> Option<&'a RegisterCall> {
         let earlier_count = self.entries.partition_point(|entry| entry.time < time);
         let latest_entry = self.entries[..earlier_count].last()?;
         Some(latest_entry.call)

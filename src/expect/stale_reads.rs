@@ -142,6 +142,8 @@ impl<'a> ReadAudit<'a> {
         }
     }
 
+    /// Counts the reads of one test key (register) in the time range, and records an anomaly for each that has returned
+    /// a wrong value.
     fn check_values_of(&mut self, key: &str, register: &RegisterHistory) {
         let writes = RegisterWrites::new(self.history, key, register);
 
@@ -151,8 +153,8 @@ impl<'a> ReadAudit<'a> {
             }
             self.read_count += 1;
 
-            if let Some(kind) = writes.check_read(call.value, call.began) {
-                let anomaly = Anomaly::wrong_value(key, call, &kind);
+            if let Some(mistake) = writes.check_read(call.value, call.began) {
+                let anomaly = Anomaly::wrong_value(key, call, &mistake);
                 self.anomalies.insert(call.seq, anomaly);
             }
         }
@@ -175,13 +177,13 @@ impl<'a> ReadAudit<'a> {
     /// read began. A read that already has an anomaly keeps it.
     fn check_revisions_among(&mut self, answers: &[RevisionAnswer<'_>]) {
         let calls = answers.iter().map(|answer| answer.call);
-        let highest_revision = RunningMaximum::new(calls, |call| (call.revision, call.seq));
+        let highest_revision = RunningMaximum::by_key(calls, |call| (call.revision, call.seq));
 
         for &RevisionAnswer { key, call } in answers {
             if !self.is_read_in_range(call) {
                 continue;
             }
-            let Some(earlier_call) = highest_revision.before(call.began) else {
+            let Some(earlier_call) = highest_revision.among_calls_ended_before(call.began) else {
                 continue;
             };
 
@@ -226,6 +228,7 @@ impl<'a> ReadAudit<'a> {
             // A stale read that another check has found must not count twice.
             OrderSearch::Stuck(_) if self.has_anomaly(register) => {}
             OrderSearch::Stuck(call_index) => {
+                // Only a call that has ended can be stuck, so this is never one of the unreported writes.
                 if let Some(call) = recorded_calls.get(call_index) {
                     let anomaly = Anomaly::no_order(key, call, call_count);
                     self.anomalies.insert(call.seq, anomaly);
@@ -253,8 +256,7 @@ impl<'a> ReadAudit<'a> {
             .any(|call| self.anomalies.contains_key(&call.seq))
     }
 
-    /// Returns the calls to one key whose order is checked. A write without an end may never have taken effect, so it
-    /// is only included if one of the reads has returned its value.
+    /// Returns the calls to one test key (register) that the check of linearizability must put into an order.
     fn calls_for_order_check<'r>(&self, register: &'r RegisterHistory) -> Vec<&'r RegisterCall> {
         let mut calls: Vec<&RegisterCall> = register
             .calls
@@ -263,6 +265,7 @@ impl<'a> ReadAudit<'a> {
             .collect();
 
         let read_values = values_read_by(&calls);
+        // A write without an end may never have taken effect, unless a read has returned its value.
         calls.retain(|call| {
             let was_value_read = call.value.is_some_and(|value| read_values.contains(&value));
             call.ended.is_some() || was_value_read
@@ -270,6 +273,8 @@ impl<'a> ReadAudit<'a> {
         calls
     }
 
+    /// Whether the check of linearizability covers this call. It covers the writes that overlap with the time range,
+    /// and the reads that began within it.
     fn is_in_range_for_order_check(&self, call: &RegisterCall) -> bool {
         let ended_before_range = call.ended.is_some_and(|ended| ended < self.range.start);
         if ended_before_range || call.began > self.range.end {
@@ -313,9 +318,13 @@ impl<'a> ReadAudit<'a> {
     /// Fails if more than `max_anomalies` calls cannot be explained. Otherwise passes, unless
     /// evidence is missing. The text describes the first few anomalies.
     fn conclude(self, max_anomalies: usize) -> Conclusion {
-        let certainly_fails = self.anomalies.len() > max_anomalies;
-        let certainly_passes = self.missing_evidence.is_empty();
-        let verdict = Verdict::from_certainty(certainly_fails, certainly_passes);
+        let verdict = if self.anomalies.len() > max_anomalies {
+            Verdict::Fail
+        } else if self.missing_evidence.is_empty() {
+            Verdict::Pass
+        } else {
+            Verdict::Inconclusive
+        };
 
         let mut parts = vec![format!(
             "{} of {} reads of {} registers",
@@ -433,8 +442,8 @@ fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {
         .collect()
 }
 
-/// Looks for an order in which all these calls to one key are linearizable. An index in the result counts the
-/// recorded calls first.
+/// Looks for an order in which the calls to one key are linearizable. `unreported_writes` are writes that no client
+/// has recorded, but whose values were read. If the search is stuck, the result has an index into `recorded_calls`.
 fn find_order(
     recorded_calls: &[&RegisterCall],
     unreported_writes: &[Call],

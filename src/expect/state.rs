@@ -16,8 +16,8 @@ use crate::event::{ClusterFacts, Evidence, ExpectationKey, Judgement, Verdict};
 use crate::step::CaseContext;
 use crate::workflow::DurationSpec;
 
-/// A verdict names at most this many differences.
-const MAX_LISTED_DIFFERENCES: usize = 6;
+/// A verdict names at most this many facts.
+const MAX_LISTED_FACTS: usize = 6;
 
 /// What kubeadm is responsible for, as facts: etcd's members, the Node objects, and the files on each node.
 ///
@@ -94,7 +94,7 @@ impl fmt::Display for Difference {
 
 /// Describes the first few differences in one line, and says how many more there are.
 pub(crate) fn describe_differences(differences: &[Difference]) -> String {
-    let listed = differences.iter().take(MAX_LISTED_DIFFERENCES);
+    let listed = differences.iter().take(MAX_LISTED_FACTS);
     let mut texts: Vec<String> = listed.map(ToString::to_string).collect();
     if differences.len() > texts.len() {
         texts.push(format!("and {} more", differences.len() - texts.len()));
@@ -113,6 +113,7 @@ impl ExpectedState {
             }
         }
 
+        // `false` sorts before `true`, and the sort is stable.
         differences.sort_by_key(|difference| difference.source != ETCD);
         differences
     }
@@ -235,7 +236,7 @@ impl Expectation for ExpectedState {
         let mut facts = describe_facts(&self.has, "");
         facts.extend(describe_facts(&self.lacks, "not "));
 
-        let listed = if facts.len() <= MAX_LISTED_DIFFERENCES {
+        let listed = if facts.len() <= MAX_LISTED_FACTS {
             facts.join(", ")
         } else {
             format!("{} facts", facts.len())
@@ -333,7 +334,7 @@ fn etcd_data_dir(case: &CaseContext) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 
@@ -341,11 +342,6 @@ mod tests {
     fn facts_are_compared_only_with_sources_that_have_answered() {
         let facts = json!({"etcd": {"Ok": ["a", "b"]}, "api": {"Err": "no answer"}});
         let facts: ClusterFacts = serde_json::from_value(facts).unwrap();
-        let conclude = |expected: Value| {
-            let expected: ExpectedState = serde_json::from_value(expected).unwrap();
-            let conclusion = expected.conclude(&facts);
-            (conclusion.verdict, conclusion.actual)
-        };
 
         for (expected, verdict, text) in [
             (
@@ -384,7 +380,12 @@ mod tests {
                 "cp2 was not asked",
             ),
         ] {
-            assert_eq!(conclude(expected), (verdict, text.to_owned()));
+            let expected: ExpectedState = serde_json::from_value(expected).unwrap();
+            let conclusion = expected.conclude(&facts);
+            assert_eq!(
+                (conclusion.verdict, conclusion.actual),
+                (verdict, text.to_owned())
+            );
         }
     }
 }

@@ -75,7 +75,8 @@ impl Expectation for Time {
         if self.step.is_none() && !self.is_about_joins() {
             context.report_with_help("`time` expects nothing", "add step, node or span");
         }
-        if matches!(context.step, StepKind::None) && self.step.is_some() {
+        let task_has_step = !matches!(context.step, StepKind::None);
+        if self.step.is_some() && !task_has_step {
             context
                 .at_key("step")
                 .report("a task without a step takes no time");
@@ -186,15 +187,15 @@ impl TimeJudge<'_> {
     /// Judges the time that each join of the task has spent in spans (timed sections) of one kind.
     /// `SpanKind::Join` stands for the whole join.
     fn judge_joins(&self, kind: SpanKind, bounds: Bounds<DurationSpec>) -> Conclusion {
-        let mut parts = Vec::new();
+        let mut conclusions = Vec::new();
         for (node, runs) in ended_joins(&self.context) {
-            parts.push(self.judge_join(node, &runs, kind, bounds));
+            conclusions.push(self.judge_join(node, &runs, kind, bounds));
         }
-        if parts.is_empty() {
-            parts.push(Conclusion::inconclusive("no node joined in this step"));
+        if conclusions.is_empty() {
+            conclusions.push(Conclusion::inconclusive("no node joined in this step"));
         }
 
-        Conclusion::combine(parts, ", ").mention_busy_machine(self.noise.as_ref())
+        Conclusion::combine(conclusions, ", ").mention_busy_machine(self.noise.as_ref())
     }
 
     /// Judges how long one node's `kubeadm join` commands (`runs`) have spent on one kind of part, such as the

@@ -98,6 +98,8 @@ impl Expectation for WriteGap {
             context.report("there is no API server, because this cluster has only etcd");
         }
 
+        // The ordinary bounds are the keys `min` and `max`. If they contradict each other, the mistake is shown at
+        // `min`.
         context.check_bounds("min", self.ordinary_bounds());
         context.check_bounds("oneToTwo", self.one_to_two);
         context.check_bounds("whileDown", self.while_down);
@@ -122,6 +124,7 @@ impl Expectation for WriteGap {
     /// Returns one verdict for each kind of gap between acknowledged writes that has bounds.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let range = context.covered_range(self.over);
+        // `oneToTwo` is about the time in which the cluster grows from one voter to two.
         let has_bounds_for_second_voter = self.one_to_two.is_some();
         let gap_judge = GapJudge::new(context.state, range, has_bounds_for_second_voter);
 

@@ -76,7 +76,8 @@ impl Search<'_> {
 
     /// Runs the search script in the node, and derives the result from its exit code and last line.
     async fn run_script(&self, node: &Node) -> Result<SearchResult, SearchError> {
-        let mut process = node.agent().run(self.command("/var"));
+        let var_dir = "/var";
+        let mut process = node.agent().run(self.command(var_dir));
         let mut last_line = None;
         loop {
             match process.next().await? {

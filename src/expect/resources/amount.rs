@@ -199,32 +199,30 @@ impl<T: Unit> AnyAmount for Amount<T> {
 }
 
 impl<T: Comparable> Amount<T> {
-    /// Compares each measured value with the bounds, and combines the results.
+    /// Compares each node's measured value with the bounds, and combines the results. A node that was not measured
+    /// makes the result inconclusive, unless it has already failed.
     fn judge_measurements(&self, measurements: &Measurements) -> Conclusion
     where
         T: Unit,
     {
-        let mut parts = match self.ratio_to {
+        let mut node_conclusions = match self.ratio_to {
             None => self.judge_amounts(measurements),
             Some(RatioTo::Before) => self.judge_percentages(measurements),
         };
 
-        // Nodes that were not measured make the result inconclusive, unless it has already failed.
-        let has_failed = parts.iter().any(|part| part.verdict == Verdict::Fail);
+        let has_failed = node_conclusions
+            .iter()
+            .any(|node| node.verdict == Verdict::Fail);
         if !has_failed {
             for (node, reason) in &measurements.unmeasured {
-                parts.push(Conclusion::inconclusive(format!("{node} {reason}")));
+                node_conclusions.push(Conclusion::inconclusive(format!("{node} {reason}")));
             }
         }
 
-        if !parts.is_empty() {
-            Conclusion::combine(parts, ", ")
-        } else if measurements.values.is_empty() {
-            Conclusion::inconclusive("nothing was measured")
-        } else {
-            // There are values, but no earlier ones of which they could be a percentage.
-            Conclusion::inconclusive("nothing was measured before the step")
+        if node_conclusions.is_empty() {
+            return Conclusion::inconclusive(measurements.describe_missing_values());
         }
+        Conclusion::combine(node_conclusions, ", ")
     }
 
     /// Compares each measured value with bounds such as `max: 300MiB`.
@@ -235,9 +233,7 @@ impl<T: Comparable> Amount<T> {
         let mut conclusions = Vec::new();
         for (node, &value) in &measurements.values {
             let amount = T::from_measurement(value);
-            let may_be_higher = measurements.is_incomplete(node);
-
-            let holds = is_within(self.absolute_bounds(), amount, may_be_higher);
+            let holds = measurements.meets_bounds(node, amount, self.absolute_bounds());
             conclusions.push(Conclusion::pass_if(holds, format!("{node} {amount}")));
         }
         conclusions
@@ -255,8 +251,7 @@ impl<T: Comparable> Amount<T> {
                 continue;
             };
             let percent = percentage(value, earlier_value);
-            let may_be_higher = measurements.is_incomplete(node);
-            let holds = is_within(self.relative_bounds(), percent, may_be_higher);
+            let holds = measurements.meets_bounds(node, percent, self.relative_bounds());
 
             let amount = T::from_measurement(value);
             let earlier_amount = T::from_measurement(earlier_value);
@@ -321,16 +316,6 @@ impl<T: Comparable> Amount<T> {
     }
 }
 
-/// Whether a measured value meets the bounds. If the true value `may_be_higher`, because
-/// measurements are missing, only the upper bound is checked.
-fn is_within<T: Comparable>(bounds: Bounds<T>, value: T, may_be_higher: bool) -> bool {
-    if may_be_higher {
-        bounds.equals.or(bounds.max).is_none_or(|max| value <= max)
-    } else {
-        bounds.contains(value)
-    }
-}
-
 fn percentage(value: u64, base: u64) -> Percent {
     let percent = u128::from(value) * 100 / u128::from(base);
     Percent(u64::try_from(percent).unwrap_or(u64::MAX))
@@ -373,6 +358,27 @@ impl Measurements {
             values,
             earlier_values,
             unmeasured,
+        }
+    }
+
+    /// Whether this value of a node meets the bounds. If measurements are missing, the true value may be higher, so
+    /// only the upper bound is checked.
+    fn meets_bounds<T: Comparable>(&self, node: &str, value: T, bounds: Bounds<T>) -> bool {
+        if self.is_incomplete(node) {
+            let upper_bound = bounds.equals.or(bounds.max);
+            upper_bound.is_none_or(|max| value <= max)
+        } else {
+            bounds.contains(value)
+        }
+    }
+
+    /// Says why there is no node whose value could be compared with the bounds.
+    fn describe_missing_values(&self) -> &'static str {
+        if self.values.is_empty() {
+            "nothing was measured"
+        } else {
+            // There are values, but no earlier ones of which they could be a percentage.
+            "nothing was measured before the step"
         }
     }
 

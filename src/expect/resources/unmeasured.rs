@@ -68,12 +68,12 @@ impl MeasurementQuery<'_> {
     /// with the reason. Nodes that the workflow has removed or keeps down are left out.
     pub(super) fn unmeasured_nodes(&self) -> BTreeMap<String, Unmeasured> {
         let mut unmeasured = BTreeMap::new();
-        for (name, node) in &self.state.nodes {
-            if node.is_removed || self.is_held_down(name) {
+        for (node_name, node) in &self.state.nodes {
+            if node.is_removed || self.is_held_down(node_name) {
                 continue;
             }
-            if let Some(reason) = self.reason_if_unmeasured(name, node) {
-                unmeasured.insert(name.clone(), reason);
+            if let Some(reason) = self.reason_if_unmeasured(node_name, node) {
+                unmeasured.insert(node_name.clone(), reason);
             }
         }
         unmeasured
@@ -81,32 +81,33 @@ impl MeasurementQuery<'_> {
 
     /// Whether the workflow has stopped or disconnected this node or its member, and has not undone
     /// that.
-    fn is_held_down(&self, name: &str) -> bool {
+    fn is_held_down(&self, node_name: &str) -> bool {
         self.state
             .downtimes
             .iter()
-            .any(|down| down.node == name && down.released.is_none())
+            .any(|down| down.node == node_name && down.released.is_none())
     }
 
     /// Returns why the measurement is missing or incomplete for this node. Returns `None` if it is
     /// complete, or if the component does not run there.
-    fn reason_if_unmeasured(&self, name: &str, node: &NodeState) -> Option<Unmeasured> {
-        if let Some(metric) = self.missing_metric(name, node) {
+    fn reason_if_unmeasured(&self, node_name: &str, node: &NodeState) -> Option<Unmeasured> {
+        if let Some(metric) = self.missing_metric(node_name, node) {
             return Some(Unmeasured::NoMetric(metric));
         }
-        if !self.is_expected_to_run(name, node) {
+        if !self.is_expected_to_run(node_name, node) {
             return None;
         }
-        if let Some(reason) = self.state.lost_reason(name) {
+        if let Some(reason) = self.state.lost_reason(node_name) {
             return Some(Unmeasured::ConnectionLost(reason.to_owned()));
         }
-        if !self.has_value(name, self.component, self.measure) {
+        if !self.has_value(node_name, self.component, self.measure) {
             return Some(Unmeasured::NoValue);
         }
 
         // Bounds in percent need a value from before the task, if the component ran then.
-        let should_have_earlier_value = self.needs_earlier_values && self.ran_before(name, node);
-        if should_have_earlier_value && !self.has_earlier_value(name) {
+        let should_have_earlier_value =
+            self.needs_earlier_values && self.ran_before(node_name, node);
+        if should_have_earlier_value && !self.has_earlier_value(node_name) {
             return Some(Unmeasured::NoEarlierValue);
         }
         None
@@ -114,71 +115,72 @@ impl MeasurementQuery<'_> {
 
     /// Whether the component should be running on this node, as far as the events show, so that
     /// there should be measurements of it.
-    fn is_expected_to_run(&self, name: &str, node: &NodeState) -> bool {
+    fn is_expected_to_run(&self, node_name: &str, node: &NodeState) -> bool {
         match self.component {
-            Component::Node => self.is_monitored(name, node),
+            Component::Node => self.is_monitored(node_name, node),
             Component::Etcd => {
                 // etcd runs if it has answered joinder's last request for its status.
-                let last_sample = self.state.last_sample(name);
+                let last_sample = self.state.last_sample(node_name);
                 last_sample.is_some_and(|sample| sample.status.is_some())
             }
             // Only control planes, which are the nodes with an etcd member, have an API server.
-            Component::KubeApiserver => node.has_member && self.is_process_expected(name, node),
-            Component::Kubelet | Component::Kubeadm => self.is_process_expected(name, node),
+            Component::KubeApiserver => {
+                node.has_member && self.is_process_expected(node_name, node)
+            }
+            Component::Kubelet | Component::Kubeadm => self.is_process_expected(node_name, node),
         }
     }
 
     /// Whether joinder measures this node. It does on all control planes. Of another node, a
     /// measurement or a lost connection shows that it did.
-    fn is_monitored(&self, name: &str, node: &NodeState) -> bool {
+    fn is_monitored(&self, node_name: &str, node: &NodeState) -> bool {
         node.has_member
-            || self.state.lost_reason(name).is_some()
-            || self.was_ever_measured(name, Component::Node)
+            || self.state.lost_reason(node_name).is_some()
+            || self.was_ever_measured(node_name, Component::Node)
     }
 
-    /// Whether the process of the query's component should be running on this node. It should if it
-    /// was measured in the query's time range, or if the node has joined the cluster and nothing
-    /// shows that the process has ended.
-    fn is_process_expected(&self, name: &str, node: &NodeState) -> bool {
-        if self.was_measured_in_range(name, self.component) {
+    /// Whether the process that the query is about, such as the kubelet, should be running on this node. It should if
+    /// it was measured in the query's time range, or if the node has joined the cluster and the process has not ended.
+    fn is_process_expected(&self, node_name: &str, node: &NodeState) -> bool {
+        if self.was_measured_in_range(node_name, self.component) {
             return true;
         }
 
-        // The process has ended if it was measured earlier, and now only its node is.
-        let has_ended = self.was_ever_measured(name, self.component)
-            && self.was_measured_in_range(name, Component::Node);
+        // If joinder still measures the node as a whole, but no longer this process, the process has ended.
+        let has_ended = self.was_ever_measured(node_name, self.component)
+            && self.was_measured_in_range(node_name, Component::Node);
         let has_joined = joined_at(node).is_some();
-        self.is_monitored(name, node) && has_joined && !has_ended
+        self.is_monitored(node_name, node) && has_joined && !has_ended
     }
 
     /// Whether the component was measured on this node within the query's time range. Every
     /// measurement includes the CPU time.
-    fn was_measured_in_range(&self, name: &str, component: Component) -> bool {
-        self.has_value(name, component, Measure::Cpu)
+    fn was_measured_in_range(&self, node_name: &str, component: Component) -> bool {
+        self.has_value(node_name, component, Measure::Cpu)
     }
 
-    fn was_ever_measured(&self, name: &str, component: Component) -> bool {
+    fn was_ever_measured(&self, node_name: &str, component: Component) -> bool {
         self.state
             .measurements
-            .latest_usage(name)
+            .latest_usage(node_name)
             .any(|(measured, _)| measured == component.as_str())
     }
 
     /// Whether this measure of this component was taken on the node within the query's time range.
-    fn has_value(&self, name: &str, component: Component, measure: Measure) -> bool {
+    fn has_value(&self, node_name: &str, component: Component, measure: Measure) -> bool {
         let recorded = &self.state.measurements;
         let values = recorded.amounts_between(component.as_str(), measure, self.range);
-        values.contains_key(name)
+        values.contains_key(node_name)
     }
 
-    fn has_earlier_value(&self, name: &str) -> bool {
-        self.earlier_values_by_node().contains_key(name)
+    fn has_earlier_value(&self, node_name: &str) -> bool {
+        self.earlier_values_by_node().contains_key(node_name)
     }
 
     /// Whether the component had been running on this node for long enough before the query's time
     /// range that it should have been measured then.
-    fn ran_before(&self, name: &str, node: &NodeState) -> bool {
-        let member_started = member_started_at(self.state, name);
+    fn ran_before(&self, node_name: &str, node: &NodeState) -> bool {
+        let member_started = member_started_at(self.state, node_name);
         let running_since = match self.component {
             Component::Etcd => member_started,
             _ => joined_at(node).or(member_started),
@@ -188,18 +190,18 @@ impl MeasurementQuery<'_> {
 
     /// If the query's measure comes from a Prometheus metric that this node's etcd does not report, returns the name
     /// of that metric.
-    fn missing_metric(&self, name: &str, node: &NodeState) -> Option<&'static str> {
+    fn missing_metric(&self, node_name: &str, node: &NodeState) -> Option<&'static str> {
         if self.component != Component::Etcd {
             return None;
         }
-        let metrics = self.relevant_metrics(name, node)?;
+        let metrics = self.relevant_metrics(node_name, node)?;
 
         // A size or a byte counter that etcd does not report is recorded as zero.
         match self.measure {
             Measure::DbSize if metrics.db_size == 0 => Some(metric::DB_SIZE),
             Measure::FsyncP99 if metrics.fsync_p99.is_none() => Some(metric::FSYNC),
             // etcd only creates these counters once it talks to a peer.
-            Measure::PeerBytes if !self.has_peer(name, metrics) => None,
+            Measure::PeerBytes if !self.has_peer(node_name, metrics) => None,
             Measure::PeerBytes if metrics.peer_sent_bytes == 0 => Some(metric::PEER_SENT),
             Measure::PeerBytes if metrics.peer_received_bytes == 0 => Some(metric::PEER_RECEIVED),
             _ => None,
@@ -207,10 +209,14 @@ impl MeasurementQuery<'_> {
     }
 
     /// Returns the latest metrics of the node's etcd, unless that etcd had stopped before the query's time range.
-    fn relevant_metrics<'n>(&self, name: &str, node: &'n NodeState) -> Option<&'n EtcdMetrics> {
+    fn relevant_metrics<'n>(
+        &self,
+        node_name: &str,
+        node: &'n NodeState,
+    ) -> Option<&'n EtcdMetrics> {
         let (read_at, metrics) = node.metrics.as_ref()?;
         let has_stopped_earlier =
-            *read_at < self.range.start && !self.is_expected_to_run(name, node);
+            *read_at < self.range.start && !self.is_expected_to_run(node_name, node);
         if has_stopped_earlier {
             None
         } else {
@@ -220,7 +226,7 @@ impl MeasurementQuery<'_> {
 
     /// Whether the node's member talks to another one: its metrics show an active peer, or it knows
     /// the leader of a cluster with several running members.
-    fn has_peer(&self, name: &str, metrics: &EtcdMetrics) -> bool {
+    fn has_peer(&self, node_name: &str, metrics: &EtcdMetrics) -> bool {
         let running_members = self
             .state
             .members
@@ -229,7 +235,7 @@ impl MeasurementQuery<'_> {
             .count();
         let knows_leader = self
             .state
-            .last_status(name)
+            .last_status(node_name)
             .is_some_and(MemberStatus::knows_leader);
 
         !metrics.active_peers.is_empty() || (running_members > 1 && knows_leader)

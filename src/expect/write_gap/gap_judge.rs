@@ -99,7 +99,10 @@ impl<'a> GapJudge<'a> {
     /// Cuts the gaps between direct writes to etcd into the parts during which the workflow had taken the quorum
     /// away (outages), and the other parts.
     fn split_etcd_gaps_at_outages(&self) -> Result<GapParts, NoWrites> {
-        let etcd_gaps = self.etcd_gaps.as_ref().map_err(|no_writes| *no_writes)?;
+        let etcd_gaps = match &self.etcd_gaps {
+            Ok(gaps) => gaps,
+            Err(no_writes) => return Err(*no_writes),
+        };
 
         let mut all_parts = GapParts::default();
         for gap in etcd_gaps {
@@ -126,14 +129,14 @@ impl<'a> GapJudge<'a> {
         }
     }
 
-    /// Looks for an excuse for the longest gap between acknowledged writes, if it would fail the
-    /// bounds on a quiet machine. If joinder missed its own samples of etcd during that very gap,
-    /// the machine was overloaded, and this returns that finding. Otherwise it returns `None`.
+    /// Returns the signs that the machine was overloaded during the longest of these gaps between acknowledged writes.
+    /// Returns `None` if there are no such signs, or if the gap needs no excuse because it does not fail the bounds.
     fn overload_during_failing_gap(
         &self,
         gaps: &[Gap],
         bounds: Bounds<DurationSpec>,
     ) -> Option<Noise> {
+        // The length of a gap is only known as a range, whose minimum is certain.
         let longest_gap = gaps.iter().max_by_key(|gap| gap.min_duration)?;
 
         let verdict = judge_duration(self.state, &bounds, longest_gap.duration(), Machine::Quiet);
@@ -175,8 +178,11 @@ impl<'a> GapJudge<'a> {
     /// Judges the bounds for gaps without a quorum (`whileDown`) if the workflow never took the
     /// quorum away. That counts as a gap of zero, provided that any voter was observed.
     fn judge_no_outage(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
-        let mut members = self.state.members.values();
-        let was_voter_seen = members.any(|member| member.voter_since().is_some());
+        let was_voter_seen = self
+            .state
+            .members
+            .values()
+            .any(|member| member.voter_since().is_some());
         if !was_voter_seen {
             return Conclusion::inconclusive(
                 "no voter was seen, so it is unknown whether there was a quorum",
@@ -195,11 +201,7 @@ impl<'a> GapJudge<'a> {
             && !writes.any(|write| write.ended >= self.range.start && write.began <= self.range.end)
     }
 
-    /// Compares the longest gap between acknowledged writes with the bounds.
-    ///
-    /// The length of a gap is only known as a range: at least the time in which clients certainly
-    /// tried to write, and at most the time from one acknowledgement to the next. So the longest gap
-    /// lies between the largest minimum and the largest maximum, which may belong to different gaps.
+    /// Compares the longest of these gaps between acknowledged writes with the bounds.
     fn judge_longest_gap(
         &self,
         kind: GapKind,
@@ -207,28 +209,36 @@ impl<'a> GapJudge<'a> {
         bounds: Bounds<DurationSpec>,
         machine: Machine,
     ) -> Conclusion {
-        let Some(longest_certain) = gaps.iter().max_by_key(|gap| gap.min_duration) else {
-            return no_writes_in_range();
-        };
-        let Some(longest_possible) = gaps.iter().max_by_key(|gap| gap.max_duration()) else {
-            return no_writes_in_range();
-        };
-
-        // Old writes are thinned out to save memory, which may hide a gap.
-        let max_duration = longest_possible
-            .max_duration()
-            .max(self.longest_hidden_gap());
-        let duration = DurationRange::new(longest_certain.min_duration, max_duration);
+        let duration = self.duration_of_longest_gap(gaps);
         let verdict = judge_duration(self.state, &bounds, duration, machine);
 
-        // The user is shown the gap that proves the failure, or else the one that came closest.
-        let decisive_gap = if verdict == Verdict::Fail {
-            longest_certain
+        // The user is shown the gap that proves the failure, or else the one that may have been the longest.
+        let shown_gap = if verdict == Verdict::Fail {
+            gaps.iter().max_by_key(|gap| gap.min_duration)
         } else {
-            longest_possible
+            gaps.iter().max_by_key(|gap| gap.max_duration())
         };
-        Conclusion::new(verdict, self.describe_gap(kind, decisive_gap))
-            .with_evidence(decisive_gap.evidence.clone())
+        match shown_gap {
+            Some(gap) => Conclusion::new(verdict, self.describe_gap(kind, gap))
+                .with_evidence(gap.evidence.clone()),
+            None => no_writes_in_range(),
+        }
+    }
+
+    /// Returns how long the longest of these gaps between acknowledged writes was.
+    ///
+    /// The length of each gap is only known as a range. So the longest lies between the largest minimum and the
+    /// largest maximum, which may belong to different gaps.
+    fn duration_of_longest_gap(&self, gaps: &[Gap]) -> DurationRange {
+        let mut at_least = Duration::ZERO;
+        // Old writes are thinned out to save memory, which may hide a gap.
+        let mut at_most = self.longest_hidden_gap();
+
+        for gap in gaps {
+            at_least = at_least.max(gap.min_duration);
+            at_most = at_most.max(gap.max_duration());
+        }
+        DurationRange::new(at_least, at_most)
     }
 
     /// Returns how long a gap can be without showing in the history, because old writes in the time

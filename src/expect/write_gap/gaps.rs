@@ -116,7 +116,8 @@ pub(super) fn find_gaps<'a>(
     };
     for gap_end in possible_gap_ends(writes, range.end) {
         if gap_end.time <= gap_start.time {
-            // This acknowledgement is too early to end the gap. Its event becomes the evidence for the gap's start.
+            // A write that was acknowledged before `range`, for example, cannot end the gap. The last such write is
+            // the evidence for where the gap starts.
             gap_start.event_number = gap_end.event_number;
             continue;
         }
@@ -185,30 +186,24 @@ impl Attempts {
         }
     }
 
-    /// Returns for how much of a gap between acknowledged writes the test clients were certainly
-    /// trying to write: from their first attempt in the gap until its end.
+    /// Returns for how much of a gap between acknowledged writes the test clients were certainly trying to write.
     ///
-    /// The clients keep starting new writes while etcd does not answer them. An unusually long
-    /// pause between attempts therefore means that the machine stalled, and not etcd, so it is
-    /// subtracted.
+    /// The clients keep starting new writes while etcd does not answer them. An unusually long pause between two
+    /// attempts therefore means that the machine stalled, and not etcd, so it does not count.
     fn time_spent_trying(&self, gap: TimeRange) -> Duration {
-        let starts = times_within(&self.starts, gap);
-        let Some(first_attempt) = starts.first() else {
+        let attempts = times_within(&self.starts, gap);
+        let Some(last_attempt) = attempts.last() else {
             return Duration::ZERO;
         };
-        let last_attempt = starts.last().unwrap_or(first_attempt);
 
-        let long_pauses: Duration = ranges_between(starts)
+        let between_attempts: Duration = ranges_between(attempts)
             .map(TimeRange::duration)
-            .filter(|pause| *pause > self.max_normal_pause)
+            .filter(|pause| *pause <= self.max_normal_pause)
             .sum();
-        let final_pause = gap.end.since(*last_attempt);
-        let excess_of_final_pause = final_pause.saturating_sub(self.max_normal_pause);
+        // The last attempt counts until the gap ends, or until the next attempt is overdue.
+        let after_last_attempt = gap.end.since(*last_attempt).min(self.max_normal_pause);
 
-        gap.end
-            .since(*first_attempt)
-            .saturating_sub(long_pauses)
-            .saturating_sub(excess_of_final_pause)
+        between_attempts + after_last_attempt
     }
 }
 
