@@ -130,7 +130,7 @@ impl<Check> AfterJoin<Check> {
         state: &ClusterState,
     ) -> Result<(), Violation> {
         let node = inspection.node;
-        let was_disturbed = was_recently_interrupted(state, inspection.began);
+        let was_disturbed = was_recently_disturbed(state, inspection.began);
 
         match no_verdict {
             NoVerdict::NotApplicable(reason) => {
@@ -144,7 +144,9 @@ impl<Check> AfterJoin<Check> {
             NoVerdict::NotCollected(reason) => {
                 self.inconclusive_reason = Some(format!("{node}: {reason}"));
             }
-            NoVerdict::NoAnswer(flaws) => self.handle_no_answer(&flaws, inspection, state)?,
+            NoVerdict::NoAnswer(failed_requests) => {
+                self.handle_no_answer(&failed_requests, inspection, state)?;
+            }
         }
         Ok(())
     }
@@ -225,7 +227,7 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
         if let Some(reason) = &self.inconclusive_reason {
             RuleResult::Inconclusive(reason.clone())
         } else if !self.flawless_nodes.is_empty() {
-            self.flawless_nodes.to_held_result("true of ")
+            self.flawless_nodes.to_held_result_with_prefix("true of ")
         } else if let Some(reason) = &self.not_applicable_reason {
             RuleResult::NotApplicable(reason.clone())
         } else if has_run_kubeadm_join {
@@ -238,7 +240,7 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
 
 /// Whether the workflow stopped a process or disturbed the network during an inspection, or so
 /// shortly before it that the cluster may still have been recovering.
-fn was_recently_interrupted(state: &ClusterState, inspection_began: Stamp) -> bool {
+fn was_recently_disturbed(state: &ClusterState, inspection_began: Stamp) -> bool {
     let recovery_time = state.extend_for_slow_machine(RECOVERY_TIME);
     state.was_interrupted_since(inspection_began.before(recovery_time))
 }

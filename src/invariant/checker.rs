@@ -44,21 +44,21 @@ impl InvariantChecker {
     /// include the event.
     pub fn apply(&mut self, record: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
         let mut violated = Vec::new();
-        self.rules.retain_mut(|(invariant, rule)| {
+        for (invariant, rule) in &mut self.rules {
             let context = RuleContext {
                 state,
                 setup: &self.setup,
-                excuses_expected_failures: !self.expected_violations.contains(invariant),
+                is_violation_expected: self.expected_violations.contains(invariant),
             };
-            match rule.check_event(record, &context) {
-                Ok(()) => true,
-                Err(violation) => {
-                    violated.push(InvariantVerdict::from_violation(*invariant, violation));
-                    false
-                }
+            if let Err(violation) = rule.check_event(record, &context) {
+                violated.push(InvariantVerdict::from_violation(*invariant, violation));
             }
-        });
+        }
 
+        for verdict in &violated {
+            self.rules
+                .retain(|(invariant, _rule)| *invariant != verdict.invariant);
+        }
         apply_expected_violations(&mut violated, &self.expected_violations);
         violated
     }
@@ -70,7 +70,7 @@ impl InvariantChecker {
             let context = RuleContext {
                 state,
                 setup: &self.setup,
-                excuses_expected_failures: !self.expected_violations.contains(&invariant),
+                is_violation_expected: self.expected_violations.contains(&invariant),
             };
             let mut result = rule.final_result(&context);
             if invariant.info().needs_all_samples {

@@ -43,7 +43,7 @@ pub(super) struct DataEqual {
     last_equal_revision: u64,
     last_equal_evidence: Vec<u64>,
     /// The first error of a voter that gave no hash, although nothing disturbed etcd.
-    unexplained_error: Option<String>,
+    first_hash_error: Option<String>,
 }
 
 impl Rule for DataEqual {
@@ -81,7 +81,7 @@ impl Rule for DataEqual {
                 self.compare_hash(version, report)?;
             }
             Notice::NoDataHash { reason } if is_expected_to_answer(node, context) => {
-                self.unexplained_error.get_or_insert_with(|| reason.clone());
+                self.first_hash_error.get_or_insert_with(|| reason.clone());
             }
             _ => {}
         }
@@ -104,7 +104,8 @@ impl Rule for DataEqual {
             return RuleResult::held(actual, self.last_equal_evidence.clone());
         }
 
-        match &self.unexplained_error {
+        // No two hashes were ever compared.
+        match &self.first_hash_error {
             Some(error) => RuleResult::Inconclusive(format!(
                 "no two voters gave the hash of one revision: {error}"
             )),

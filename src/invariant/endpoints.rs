@@ -190,6 +190,7 @@ impl VoterHistory {
             return false;
         };
 
+        // `since` is zero for a call that was not early or late at all.
         if let Some(became_voter) = self.voter_since.get(&address) {
             let call_was_early_by = became_voter.since(call.ended);
             if call_was_early_by <= tolerance {

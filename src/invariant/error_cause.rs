@@ -48,13 +48,12 @@ impl Rule for ErrorCause {
 
         let message = error.as_deref().unwrap_or_default().trim();
         let reason = kubeadm::strip_phase(message);
-        let is_expected_failure =
-            was_last_command_join(node, context.state) && context.has_failed_as_expected(node);
-        if !is_expected_failure
-            && let Some(statement) = describe_misleading_reason(reason, node, context.state)
+        if let Some(misleading_reason) = describe_misleading_reason(reason, node, context.state)
+            && !is_expected_join_failure(node, context)
         {
-            let actual =
-                format!("kubeadm on {node} ended with exit code {code} and says {statement}");
+            let actual = format!(
+                "kubeadm on {node} ended with exit code {code} and says {misleading_reason}"
+            );
             return Err(Violation::new(actual, [record.seq]).on_node(node));
         }
 
@@ -91,6 +90,12 @@ fn describe_misleading_reason(reason: &str, node: &str, state: &ClusterState) ->
         return Some("that its member is not in sync with leader, which never started".to_owned());
     }
     None
+}
+
+/// Whether the last kubeadm command on this node was a join that has failed as the workflow expects. The workflow's
+/// `joins` judges the error of such a join.
+fn is_expected_join_failure(node: &str, context: &RuleContext) -> bool {
+    was_last_command_join(node, context.state) && context.has_failed_as_expected(node)
 }
 
 fn was_last_command_join(node: &str, state: &ClusterState) -> bool {

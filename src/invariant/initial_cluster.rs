@@ -86,11 +86,12 @@ impl Rule for InitialCluster {
             ));
         }
 
-        let mut joined_without_manifest = self.joined_nodes.difference(&self.nodes_with_manifest);
-        if let Some(node) = joined_without_manifest.next() {
-            return RuleResult::Inconclusive(format!(
-                "{node} joined, but was not seen to write etcd's manifest"
-            ));
+        for node in &self.joined_nodes {
+            if !self.nodes_with_manifest.contains(node) {
+                return RuleResult::Inconclusive(format!(
+                    "{node} joined, but was not seen to write etcd's manifest"
+                ));
+            }
         }
 
         for Manifest { node, .. } in &self.pending_manifests {
@@ -104,7 +105,7 @@ impl Rule for InitialCluster {
         if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.correct_nodes.to_held_result("equal for ")
+            self.correct_nodes.to_held_result_with_prefix("equal for ")
         }
     }
 }
@@ -167,8 +168,9 @@ impl InitialCluster {
         oldest.map(|(id, _)| *id)
     }
 
-    /// Checks the `--initial-cluster` in a joining node's etcd manifest against the first member list that contained
-    /// the node's member. If no list contains that member yet, the manifest stays pending.
+    /// Checks the `--initial-cluster` in a joining node's etcd manifest. It must fit the first member list that
+    /// contained the node's member, or the current list. If no list contains that member yet, the manifest stays
+    /// pending.
     fn check_or_postpone(
         &mut self,
         manifest: Manifest,

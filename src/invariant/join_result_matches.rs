@@ -222,17 +222,19 @@ impl ReportedJoin {
         self.check_member_left_behind(list, state)
     }
 
-    /// Checks a join that the samples have not confirmed by the end of the case. For a failed join,
-    /// any member list from after its end is now good enough. A successful join was already
-    /// compared with every sample, so it stays unconfirmed.
+    /// Gives a last check to a join that the samples have not confirmed by the end of the case.
     fn check_at_end_of_case(&self, state: &ClusterState) -> SampleVerdict {
-        if self.outcome == JoinOutcome::Failed
-            && let Some(list) = last_reported_member_list(state)
-            && list.last_reported >= self.ended
-        {
-            self.check_member_left_behind(list, state)
-        } else {
-            SampleVerdict::NeedsLaterSamples
+        // A successful join was already compared with every sample.
+        if self.outcome == JoinOutcome::Succeeded {
+            return SampleVerdict::NeedsLaterSamples;
+        }
+
+        // No more samples will come, so any member list from after the failed join is good enough.
+        match last_reported_member_list(state) {
+            Some(list) if list.last_reported >= self.ended => {
+                self.check_member_left_behind(list, state)
+            }
+            _ => SampleVerdict::NeedsLaterSamples,
         }
     }
 

@@ -65,18 +65,15 @@ impl Rule for LearnerFirst {
         } else if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.correct_nodes.to_held_result("true of ")
+            self.correct_nodes.to_held_result_with_prefix("true of ")
         }
     }
 }
 
 impl LearnerFirst {
-    /// If this milestone is the first appearance of a joining node's member in the member list,
-    /// notes whether the member is a learner or a voter. `seq` is the number of the milestone's
-    /// event.
-    ///
-    /// A voter that has not started is a violation: etcd only promotes a running learner, so this
-    /// member was never a learner.
+    /// If this milestone is the first appearance of a joining node's member in the member list, notes whether the
+    /// member is a learner or a voter. Returns a violation if it was certainly added as a voter. `seq` is the number of
+    /// the milestone's event.
     fn record_first_listing(
         &mut self,
         id: MemberId,
@@ -94,11 +91,13 @@ impl LearnerFirst {
             return Ok(());
         }
 
-        // A member is `Announced` if it first appears as a learner, and `Founded` if as a voter.
         let has_started = member.has_reached(MemberMilestone::Started);
         let listing = match milestone {
+            // The member first appears as a learner.
             MemberMilestone::Announced => FirstListing::Learner { seq },
+            // It first appears as a voter, but may have been a learner between two samples.
             MemberMilestone::Founded if has_started => FirstListing::StartedVoter,
+            // It is a voter that has not started. etcd only promotes a running learner, so it was never one.
             MemberMilestone::Founded => {
                 let list_seq = first_listing_as_voter(member).unwrap_or(seq);
                 let actual = format!("member {id} of {node} is a voter before it has started");

@@ -33,6 +33,7 @@ impl Rule for LearnerLimit {
         context: &RuleContext,
     ) -> Result<(), Violation> {
         match &record.event {
+            // `Announced` is the first appearance of a learner in the member list.
             Event::MemberMilestone {
                 milestone: MemberMilestone::Announced,
                 id,
@@ -66,7 +67,8 @@ impl Rule for LearnerLimit {
         } else if self.former_learners.is_empty() {
             RuleResult::held("nobody learned", [])
         } else {
-            self.former_learners.to_held_result("the slot was held by ")
+            self.former_learners
+                .to_held_result_with_prefix("the slot was held by ")
         }
     }
 }
@@ -79,11 +81,12 @@ impl LearnerLimit {
             return;
         };
 
-        let held_for = human_duration(time.since(since));
+        let time_as_learner = human_duration(time.since(since));
+        // A member has no name until it has started.
         let description = if name.is_empty() {
-            format!("member {id} {held_for}")
+            format!("member {id} {time_as_learner}")
         } else {
-            format!("{name} {held_for}")
+            format!("{name} {time_as_learner}")
         };
         self.former_learners.push(description, [seq]);
     }

@@ -46,7 +46,8 @@ struct WaitingLearner {
 }
 
 impl WaitingLearner {
-    /// Returns a violation if this node's learner has been in sync with the leader for `TOLERANCE` without a break.
+    /// Checks a learner whose kubeadm has gone on to later phases without promoting it. Returns a violation once the
+    /// learner has been in sync with the leader for `TOLERANCE` without a break.
     fn check_time_in_sync(&mut self, node: &str, state: &ClusterState) -> Result<(), Violation> {
         let Some(learner_event) = find_sample_of_promotable_learner(node, state) else {
             self.in_sync_since = None;
@@ -103,7 +104,7 @@ impl Rule for LearnerPromoted {
         if self.promoted_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.promoted_nodes.to_held_result("true of ")
+            self.promoted_nodes.to_held_result_with_prefix("true of ")
         }
     }
 }
@@ -196,23 +197,25 @@ impl LearnerPromoted {
 /// If the node's member is a learner that has caught up with the leader, so that etcd would promote
 /// it, returns the number of the event with its latest status. Otherwise returns `None`.
 fn find_sample_of_promotable_learner(node: &str, state: &ClusterState) -> Option<u64> {
-    let status = state.if_fresh(state.nodes.get(node)?.status.as_ref())?;
-    let list = state.last_changed_member_list()?;
+    let latest_report = state.if_fresh(state.nodes.get(node)?.status.as_ref())?;
+    let status = &latest_report.value;
+    let members = &state.last_changed_member_list()?.value;
+
+    // A promotion may show first in the member's own status, or first in the list.
+    let is_listed_as_learner = members
+        .iter()
+        .any(|member| member.id == status.id && member.is_learner);
+    if !status.is_learner || !is_listed_as_learner {
+        return None;
+    }
+
     // The leader's log is the longest of all voters.
     let leader_index = state
         .voter_reports()
         .map(|voter| voter.status.value.raft_index)
         .max()?;
-
-    let is_listed_as_learner = list
-        .value
-        .iter()
-        .any(|member| member.id == status.value.id && member.is_learner);
-    let is_promotable = status.value.is_learner
-        && is_listed_as_learner
-        && etcd::is_in_sync(status.value.raft_index, leader_index);
-    if is_promotable {
-        Some(status.seq)
+    if etcd::is_in_sync(status.raft_index, leader_index) {
+        Some(latest_report.seq)
     } else {
         None
     }

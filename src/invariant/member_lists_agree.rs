@@ -32,7 +32,7 @@ pub(super) struct MemberListsAgree {
     longest_disagreement: Duration,
     max_answering_voters: usize,
     /// Whether a join has succeeded, so that there were two voters to ask.
-    has_second_voter: bool,
+    has_control_plane_joined: bool,
 }
 
 /// A voter that answers, with its member list.
@@ -51,7 +51,7 @@ impl Rule for MemberListsAgree {
         context: &RuleContext,
     ) -> Result<(), Violation> {
         if context.control_plane_joined_by(&record.event).is_some() {
-            self.has_second_voter = true;
+            self.has_control_plane_joined = true;
         }
         let Event::EtcdSampled { node, .. } = &record.event else {
             return Ok(());
@@ -82,7 +82,7 @@ impl Rule for MemberListsAgree {
             let actual = mention_disagreement(agreements, self.longest_disagreement);
             return RuleResult::held(actual, self.last_agreement_evidence.clone());
         }
-        if self.has_second_voter {
+        if self.has_control_plane_joined {
             return RuleResult::Inconclusive("no two voters returned their lists".into());
         }
 

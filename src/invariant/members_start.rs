@@ -98,6 +98,8 @@ impl Rule for MembersStart {
         if sample.members.is_none() {
             return Ok(());
         }
+
+        // Voters learn of a change at different times, so the list that changed last counts, and not the sampled one.
         let Some(list) = context.state.last_changed_member_list() else {
             return Ok(());
         };
@@ -126,7 +128,7 @@ impl Rule for MembersStart {
             ));
         }
 
-        // `nameless_members` leaves out the members of joins that were expected to fail.
+        // Any other member without a name was left by a join that was expected to fail, and so was not tracked.
         if let Some(list) = context.state.last_changed_member_list()
             && list.value.iter().any(|member| !member.has_started())
         {

@@ -84,7 +84,8 @@ impl Rule for OneCluster {
     }
 }
 
-/// Finds a node, other than `except`, whose member last reported this cluster ID.
+/// Finds a node, other than `except`, whose member last reported this cluster ID. Cluster IDs have the same format as
+/// member IDs, and so share their type.
 fn find_other_node_in<'a>(
     cluster: MemberId,
     except: &str,

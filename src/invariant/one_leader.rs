@@ -26,19 +26,18 @@ const MAX_TERMS: usize = 64;
 
 #[derive(Default)]
 pub(super) struct OneLeader {
-    first_report_by_term: BTreeMap<u64, LeaderClaim>,
+    first_report_by_term: BTreeMap<u64, LeaderReport>,
 }
 
 /// The leader that the member on one node follows.
-struct LeaderClaim {
+struct LeaderReport {
     leader: MemberId,
     node: String,
     seq: u64,
 }
 
 impl Rule for OneLeader {
-    /// Remembers the leader that is first reported for each Raft term. A member that reports
-    /// another leader for the same term is a violation.
+    /// Compares the leader that each sampled member reports with the first one reported for the same Raft term.
     fn check_event(
         &mut self,
         record: &EventRecord,
@@ -58,30 +57,17 @@ impl Rule for OneLeader {
         let Some(leader) = status.leader else {
             return Ok(());
         };
+        // Right after an election, a member may report the new leader with the old term.
         if !has_stable_status(node, context.state) {
             return Ok(());
         }
 
-        let first_claim = self
-            .first_report_by_term
-            .entry(status.term)
-            .or_insert_with(|| LeaderClaim {
-                leader,
-                node: node.clone(),
-                seq: record.seq,
-            });
-        if first_claim.leader != leader {
-            let actual = format!(
-                "in term {} {} follows {}, and {node} {leader}",
-                status.term, first_claim.node, first_claim.leader
-            );
-            return Err(Violation::new(actual, [first_claim.seq, record.seq]));
-        }
-
-        while self.first_report_by_term.len() > MAX_TERMS {
-            self.first_report_by_term.pop_first();
-        }
-        Ok(())
+        let report = LeaderReport {
+            leader,
+            node: node.clone(),
+            seq: record.seq,
+        };
+        self.check_report(status.term, report)
     }
 
     /// The invariant has held if a leader was recorded for at least one term. The text lists the
@@ -98,6 +84,31 @@ impl Rule for OneLeader {
             evidence.push(report.seq);
         }
         RuleResult::held(leaders.join(", "), evidence)
+    }
+}
+
+impl OneLeader {
+    /// Remembers the first report of a leader for each term. A later report of another leader is a violation.
+    fn check_report(&mut self, term: u64, report: LeaderReport) -> Result<(), Violation> {
+        match self.first_report_by_term.get(&term) {
+            None => {
+                self.first_report_by_term.insert(term, report);
+            }
+            Some(first) if first.leader == report.leader => {}
+            Some(first) => {
+                let actual = format!(
+                    "in term {term} {} follows {}, and {} {}",
+                    first.node, first.leader, report.node, report.leader
+                );
+                return Err(Violation::new(actual, [first.seq, report.seq]));
+            }
+        }
+
+        // Forget the oldest terms.
+        while self.first_report_by_term.len() > MAX_TERMS {
+            self.first_report_by_term.pop_first();
+        }
+        Ok(())
     }
 }
 

@@ -46,15 +46,15 @@ impl Default for CaseSetup {
 pub(super) struct RuleContext<'a> {
     pub(super) state: &'a ClusterState,
     pub(super) setup: &'a CaseSetup,
-    /// False if the workflow wants to see this invariant violated.
-    pub(super) excuses_expected_failures: bool,
+    /// Whether the workflow wants to see this invariant violated. A join that is expected to fail is then no excuse.
+    pub(super) is_violation_expected: bool,
 }
 
 impl RuleContext<'_> {
     /// Whether the last join of this node has failed, and the workflow expects that of the node.
     pub(super) fn has_failed_as_expected(&self, node: &str) -> bool {
         let is_expected_to_fail =
-            self.excuses_expected_failures && self.setup.nodes_expected_to_fail.contains(node);
+            !self.is_violation_expected && self.setup.nodes_expected_to_fail.contains(node);
         is_expected_to_fail && self.has_last_join_failed(node)
     }
 

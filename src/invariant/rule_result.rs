@@ -85,7 +85,7 @@ impl PassedChecks {
 
     /// Returns the result that the invariant held. Its text is `prefix`, followed by the
     /// descriptions of the passed checks: `true of cp-2, cp-3, and 4 more`.
-    pub(super) fn to_held_result(&self, prefix: &str) -> RuleResult {
+    pub(super) fn to_held_result_with_prefix(&self, prefix: &str) -> RuleResult {
         let list = self.join_descriptions(", ");
         RuleResult::held(format!("{prefix}{list}"), self.evidence.clone())
     }

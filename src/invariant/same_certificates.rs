@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::comparison::{
-    ControlPlanePair, describe_difference, describe_set_difference, short_path,
-};
+use super::comparison::{ControlPlanePair, describe_set_difference, short_path};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use crate::event::inspection::{Certificate, FileContent, NeighbourView, SHARED_KEYS};
 use crate::event::{Inspection, NotCollected};
@@ -154,10 +152,9 @@ pub(super) fn compare_certificates(
     if first.key_type != joined.key_type
         && !nodes.has_cluster_setting_changed("encryptionAlgorithm")?
     {
-        flaws.push(describe_difference(
-            "has a key that",
-            Some(&joined.key_type),
-            Some(&first.key_type),
+        flaws.push(format!(
+            "has a key that is {:?}, but {:?} on the first control plane",
+            joined.key_type, first.key_type
         ));
     }
 
@@ -177,6 +174,12 @@ pub(super) fn compare_certificates(
     Ok(flaws)
 }
 
+/// Whether both certificates are for the same one of kubeadm's fixed users, such as `kube-apiserver`. That name stays
+/// the same on all nodes, even if the first node happens to have it as its own name.
+fn are_for_same_fixed_user(first: &Certificate, joined: &Certificate) -> bool {
+    first.common_name == joined.common_name && first.common_name.starts_with("kube")
+}
+
 /// Describes how the user (common name) and the groups (organizations) of a joined node's
 /// certificate differ from those in the same certificate of the first control plane.
 pub(super) fn compare_subjects(
@@ -186,12 +189,9 @@ pub(super) fn compare_subjects(
 ) -> Vec<String> {
     let mut flaws = Vec::new();
 
-    // A common name that is the first node's name must become the joined node's name. The exception is
-    // a first node that is named like one of kubeadm's fixed users, such as `kube-apiserver`.
-    let is_fixed_user =
-        joined.common_name == first.common_name && first.common_name.starts_with("kube");
+    // A common name such as `system:node:cp-1` must become `system:node:cp-2`.
     let expected = nodes.with_joined_identity(&first.common_name);
-    if joined.common_name != expected && !is_fixed_user {
+    if joined.common_name != expected && !are_for_same_fixed_user(first, joined) {
         flaws.push(format!(
             "is for {:?}, not for {expected:?}",
             joined.common_name
@@ -254,7 +254,7 @@ fn expected_alt_names(
     let configured_at_init = configured_names(path, nodes.first.kubeadm_inputs.cluster.as_ref()?);
     let configured_at_join = configured_names(path, nodes.joined.kubeadm_inputs.cluster.as_ref()?);
 
-    // A name that was removed from the configuration after `init` may be missing.
+    // A name that was removed from the configuration after `init` is optional.
     for removed_name in configured_at_init.difference(&configured_at_join) {
         if !joined.alt_names.contains(removed_name) {
             expected.remove(removed_name);
@@ -263,7 +263,9 @@ fn expected_alt_names(
 
     // kubeadm skips invalid names, so a configured name is only required if one of the certificates has it.
     for name in configured_at_join {
-        if first.alt_names.contains(&name) || joined.alt_names.contains(&name) {
+        let was_accepted_by_kubeadm =
+            first.alt_names.contains(&name) || joined.alt_names.contains(&name);
+        if was_accepted_by_kubeadm {
             expected.insert(name);
         }
     }

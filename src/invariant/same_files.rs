@@ -141,8 +141,8 @@ fn has_acceptable_mode(file: &InspectedFile, mode_on_first: u32) -> bool {
     match file.content {
         // These are public, and `init` and `join` differ in who may read them.
         FileContent::Certificates(_) | FileContent::PublicKey(_) => {
-            let differing_bits = file.mode ^ mode_on_first;
-            differing_bits & !READ_BY_GROUP_AND_OTHERS == 0
+            let relevant_bits = !READ_BY_GROUP_AND_OTHERS;
+            (file.mode & relevant_bits) == (mode_on_first & relevant_bits)
         }
         // A folder may be stricter than on the first control plane.
         FileContent::Folder => {

@@ -110,14 +110,16 @@ impl<'a> KubeconfigPair<'a> {
         if self.path != ADMIN_CONF && self.nodes.has_version_skew() {
             return Ok(true);
         }
-        if !self.first_names_cluster_endpoint() {
+
+        // The other reasons only apply to a file that leads to the cluster's endpoint, such as a load balancer.
+        if !self.first_uses_cluster_endpoint() {
             return Ok(false);
         }
 
         // Depending on its version, `kubeadm join` gives the kubelet the cluster's endpoint or the local API server.
-        let joined_names_cluster_endpoint = self.joined.server == self.first.server;
+        let joined_uses_cluster_endpoint = self.joined.server == self.first.server;
         if self.path == KUBELET_CONF
-            && (joined_names_cluster_endpoint || self.joined_names_local_server())
+            && (joined_uses_cluster_endpoint || self.joined_uses_local_server())
         {
             return Ok(true);
         }
@@ -129,14 +131,14 @@ impl<'a> KubeconfigPair<'a> {
     }
 
     /// Whether the first node's kubeconfig names the cluster's endpoint, which is the server in its `admin.conf`.
-    fn first_names_cluster_endpoint(&self) -> bool {
+    fn first_uses_cluster_endpoint(&self) -> bool {
         let admin = find_kubeconfig(self.nodes.first, ADMIN_CONF);
         admin.is_some_and(|admin| admin.server == self.first.server)
     }
 
     /// Whether the joined node's kubeconfig names that node's own API server. The scheduler's kubeconfig shows the
     /// whole URL of that server, including the port.
-    fn joined_names_local_server(&self) -> bool {
+    fn joined_uses_local_server(&self) -> bool {
         let Some(scheduler) = find_kubeconfig(self.nodes.joined, SCHEDULER_CONF) else {
             return false;
         };

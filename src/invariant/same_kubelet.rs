@@ -56,7 +56,7 @@ fn allowed_config_differences(
             .into_iter()
             .map(|setting| setting.path)
             .collect(),
-        // All nodes get the same configuration, so any field may keep the first node's address.
+        // All nodes get the same configuration, so an address in any field need not become the joined node's.
         cluster_wide_fields: vec![FieldPath::root()],
         ..AllowedDifferences::default()
     };

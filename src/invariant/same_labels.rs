@@ -93,10 +93,12 @@ fn comparable_label_keys<'a>(
         }
     }
 
+    // Each node has its own host name, and may have its own `--node-labels`.
     keys.remove(HOST_NAME_LABEL);
     for key in configured_label_keys(nodes) {
         keys.remove(key);
     }
+    // A node that has skipped the phase `mark-control-plane` lacks the labels that this phase sets.
     if skips_mark_control_plane(nodes) {
         keys.retain(|key| !MARKING_LABELS.contains(key));
     }

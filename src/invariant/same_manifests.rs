@@ -23,25 +23,25 @@ pub(super) struct Manifests;
 /// A static pod, and the part of the `ClusterConfiguration` that is about it.
 struct StaticPod {
     name: &'static str,
-    config_section: &'static [&'static str],
+    config_path: &'static [&'static str],
 }
 
 const STATIC_PODS: [StaticPod; 4] = [
     StaticPod {
         name: "etcd",
-        config_section: &["etcd", "local"],
+        config_path: &["etcd", "local"],
     },
     StaticPod {
         name: "kube-apiserver",
-        config_section: &["apiServer"],
+        config_path: &["apiServer"],
     },
     StaticPod {
         name: "kube-controller-manager",
-        config_section: &["controllerManager"],
+        config_path: &["controllerManager"],
     },
     StaticPod {
         name: "kube-scheduler",
-        config_section: &["scheduler"],
+        config_path: &["scheduler"],
     },
 ];
 
@@ -141,7 +141,7 @@ impl StaticPod {
         // For the API server, `apiServer.extraArgs.v` becomes `extraArgs.v`. The path of a setting
         // for the whole cluster stays as it is.
         let path = full_path
-            .strip_prefix(self.config_section)
+            .strip_prefix(self.config_path)
             .unwrap_or(&full_path);
         if is_absent_from_manifests(path) {
             return;
@@ -160,7 +160,7 @@ impl StaticPod {
     fn is_setting_of_another_pod(&self, setting_path: &[&str]) -> bool {
         STATIC_PODS
             .iter()
-            .any(|pod| pod.name != self.name && setting_path.starts_with(pod.config_section))
+            .any(|pod| pod.name != self.name && setting_path.starts_with(pod.config_path))
     }
 
     /// Returns the fields of this pod's manifest that kubeadm writes for one item of `extraArgs`,
@@ -182,13 +182,14 @@ impl StaticPod {
     /// Returns the fields of this pod's manifest that the `ClusterConfiguration` in `cluster` sets
     /// alike on all nodes: the environment, and the flags from `extraArgs`.
     fn configured_fields(&self, cluster: &Value) -> Vec<FieldPath> {
-        let mut config_section = cluster;
-        for key in self.config_section {
-            config_section = &config_section[key];
+        // The settings of etcd, for example, are at `cluster["etcd"]["local"]`.
+        let mut pod_settings = cluster;
+        for key in self.config_path {
+            pod_settings = &pod_settings[key];
         }
 
         let mut fields = vec![self.container_field("env")];
-        for name in argument_names(&config_section["extraArgs"]) {
+        for name in argument_names(&pod_settings["extraArgs"]) {
             fields.push(self.flag(name));
         }
         fields

@@ -117,7 +117,7 @@ impl WritesAcknowledged {
         seq: u64,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        let first_attempt = self.record_attempt(write.began);
+        let first_attempt = self.update_first_attempt(write.began);
         let gap = TimeRange::new(self.start_of_gap(first_attempt, state), write.ended);
         let evidence = match self.last_acknowledgement {
             Some(last) => vec![last.seq, seq],
@@ -145,7 +145,7 @@ impl WritesAcknowledged {
 
     /// Records when a write was sent, and returns the earliest such time since the last acknowledgement. Several
     /// writes can be in flight, and their results can arrive out of order.
-    fn record_attempt(&mut self, sent: Stamp) -> Stamp {
+    fn update_first_attempt(&mut self, sent: Stamp) -> Stamp {
         let first_attempt = match self.first_attempt {
             Some(other_attempt) => other_attempt.min(sent),
             None => sent,

@@ -32,8 +32,8 @@ impl AllowedDifferences {
         self.add_patches_of(nodes.joined, nodes.first, target, path);
     }
 
-    /// Allows any field to differ that contains the old or the new value of a changed setting. Such a setting can also
-    /// change the defaults of other fields, so afterwards only the flags that both nodes have are compared.
+    /// Allows the differences that a changed setting may cause anywhere in a document: a field may differ if it
+    /// contains the old or the new value.
     pub(in crate::invariant) fn allow_values_anywhere(&mut self, old_and_new_value: Vec<String>) {
         for value in old_and_new_value {
             // These values would excuse fields that have nothing to do with the setting.
@@ -42,6 +42,8 @@ impl AllowedDifferences {
                 self.changed_values.push(value);
             }
         }
+
+        // The setting may also change the defaults of fields that do not contain its value.
         self.defaults_may_differ = true;
     }
 
@@ -65,7 +67,7 @@ impl AllowedDifferences {
 
             let fields = patched_fields(patch, document);
             if other_node.kubeadm_inputs.patches.contains(patch) {
-                // Both nodes have this patch, so its fields may keep the first node's address.
+                // Both nodes have this patch, so its values may be equal even if they contain the first node's address.
                 self.cluster_wide_fields.extend(fields);
             } else {
                 // Only one node has this patch, so its fields are not compared.
@@ -117,8 +119,8 @@ impl AllowedDifferences {
         if field.is_within_any(&self.ignored_fields) {
             return true;
         }
-        // A value that is configured for the whole cluster stays the same even if it contains the
-        // first node's address.
+        // Normally the joined node must have its own address where the first node has its own. A value that is
+        // configured for the whole cluster may be equal instead.
         if first_value == joined_value && field.is_within_any(&self.cluster_wide_fields) {
             return true;
         }
@@ -138,7 +140,7 @@ impl AllowedDifferences {
         joined: &str,
         nodes: ControlPlanePair<'_>,
     ) -> bool {
-        if !self.is_comparable(field) {
+        if self.may_have_other_default(field) {
             return true;
         }
         if self.contains_changed_setting(first) || self.contains_changed_setting(joined) {
@@ -147,15 +149,11 @@ impl AllowedDifferences {
         joined == expected_on_joined_node(field, first, nodes)
     }
 
-    /// Whether the values that two nodes have in this field can be compared. If their defaults may
-    /// differ, as between two versions of kubeadm, that is only true of command-line flags other
-    /// than `--feature-gates`.
-    fn is_comparable(&self, field: &FieldPath) -> bool {
-        if self.defaults_may_differ {
-            field.flag().is_some_and(|flag| flag != "--feature-gates")
-        } else {
-            true
-        }
+    /// Whether this field may differ merely because the two nodes have different defaults, as with two versions of
+    /// kubeadm. Only command-line flags other than `--feature-gates` must be the same even then.
+    fn may_have_other_default(&self, field: &FieldPath) -> bool {
+        let is_stable_flag = field.flag().is_some_and(|flag| flag != "--feature-gates");
+        self.defaults_may_differ && !is_stable_flag
     }
 
     fn contains_changed_setting(&self, value: &str) -> bool {

@@ -36,13 +36,9 @@ impl<'a> ControlPlanePair<'a> {
     /// Whether the two nodes are known to have different versions of kubeadm, whose defaults may
     /// differ.
     pub(in crate::invariant) fn has_version_skew(self) -> bool {
-        match (
-            &self.first.kubeadm_inputs.version,
-            &self.joined.kubeadm_inputs.version,
-        ) {
-            (Some(first), Some(joined)) => first != joined,
-            _ => false,
-        }
+        let on_first = &self.first.kubeadm_inputs.version;
+        let on_joined = &self.joined.kubeadm_inputs.version;
+        on_first.is_some() && on_joined.is_some() && on_first != on_joined
     }
 
     /// Returns the settings of the `ClusterConfiguration` that changed between `kubeadm init` on
@@ -98,8 +94,9 @@ impl<'a> ControlPlanePair<'a> {
         text.to_owned()
     }
 
-    /// Returns the advertised addresses, the actual addresses and the CRI sockets of the two nodes, in this order.
-    /// A setting that either node lacks is left out.
+    /// Returns the corresponding addresses of the two nodes, in the order in which they are looked for in a text: the
+    /// advertised one, the actual one, and the URL of the container runtime's socket. An address that either node lacks
+    /// is left out.
     fn address_pairs(self) -> Vec<AddressPair> {
         let first = &self.first.kubeadm_inputs.node;
         let joined = &self.joined.kubeadm_inputs.node;
@@ -205,7 +202,7 @@ fn touches_digit(text: &str, range: &Range<usize>) -> bool {
 
 /// Describes a value that differs between the joined and the first control plane: `--profiling is
 /// "true", but not set on the first control plane`. `None` stands for a value that is not set.
-pub(in crate::invariant) fn describe_difference(
+pub(super) fn describe_difference(
     subject: impl Display,
     joined_value: Option<&str>,
     first_value: Option<&str>,

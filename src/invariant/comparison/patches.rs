@@ -60,20 +60,25 @@ fn value_added_by(operation: &Value) -> Option<&Value> {
 /// Returns the fields that a merge patch or a strategic merge patch may change: `spec.priority` for
 /// `{"spec": {"priority": 1}}`. `patch` is the part of the whole patch that applies to the field at `path`.
 fn fields_of_merge_patch(path: &FieldPath, patch: &Value, kind: PatchKind) -> Vec<FieldPath> {
+    let mut fields = Vec::new();
     match patch {
-        Value::Object(map) if is_merged_by_key(map) => map
-            .iter()
-            .flat_map(|(key, value)| {
-                fields_of_merge_patch(&path.join(field_changed_by(key)), value, kind)
-            })
-            .collect(),
-        Value::Array(items) if is_merged_by_name(path, kind) => items
-            .iter()
-            .flat_map(|item| fields_of_merged_item(path, item, kind))
-            .collect(),
+        // A map is normally merged key by key, so only the keys in the patch change.
+        Value::Object(map) if is_merged_by_key(map) => {
+            for (key, value) in map {
+                let child_path = path.join(field_changed_by(key));
+                fields.extend(fields_of_merge_patch(&child_path, value, kind));
+            }
+        }
+        // Some lists, such as `containers`, are merged by the names of their items.
+        Value::Array(items) if is_merged_by_name(path, kind) => {
+            for item in items {
+                fields.extend(fields_of_merged_item(path, item, kind));
+            }
+        }
         // Anything else replaces the whole field.
-        _ => vec![path.clone()],
+        _ => fields.push(path.clone()),
     }
+    fields
 }
 
 /// Returns the fields that one item of a patch may change in a list that is merged by name, such as `containers`.
@@ -121,8 +126,10 @@ fn resolve_pointer(
     for (depth, segment) in segments.iter().enumerate() {
         let is_last_segment = depth + 1 == segments.len();
         let child = match value_at_path {
+            // The operation changes this very item, so the patched list may have another one at its index.
             Value::Array(_) if is_last_segment => added_value.and_then(NamedValue::from_list_item),
             Value::Array(items) => item_at(items, segment).and_then(NamedValue::from_list_item),
+            // In a map, the segment is already a name.
             map => Some(NamedValue {
                 name: segment,
                 value: &map[segment],
