@@ -309,7 +309,7 @@ mod tests {
 
     use super::*;
     use crate::agent::procfs_reader::tests::folder_with;
-    use crate::sys::proc::test_support::stat_text;
+    use crate::sys::proc_files::test_support::stat_text;
 
     /// The layout in a node of Docker 20.10 on Linux 6.18 with cgroup v1: for CPU time, the kubelet shares its cgroup with all others.
     const V1_FILES: &[(&str, &str)] = &[

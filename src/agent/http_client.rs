@@ -22,7 +22,7 @@ use tokio_rustls::client::TlsStream;
 
 use super::api_credentials::{ADMIN_CONF, ApiAccess, KubeconfigError};
 use super::node_layout::NodeLayout;
-use crate::sys::resolve::resolve;
+use crate::sys::dns::resolve;
 use crate::sys::wait::{extend_by_patience, timeout};
 
 /// A starting API server may accept a connection and never answer; the next request will find it ready.

@@ -161,7 +161,7 @@ mod tests {
     use tokio::io::{AsyncWriteExt, DuplexStream, Lines, ReadHalf, WriteHalf, duplex, split};
 
     use super::*;
-    use crate::sys::proc::test_support::{assert_ends_within, is_running};
+    use crate::sys::proc_files::test_support::{assert_ends_within, is_running};
     use crate::sys::process::Pipe;
 
     /// Longer than any test takes.

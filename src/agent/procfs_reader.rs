@@ -10,7 +10,7 @@ use procfs::{FromRead, ProcessCGroup, ProcessCGroups};
 
 use crate::event::ResourceUsage;
 use crate::sys::clock::Stamp;
-use crate::sys::proc;
+use crate::sys::proc_files;
 
 const LOOPBACK_INTERFACE: &str = "lo";
 
@@ -31,7 +31,7 @@ impl Component {
         let now = Stamp::now();
 
         // The kernel records the start in ticks since boot. The result must not lie in the future.
-        let nanos_per_tick = proc::MICROS_PER_TICK * 1_000;
+        let nanos_per_tick = proc_files::MICROS_PER_TICK * 1_000;
         let start_since_boot = self
             .start_ticks
             .saturating_mul(nanos_per_tick)
@@ -102,13 +102,13 @@ impl ProcFs {
         ResourceUsage {
             cpu_us: self
                 .running_stat(pid)
-                .map_or(0, |stat| proc::cpu_micros(&stat)),
+                .map_or(0, |stat| proc_files::cpu_micros(&stat)),
             memory: resident,
             memory_peak: status_bytes(&status, "VmHWM:"),
             rss: status_bytes(&status, "RssAnon:"),
             working_set: resident,
-            io_read: proc::find_number(&io, "read_bytes:").unwrap_or(0),
-            io_write: proc::find_number(&io, "write_bytes:").unwrap_or(0),
+            io_read: proc_files::find_number(&io, "read_bytes:").unwrap_or(0),
+            io_write: proc_files::find_number(&io, "write_bytes:").unwrap_or(0),
             ..ResourceUsage::default()
         }
     }
@@ -155,7 +155,7 @@ impl ProcFs {
     /// Reads `/proc/PID/stat` of a running process. Returns `None` if the process has exited, even if it is still a
     /// zombie.
     fn running_stat(&self, pid: u32) -> Option<Stat> {
-        proc::parse_running_stat(&self.read_process_file(pid, "stat")?)
+        proc_files::parse_running_stat(&self.read_process_file(pid, "stat")?)
     }
 
     fn read_process_file(&self, pid: u32, name: &str) -> Option<String> {
@@ -184,7 +184,7 @@ fn insert_if_oldest(oldest: &mut Vec<Component>, candidate: Component) {
 
 /// An amount of memory from the text of `/proc/PID/status`, converted from KiB to bytes; 0 if it is missing.
 fn status_bytes(status: &str, name: &str) -> u64 {
-    proc::find_number(status, name)
+    proc_files::find_number(status, name)
         .unwrap_or(0)
         .saturating_mul(1024)
 }
@@ -192,7 +192,7 @@ fn status_bytes(status: &str, name: &str) -> u64 {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::sys::proc::test_support::stat_text;
+    use crate::sys::proc_files::test_support::stat_text;
 
     /// A temporary folder with these paths and texts.
     pub(in crate::agent) fn folder_with(files: &[(&str, &str)]) -> tempfile::TempDir {

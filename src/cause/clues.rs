@@ -8,14 +8,14 @@ use std::sync::LazyLock;
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 
 use super::catalog::CATALOG;
-use super::entries::{Entry, EntryJoiner, EntryKind, kind_of_entry_begun_by, read_lines};
 use super::etcdctl::EtcdctlOutput;
 use super::fact::{Fact, FactKind};
+use super::log_entries::{Entry, EntryJoiner, EntryKind, kind_of_entry_begun_by, read_lines};
 use super::member_facts::{facts_of_members, facts_of_statuses};
 use super::pattern::{NO_PATTERNS, Pattern, Patterns, write_skeleton};
 use super::template::Values;
 use crate::event::failure::Program;
-use crate::sys::fold::FoldedLine;
+use crate::sys::repeated_lines::FoldedLine;
 use crate::sys::secret;
 
 const MAX_ERROR_CHARS: usize = 400;

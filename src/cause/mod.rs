@@ -14,9 +14,9 @@ mod diagnose;
 mod diagnosis;
 #[cfg(test)]
 mod doc_page;
-mod entries;
 mod etcdctl;
 mod fact;
+mod log_entries;
 mod member_facts;
 mod pattern;
 mod repair;

@@ -1,8 +1,8 @@
 //! The clues in what a run has collected after kubeadm failed.
 
 use super::clues::{Clues, Source};
-use super::entries::{EntryKind, kind_of_entry_begun_by};
 use super::fact::{Fact, FactKind};
+use super::log_entries::{EntryKind, kind_of_entry_begun_by};
 use super::member_facts::{fact_about, facts_of_members};
 use crate::event::failure::{
     ComponentFacts, Connection, ConnectionResult, FailureFacts, Listener, NodeFacts, ProcessState,
@@ -10,7 +10,7 @@ use crate::event::failure::{
 };
 use crate::event::upstream::etcd::Alarm;
 use crate::event::{Member, parse_address};
-use crate::sys::fold::FoldedLine;
+use crate::sys::repeated_lines::FoldedLine;
 use crate::sys::secret;
 
 const ETCD_CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";

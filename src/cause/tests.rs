@@ -8,8 +8,8 @@ use super::etcdctl::EtcdctlOutput;
 use super::{Clues, Finding, Source, collect_clues, diagnose};
 use crate::event::failure::FailureFacts;
 use crate::event::{Event, EventRecord};
-use crate::sys::fold::FoldedLine;
 use crate::sys::input;
+use crate::sys::repeated_lines::FoldedLine;
 
 const DATA: &str = "tests/data/causes";
 

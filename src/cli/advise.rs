@@ -11,8 +11,8 @@ use super::{CommandResult, EnvironmentError, Exit, Signals, stdout};
 use crate::cluster::Cluster;
 use crate::cluster::node::Role;
 use crate::cluster::observe::Observer;
+use crate::kubeadm::join_situation;
 use crate::kubeadm::predict::{Advice, Answer};
-use crate::kubeadm::probe;
 use crate::state::Bus;
 use crate::sys::wait::pause;
 use crate::text::make_printable;
@@ -66,7 +66,7 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
     loop {
         let advice = tokio::select! {
             () = stop.cancelled() => return Ok(None),
-            advice = probe::advise_now(&cluster.nodes, &absent_control_planes, &observer) => advice,
+            advice = join_situation::advise_now(&cluster.nodes, &absent_control_planes, &observer) => advice,
         };
         let is_clear = advice.answer != Answer::CannotTell;
         if is_clear || Instant::now() >= deadline {

@@ -14,14 +14,14 @@ use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs
 use super::create::CreateArgs;
 use super::explain::ExplainArgs;
 use super::explore::ExploreArgs;
-use super::fork::{ForkArgs, SaveArgs};
 use super::kinder::action::Do;
 use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
 use super::kinder::variant::{ArtifactsArgs, VariantArgs};
-use super::load::LoadArgs;
+use super::load_images::LoadArgs;
 use super::migrate::MigrateArgs;
 use super::pod::PodCommand;
 use super::qualify::QualifyArgs;
+use super::save_and_fork::{ForkArgs, SaveArgs};
 use super::scale::ScaleArgs;
 
 /// Creates real kubeadm clusters in containers, watches etcd while control planes join, and checks the result.

@@ -12,8 +12,9 @@ use super::pflag::is_help_or_version;
 use super::run::OutputStyle;
 use super::{
     CommandResult, Exit, InvokedAs, advise, agent, build, cp, create, delete, doctor, exec,
-    explain, explore, export, fork, gc, get, help, kinder, kubeconfig, lint, list_runs, load,
-    migrate, parse, pod, qualify, report, run, scale, schema, stderr, version, watch,
+    explain, explore, export, gc, get, help, kinder, kubeconfig, lint, list_runs, load_images,
+    migrate, parse, pod, qualify, report, run, save_and_fork, scale, schema, stderr, version,
+    watch,
 };
 use crate::report::sanitize_for_output;
 use crate::sys::secret;
@@ -141,9 +142,9 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
 
         Command::Create(Create::Cluster(args)) => create::create_cluster(args, invoked_as).await,
         Command::Scale(args) => scale::scale(&args).await,
-        Command::Load(args) => load::load_images(&args).await,
-        Command::Save(args) => fork::save(&args).await,
-        Command::Fork(args) => fork::fork(&args, invoked_as).await,
+        Command::Load(args) => load_images::load_images(&args).await,
+        Command::Save(args) => save_and_fork::save(&args).await,
+        Command::Fork(args) => save_and_fork::fork(&args, invoked_as).await,
         Command::Get(command) => dispatch_get(command, invoked_as).await,
         Command::Exec(args) => exec::exec(&args, invoked_as).await,
         Command::Cp { cluster, from, to } => cp::copy(&cluster.name, &from, &to).await,

@@ -10,7 +10,7 @@ use thiserror::Error;
 
 use super::node::{Node, path};
 use super::node_objects::NodeObject;
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::agent::{AgentError, Call, CallResult};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

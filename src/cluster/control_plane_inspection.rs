@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::node::{Node, path};
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::agent::{Call, CallResult, InspectOptions};
 use crate::event::inspection::{AdvertisedUrl, NeighbourView};
 use crate::event::{Collected, Event, Inspection, NotCollected, Operation};

@@ -11,9 +11,9 @@ use super::name_clash::check_names_are_free;
 use super::node::{self, Node, NodeError};
 use super::pod_subnet::PodRanges;
 use super::provision::{Provisioner, join_nodes};
-use super::running::{Cluster, Secrets, etcd_tag};
+use super::running_cluster::{Cluster, Secrets, etcd_tag};
 use super::topology::{PlannedNode, Topology};
-use super::{etcd_only, network, skew};
+use super::{etcd_only, network, version_skew};
 use crate::agent::pki::{Authority, PkiError};
 use crate::engine::{EngineError, label};
 use crate::event::Operation;
@@ -119,7 +119,7 @@ fn assemble_cluster(
         node_settings: topology.spec.nodes.clone(),
         kubernetes,
         // the nodes whose kubeadm has another version than the cluster
-        skew: skew::versions_by_node(&topology.nodes),
+        skew: version_skew::versions_by_node(&topology.nodes),
         etcd_tag: options.images.etcd.as_deref().map(etcd_tag),
         kubeadm_settings: topology.kubeadm_settings.clone(),
         secrets,

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::addresses::url_host;
 use super::node::{NodeFile, path};
-use super::running::EtcdStart;
+use super::running_cluster::EtcdStart;
 use super::topology::EtcdOnlyOptions;
 use crate::agent::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use thiserror::Error;
 
 use super::node::{Node, NodeError, Role, path};
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::agent::AgentError;
 use crate::sys::secret::Redactor;
 

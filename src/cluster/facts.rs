@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::etcd_queries::{member_list, own_member_list};
 use super::node::Node;
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::event::cluster_facts::{API_SERVER, ETCD, HAS_QUORUM, RUNS};
 use crate::event::{ClusterFacts, Collected, Member, NotCollected};
 

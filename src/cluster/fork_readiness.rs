@@ -11,7 +11,7 @@ use thiserror::Error;
 
 use super::api_queries::{ApiError, ReadyzError};
 use super::node::{Node, path};
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};

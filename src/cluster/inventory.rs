@@ -10,7 +10,7 @@ use thiserror::Error;
 use super::addresses::{ClusterNetwork, Host, NetworkOptions};
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodeIdentity, Role, path};
-use super::running::{AbsentNode, Cluster, NodesByState, Secrets, etcd_tag};
+use super::running_cluster::{AbsentNode, Cluster, NodesByState, Secrets, etcd_tag};
 use super::topology::KubeadmSettings;
 use crate::engine::api::Subnet;
 use crate::engine::label::{self, Labels};

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use super::node::{NodeError, path};
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::agent::AgentError;
 use crate::engine::EngineErrorKind;
 use crate::engine::label::{KUBECONFIG, Labels, RUN};

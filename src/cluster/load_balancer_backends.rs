@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::api_queries::ReadyzError;
 use super::load_balancer::Backends;
 use super::node::{Node, NodeError, Role, path};
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::agent::AgentError;
 use crate::sys::wait::{Attempt, WaitOptions, wait};
 use crate::workflow::Endpoint;

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use super::addresses::Host;
 use super::node::{NodeError, PodNetwork, PodRoute};
 use super::pod_subnet::{PodRanges, PodSubnetError, PodSubnets};
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::engine::api::Subnet;
 use crate::workflow::IpVersion;
 

@@ -10,9 +10,9 @@ use super::host_port::free_port;
 use super::node::{Node, Role};
 use super::pod_subnet::{PodRanges, PodSubnets};
 use super::provision::{Provisioner, StartedNode};
-use super::running::{Cluster, Secrets, etcd_tag};
-use super::skew;
+use super::running_cluster::{Cluster, Secrets, etcd_tag};
 use super::topology::{KubeadmSettings, PlannedNode, Topology};
+use super::version_skew;
 
 impl Cluster {
     /// Creates the containers of `new_nodes` in parallel, and updates the routes to pods on all nodes. Returns a copy of the cluster that
@@ -35,7 +35,9 @@ impl Cluster {
         let mut cluster = self.clone();
         cluster.nodes.extend(created_nodes);
         cluster.nodes.sort_by_key(|node| node.index);
-        cluster.skew.extend(skew::versions_by_node(new_nodes));
+        cluster
+            .skew
+            .extend(version_skew::versions_by_node(new_nodes));
 
         cluster.route_pods(&pod_ranges).await?;
         cluster.pod_ranges = pod_ranges;

@@ -8,7 +8,7 @@ use thiserror::Error;
 
 use super::etcd_queries::member_status;
 use super::node::Node;
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use super::selector_term::{TermMatch, match_term};
 use crate::event::MemberStatus;
 use crate::workflow::{Selector, SelectorTerm};

@@ -12,7 +12,7 @@ use thiserror::Error;
 use super::api_queries::ApiError;
 use super::etcd_queries::{EtcdQueryError, member_list};
 use super::node::{Node, Role};
-use super::running::Cluster;
+use super::running_cluster::Cluster;
 use crate::event::Member;
 
 /// Static pods of a control plane, in addition to etcd's.

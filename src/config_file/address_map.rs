@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use super::changes::ConfigReport;
+use super::change_report::ConfigReport;
 use super::host_scanner::{Mention, replace_mentions};
 use crate::cluster::node::Role;
 use crate::cluster::{ClusterNetwork, FIRST_NODE_INDEX, Host, PlannedNode, PodSubnets};

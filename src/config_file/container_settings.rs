@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::changes::ConfigReport;
+use super::change_report::ConfigReport;
 use super::document::{
     API_SERVER_FLAGS, Document, KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS,
     flag_name, setting_name,

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::host_scanner::Mention;
 use super::kubeadm_shapes;
-use super::reader::{Reader, position_at, text_of};
 use super::shape::Shape;
+use super::yaml_to_json::{Reader, position_at, text_of};
 use crate::kubeadm::api_versions::{
     V1BETA3, V1BETA4, remove_value, set_value, write_flags_as_lists, write_flags_as_maps,
 };

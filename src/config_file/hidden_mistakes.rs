@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::document::{Document, KUBELET_FLAGS};
 use super::host_scanner::{Mention, split_endpoint};
-use super::reader::Reader;
 use super::topology_settings::{DISCOVERY_SERVER, ENDPOINT};
+use super::yaml_to_json::Reader;
 use crate::workflow::file::Position;
 
 const BIND_PORTS: [&str; 2] = [

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::document::{
     API_SERVER_FLAGS, Document, KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS,
 };
-use super::reader::{Reader, items_of, position_at, text_of};
 use super::shape::Shape::{self, Any, Boolean, Fields, List, Text};
+use super::yaml_to_json::{Reader, items_of, position_at, text_of};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
 use crate::workflow::file::{YamlNode, YamlValue};
 use crate::workflow::{ClusterSpec, IpFamily, NodeSettings, NodeVersion, Selector, SelectorTerm};

@@ -3,10 +3,10 @@
 //! `read` checks a file. `translate` then gives it the addresses of a test cluster, and takes out what cannot work in one.
 
 mod address_map;
-mod changes;
+mod change_report;
 mod container_settings;
 mod document;
-mod embedded;
+mod find_documents;
 mod hidden_mistakes;
 mod host_scanner;
 mod inline;
@@ -15,14 +15,14 @@ mod kind_cluster;
 mod kubeadm_shapes;
 mod needed_files;
 mod read;
-mod reader;
 mod shape;
 #[cfg(test)]
 mod tests;
 mod topology_settings;
 mod translate;
+mod yaml_to_json;
 
-pub(crate) use changes::ConfigReport;
+pub(crate) use change_report::ConfigReport;
 pub(crate) use inline::{find_foreign_hosts, is_path};
 pub(crate) use read::{ConfigFile, Format};
 pub(crate) use topology_settings::VersionSource;

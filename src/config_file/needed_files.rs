@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::changes::ConfigReport;
+use super::change_report::ConfigReport;
 use super::document::{Document, KUBELET_CONFIGURATION, flag_name, setting_name};
 use crate::kubeadm::api_versions::{FLAG_LISTS, remove_value};
 use crate::workflow::NodeSettings;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::document::Document;
 use super::hidden_mistakes::warn_of_hidden_mistakes;
 use super::kind_cluster::{is_kind_cluster, read_kind_cluster};
-use super::reader::{Reader, items_of, text_of};
+use super::yaml_to_json::{Reader, items_of, text_of};
 use crate::kubeadm::overrides::CLUSTER_CONFIGURATION;
 use crate::sys::input;
 use crate::workflow::file::{Problem, Sources, YamlNode};

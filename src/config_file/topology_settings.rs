@@ -4,7 +4,7 @@ use std::num::NonZeroU16;
 
 use serde_json::Value;
 
-use super::changes::ConfigReport;
+use super::change_report::ConfigReport;
 use super::document::Document;
 use super::host_scanner::{Mention, split_endpoint};
 use super::read::{ConfigFile, Format};

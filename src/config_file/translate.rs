@@ -1,7 +1,7 @@
 //! Turns the documents of a user's file into changes to a test cluster's configuration. None of the file's addresses is left in them.
 
 use super::address_map::{AddressMap, Machine};
-use super::changes::ConfigReport;
+use super::change_report::ConfigReport;
 use super::container_settings::{adapt_to_containers, append_missing};
 use super::document::{Document, NODE_NAME, NODE_NAME_FLAG};
 use super::host_scanner::{Mention, visit_texts};

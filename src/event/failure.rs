@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::inspection::Certificate;
 use super::{Collected, Member, MemberStatus};
-use crate::sys::fold::FoldedLine;
+use crate::sys::repeated_lines::FoldedLine;
 use crate::sys::string_enum;
 
 /// The cluster right after a kubeadm command has failed.

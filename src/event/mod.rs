@@ -2,32 +2,33 @@
 //!
 //! All output is made from events. Users store them, so a key or tag never changes with the name in Rust.
 
-mod call;
+mod agent_notice;
 mod call_name;
 mod case_plan;
 mod check_id;
+mod client_call;
 pub mod cluster_facts;
 mod evidence;
 pub mod failure;
 mod fault;
 pub mod inspection;
 mod join_preconditions;
+mod join_span;
 mod node;
-mod notice;
 mod observation;
 mod secrets;
-mod span;
 mod types;
 pub mod upstream;
 mod verdict;
 pub mod write_ids;
 
-pub use call::{CallKind, CallOutcome, ClientCall, FinalRead};
+pub use agent_notice::Notice;
 pub use call_name::{ApiRequest, CallName, Server};
 pub use case_plan::CasePlan;
 pub(crate) use case_plan::FAST_MODE_SUMMARY;
 pub(crate) use case_plan::{TaskPlan, UsedImage};
 pub use check_id::{CheckId, ExpectationKey};
+pub use client_call::{CallKind, CallOutcome, ClientCall, FinalRead};
 pub use cluster_facts::ClusterFacts;
 pub use evidence::Evidence;
 pub(crate) use evidence::NodeReadiness;
@@ -35,12 +36,11 @@ pub use fault::{FaultStatus, KubeadmCall};
 pub(crate) use inspection::Collected;
 pub use inspection::{Inspection, NotCollected};
 pub(crate) use join_preconditions::{ExistingMembership, JoinPreconditions, JoinTimeouts};
+pub use join_span::SpanKind;
 pub use node::NodeChange;
 pub(crate) use node::Role;
-pub use notice::Notice;
 pub(crate) use observation::{EtcdMetrics, describe_members, parse_address, second_address};
 pub use observation::{EtcdSample, Member, MemberId, MemberStatus, ResourceUsage};
-pub use span::SpanKind;
 pub use types::{Event, EventRecord, MemberMilestone, Operation};
 pub(crate) use upstream::etcd::EtcdLogMessage;
 pub(crate) use verdict::StepFailure;

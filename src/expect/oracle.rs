@@ -19,8 +19,8 @@ use crate::event::{
     Verdict,
 };
 use crate::fault::{Fault, TriggerCause};
+use crate::kubeadm::join_situation;
 use crate::kubeadm::predict::{Prediction, Unpredictable, predict};
-use crate::kubeadm::probe;
 use crate::state::KubeadmRun;
 use crate::step::{CaseContext, Join, Order, StepError};
 use crate::sys::clock::human_duration;
@@ -184,7 +184,7 @@ async fn predict_joins(join: &Join, case: &CaseContext) -> Result<Prediction, Pr
     let nodes = cluster.running_and_absent_nodes().await;
     let is_parallel = join.order == Order::Parallel;
 
-    let prediction = probe::predict_now(
+    let prediction = join_situation::predict_now(
         &nodes.running,
         &nodes.absent,
         etcd_observer,

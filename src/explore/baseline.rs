@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::explored_task::Subject;
 use super::point::{CallPoint, Point, is_write};
-use super::subject::Subject;
+use super::point_names::{CallNames, Visit, list_visits};
 use super::symptom::gist;
 use super::task_log::TaskLog;
-use super::trace::{CallNames, Visit, list_visits};
 use crate::event::{ClusterFacts, Server};
 use crate::expect::ExpectedState;
 

@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 use super::baseline::Baseline;
 use super::case_runner::CaseRunner;
 use super::error::ExploreError;
+use super::explored_task::Subject;
+use super::fault_trials::Trial;
 use super::finding::RUNS_TO_CONFIRM;
 use super::journal::{Entry, Verification, VerificationVerdict};
 use super::judge::{Judge, TrialResult};
 use super::options::OtherVersion;
 use super::search::Search;
-use super::subject::Subject;
 use super::symptom::{Severity, Symptom};
-use super::trial::Trial;
 use super::workflows::plan_workflow;
 
 /// All of them must go wrong. On a busy machine, some do so in another way.

@@ -1,9 +1,9 @@
 //! Merges the trials that have gone wrong for the same reason.
 
+use super::fault_trials::Trial;
 use super::journal::{Journal, Verification, VerificationVerdict};
 use super::judge::TrialResult;
 use super::symptom::Symptom;
-use super::trial::Trial;
 
 pub(super) const RUNS_TO_CONFIRM: usize = 3;
 const MAX_NAME_LENGTH: usize = 80;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::baseline::Baseline;
+use super::fault_trials::Trial;
 use super::judge::TrialResult;
 use super::symptom::Symptom;
-use super::trial::Trial;
 
 pub(super) const JOURNAL_FORMAT: u32 = 1;
 

@@ -3,11 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::baseline::Baseline;
+use super::explored_task::Subject;
+use super::fault_trials::Trial;
 use super::point::CallPoint;
-use super::subject::Subject;
 use super::symptom::{Severity, Symptom, gist};
 use super::task_log::{RunLog, TaskLog, describe_verdict};
-use super::trial::Trial;
 use super::workflows::TrialTasks;
 use crate::event::cluster_facts::{ETCD, HAS_QUORUM};
 use crate::event::{CheckId, ClusterFacts, ExpectationKey, Judgement, Verdict};

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use super::baseline::Baseline;
+use super::explored_task::Subject;
+use super::fault_trials::FaultKind;
 use super::finding::Suspect;
 use super::point::{CallPoint, Point};
-use super::subject::Subject;
-use super::trial::FaultKind;
 use crate::agent::CallAction;
 use crate::expect::{Affected, Build, Builds, KnownBad};
 use crate::fault::{Fault, TriggerCause};

@@ -5,9 +5,12 @@
 //! the events of.
 
 mod baseline;
+mod batch_runner;
 mod case_runner;
 mod confirm;
 mod error;
+mod explored_task;
+mod fault_trials;
 mod finding;
 mod finding_files;
 mod folder;
@@ -18,25 +21,22 @@ mod on_pods;
 mod options;
 mod page;
 mod point;
+mod point_names;
 mod progress;
 #[cfg(test)]
 mod recorded_tests;
 mod search;
-mod subject;
-mod sweep;
 mod symptom;
 mod task_log;
-mod trace;
-mod trial;
 mod workflows;
 mod yaml_text;
 
 pub use case_runner::{CaseRunner, OnEvent};
 pub use error::ExploreError;
+pub use explored_task::Subject;
 pub use folder::SearchFolder;
 pub use options::{OtherVersion, SearchOptions};
 pub use progress::{ListedPoint, SearchResult};
 pub use search::Search;
-pub use subject::Subject;
 
 pub(crate) use case_runner::{LocalRunner, RemoteRunner};

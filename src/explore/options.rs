@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::case_runner::CaseRunner;
-use super::subject::Subject;
+use super::explored_task::Subject;
 use crate::split::Part;
 use crate::sys::stop::Stop;
 

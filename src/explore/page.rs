@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::error::ExploreError;
+use super::fault_trials::{FaultKind, Trial};
 use super::finding::Finding;
 use super::progress::{Novelty, Progress, RecordedSubject, Status};
-use super::trial::{FaultKind, Trial};
 use crate::report::{GridCell, GridRow, PageFinding, SearchPage};
 
 pub(super) const PAGE_FILE: &str = "explore.html";

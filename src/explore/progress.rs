@@ -7,15 +7,15 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::baseline::Baseline;
+use super::explored_task::Subject;
+use super::fault_trials::{Trial, single_fault_trials};
 use super::finding::{Finding, Suspect, merge_suspects};
 use super::folder::SearchFolder;
 use super::journal::{Journal, VerificationVerdict};
 use super::judge::TrialResult;
 use super::known_bugs::KnownBug;
 use super::options::SearchOptions;
-use super::subject::Subject;
 use super::symptom::Symptom;
-use super::trial::{Trial, single_fault_trials};
 
 /// This bounds what a run keeps in memory, and the size of its report.
 const MAX_TRIALS_PER_BATCH: usize = 20;

@@ -6,14 +6,14 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::baseline::{Baseline, GoodRuns};
+use super::explored_task::Subject;
+use super::fault_trials::{Trial, single_fault_trials};
 use super::finding::Suspect;
 use super::judge::{Judge, TrialResult};
 use super::known_bugs::load_known_bugs;
 use super::search::add_good_runs;
-use super::subject::Subject;
 use super::symptom::{Severity, Symptom};
 use super::task_log::RunLog;
-use super::trial::{Trial, single_fault_trials};
 use super::workflows::{plan_workflow, plan_yaml};
 use crate::record::read_events;
 use crate::workflow::find_example;

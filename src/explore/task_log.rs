@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::subject::Subject;
+use super::explored_task::Subject;
 use crate::event::upstream::kubeadm;
 use crate::event::{
     CheckId, ClusterFacts, Event, EventRecord, Evidence, Judgement, KubeadmCall, Outcome, Verdict,

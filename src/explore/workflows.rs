@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use super::baseline::Baseline;
 use super::error::ExploreError;
-use super::subject::Subject;
+use super::explored_task::Subject;
+use super::fault_trials::{FaultKind, Trial};
 use super::symptom::{Severity, Symptom};
-use super::trial::{FaultKind, Trial};
 use super::yaml_text::to_yaml;
 use crate::event::cluster_facts::RUNS;
 use crate::expect::{Difference, ExpectedState};

@@ -19,7 +19,7 @@ use super::lookup::pull::{find_image, pull_if_missing};
 use super::name::{derived_etcd_image_name, derived_node_image_name};
 use super::release::ReleaseSource;
 use super::release::fetch::{Fetcher, LocalFiles};
-use super::release::label::newest_release;
+use super::release::version_label::newest_release;
 use super::session::{OnProgress, Session};
 use super::version::{Version, VersionRequest};
 use crate::engine::{ContainerEngine, Image};

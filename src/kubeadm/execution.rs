@@ -4,14 +4,14 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 use super::config::ConfigError;
-use super::witnesses::Witnesses;
+use super::failure_facts::Witnesses;
 use crate::agent::{Pipe, ProcessEvent};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::event::Event;
 use crate::event::upstream::kubeadm;
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
-use crate::sys::fold::{FoldedLine, FoldedLog};
+use crate::sys::repeated_lines::{FoldedLine, FoldedLog};
 use crate::sys::secret::Redactor;
 use crate::sys::stop::Stop;
 

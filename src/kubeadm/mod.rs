@@ -4,13 +4,13 @@ pub(crate) mod api_versions;
 pub(crate) mod config;
 pub(crate) mod discovery;
 mod execution;
+mod failure_facts;
+pub(crate) mod join_situation;
 pub mod overrides;
 pub(crate) mod phases;
 mod pod_settings;
 pub mod predict;
-pub(crate) mod probe;
 pub(crate) mod version_rules;
-mod witnesses;
 
 pub(crate) use execution::{Kubeadm, KubeadmError};
-pub(crate) use witnesses::Witnesses;
+pub(crate) use failure_facts::Witnesses;

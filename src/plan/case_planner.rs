@@ -10,7 +10,8 @@ use super::cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
 };
 use super::{
-    Language, Plan, Step, Task, client_load, cluster_checks, etcd_only, known_bad, task_checker,
+    Language, Plan, Step, Task, client_load, cluster_checks, ignored_settings, known_bad,
+    task_checker,
 };
 use crate::cluster::Topology;
 use crate::expect::KnownBad;
@@ -154,7 +155,7 @@ fn add_disks_for_faults(workflow: &mut Workflow) {
 fn check_settings(workflow: &Workflow, findings: &mut Findings<'_>) {
     cluster_checks::check_settings(&workflow.cluster, findings);
     check_violated_are_judged(&workflow.invariants, findings);
-    etcd_only::check_ignored_settings(&workflow.cluster, findings);
+    ignored_settings::check_ignored_settings(&workflow.cluster, findings);
     client_load::check_load(&workflow.load, findings);
 }
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::template::BadTemplate;
+use super::pod_template::BadTemplate;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PodsError {

@@ -10,11 +10,11 @@ use super::collector::{Collected, Collector, Receiver, WatchedJob};
 use super::error::PodsError;
 use super::inbox::Inbox;
 use super::inputs::Inputs;
+use super::job_manifest::{INPUTS_ANNOTATION, JobManifest, RUN_ANNOTATION, SEED_ANNOTATION};
+use super::job_status::Job;
 use super::kubectl::Kubectl;
-use super::manifest::{INPUTS_ANNOTATION, JobManifest, RUN_ANNOTATION, SEED_ANNOTATION};
+use super::pod_template::PodTemplate;
 use super::protocol::RunIdentity;
-use super::status::Job;
-use super::template::PodTemplate;
 use crate::sys::owner::machine_name;
 use crate::sys::stop::Stop;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::error::PodsError;
+use super::job_status::{KubernetesEvent, Pod};
 use super::kubectl::Kubectl;
-use super::status::{KubernetesEvent, Pod};
 use crate::sys::clock::human_duration;
 
 /// The kubelet pulls an image or starts a container a second time after 10 s.

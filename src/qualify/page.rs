@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::candidate::Side;
 use super::comparison::Comparison;
+use super::next_round::TIMED_TEST_INDEX;
 use super::results::RoundFailure;
-use super::schedule::TIMED_TEST_INDEX;
 use super::test_definition::Test;
 use super::timing::{MIN_TIMED_ROUNDS, TimeComparison};
 use crate::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;

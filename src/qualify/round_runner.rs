@@ -14,7 +14,7 @@ use super::comparison::Comparison;
 use super::error::QualifyError;
 use super::folder::{ComparisonFolder, RoundPaths};
 use super::images::ImagePair;
-use super::schedule::{Round, next_round_during};
+use super::next_round::{Round, next_round_during};
 use super::test_definition::Test;
 use crate::pods::Outbox;
 use crate::sys::clock::human_duration;

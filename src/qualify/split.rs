@@ -90,7 +90,7 @@ fn can_split_by_version(test: &Test) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::qualify::catalog::load_tests;
+    use crate::qualify::test_list::load_tests;
     use crate::split::Durations;
 
     fn parts(count: usize) -> Vec<Vec<Test>> {

@@ -17,7 +17,7 @@ use crate::event::{
 use crate::record::{EVENTS_FILE, RecordError, read_events};
 use crate::state::{Case, CaseStatus, RunState};
 use crate::sys::clock::{Stamp, human_duration};
-use crate::sys::fold::FoldedLog;
+use crate::sys::repeated_lines::FoldedLog;
 use crate::sys::shell;
 use crate::text::markdown::{code_block, code_cell, escape_markdown};
 

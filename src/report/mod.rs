@@ -36,7 +36,7 @@ pub use terminal::cluster_snapshot::{
 pub(crate) use terminal::event_text::verbose_event_text;
 pub(crate) use terminal::kinder_lines::KinderLines;
 pub(crate) use terminal::merged_output::Activities;
-pub(crate) use terminal::mode::{
+pub(crate) use terminal::output_mode::{
     escape_ci_commands, escape_ci_commands_in_json, sanitize_for_output,
 };
 pub(crate) use terminal::watch_output::{WatchDisplay, wait_for_closed_stdout};

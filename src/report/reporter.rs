@@ -13,7 +13,7 @@ use super::ci::github;
 use super::terminal::live_frame::render_frame;
 use super::terminal::live_view::LiveView;
 use super::terminal::merged_output::{Activities, MergedOutput};
-use super::terminal::mode::{LogReader, OutputMode, View};
+use super::terminal::output_mode::{LogReader, OutputMode, View};
 use super::terminal::render_event::{render_event, render_notice};
 use super::terminal::slow_tasks::SlowTasks;
 use super::terminal::summary::render_summary;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use super::bounded::push_bounded;
+use super::bounded_queue::push_bounded;
 use crate::event::write_ids::{self, UniqueKey};
 use crate::event::{CallKind, CallOutcome, ClientCall};
 use crate::sys::clock::Stamp;

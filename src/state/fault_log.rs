@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use super::bounded::push_bounded;
+use super::bounded_queue::push_bounded;
 use crate::event::{FaultStatus, KubeadmCall};
 use crate::sys::clock::Stamp;
 

@@ -8,7 +8,7 @@ use crate::event::upstream::etcd::Refusal;
 use crate::event::upstream::kubeadm;
 use crate::event::{EventRecord, SpanKind};
 use crate::sys::clock::Stamp;
-use crate::sys::fold::FoldedLog;
+use crate::sys::repeated_lines::FoldedLog;
 
 /// Last lines that are kept of a failed command.
 const MAX_LAST_LINES: usize = 15;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::series::Series;
+use super::time_series::Series;
 use crate::event::{EtcdMetrics, EtcdSample, ResourceUsage};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;

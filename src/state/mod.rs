@@ -3,13 +3,13 @@
 //! The bus keeps the state of the current run. Replaying a recorded run gives the same state after each event.
 
 mod apply;
-mod bounded;
-mod bus;
+mod bounded_queue;
 mod case;
 mod client_history;
 mod client_stats;
 mod cluster;
 mod describe_event;
+mod event_bus;
 mod explained_verdict;
 mod fault_log;
 #[cfg(test)]
@@ -25,16 +25,16 @@ mod member_tracking;
 mod nodes;
 mod open_time_range;
 mod run;
-mod series;
 mod task;
 #[cfg(test)]
 mod tests;
+mod time_series;
 
-pub use bus::Bus;
 pub(crate) use case::{Case, CaseStatus};
 pub(crate) use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
 pub(crate) use client_stats::{CallSummary, ClientStats, RepeatedFailure};
 pub(crate) use cluster::{ClusterState, Downtime, LeaderTerm, ObservedSince};
+pub use event_bus::Bus;
 pub(crate) use explained_verdict::{EvidenceLine, ExplainedVerdict};
 pub(crate) use fault_log::{FaultLog, ProxiedCallStats, RecordedCall};
 pub(crate) use join_timeline::JoinSpan;

@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::bounded::push_bounded;
+use super::bounded_queue::push_bounded;
 use super::{JoinSpan, KubeadmRun, OpenTimeRange};
 use crate::event::{
     EtcdLogMessage, EtcdMetrics, EtcdSample, EventRecord, Member, MemberId, MemberStatus, Notice,

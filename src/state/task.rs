@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::bounded::push_bounded;
+use super::bounded_queue::push_bounded;
 use super::{ExplainedVerdict, OpenTimeRange};
 use crate::event::{Outcome, TaskPlan, Verdict};
 use crate::sys::clock::Stamp;

@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CaseContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext};
+use crate::kubeadm::join_situation;
 use crate::kubeadm::predict::{Advice, Answer};
-use crate::kubeadm::probe;
 use crate::sys::string_enum;
 use crate::sys::wait::{Attempt, WaitError, WaitOptions, wait};
 use crate::workflow::{DurationSpec, Findings, KeyPath};
@@ -84,7 +84,8 @@ impl RunStep for Advise {
             stop: task.stop.soft.clone(),
         };
         let wait_result = wait(condition, &wait_options, || async {
-            let advice = probe::advise_now(&cluster.nodes, &cluster.absent, observer).await;
+            let advice =
+                join_situation::advise_now(&cluster.nodes, &cluster.absent, observer).await;
             if self.is_met_by(&advice) {
                 Attempt::Done(advice)
             } else {

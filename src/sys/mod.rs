@@ -5,18 +5,18 @@
 #[cfg(test)]
 pub(crate) mod arbitrary;
 pub mod clock;
+pub(crate) mod dns;
 mod enum_macro;
 pub mod env;
 pub(crate) mod file;
-pub mod fold;
 pub(crate) mod input;
 mod mutex;
 pub mod owner;
 pub(crate) mod packed;
-pub(crate) mod proc;
+pub(crate) mod proc_files;
 pub(crate) mod process;
 pub(crate) mod random;
-pub(crate) mod resolve;
+pub mod repeated_lines;
 pub(crate) mod secret;
 pub(crate) mod self_usage;
 pub(crate) mod shell;

@@ -9,7 +9,7 @@ use nix::unistd::Pid;
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
-use super::{env, proc};
+use super::{env, proc_files};
 
 /// Stands for a start time that could not be read.
 const UNKNOWN_START: u64 = 0;
@@ -62,7 +62,7 @@ pub enum Uncertainty {
 impl Owner {
     /// This process.
     pub fn current() -> Self {
-        let stat = read_stat("self").and_then(|text| proc::parse_running_stat(&text));
+        let stat = read_stat("self").and_then(|text| proc_files::parse_running_stat(&text));
         Self {
             pid: std::process::id(),
             start_ticks: stat.map_or(UNKNOWN_START, |stat| stat.starttime),
@@ -116,7 +116,7 @@ impl Owner {
             // It exists, but `/proc` does not show it.
             return Liveness::Unknown(Uncertainty::Hidden);
         };
-        let Some(stat) = proc::parse_running_stat(&stat_text) else {
+        let Some(stat) = proc_files::parse_running_stat(&stat_text) else {
             // It is a zombie.
             return Liveness::Ended;
         };
@@ -203,7 +203,7 @@ fn fingerprint(machine_id: &str, host_name: &str) -> Option<String> {
 /// When this machine was started, by its wall clock.
 pub fn boot_time() -> Option<jiff::Timestamp> {
     let stat = fs::read_to_string("/proc/stat").ok()?;
-    let seconds = proc::find_number(&stat, "btime")?;
+    let seconds = proc_files::find_number(&stat, "btime")?;
     jiff::Timestamp::from_second(i64::try_from(seconds).ok()?).ok()
 }
 

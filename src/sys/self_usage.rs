@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use super::clock::human_duration;
-use super::proc;
+use super::proc_files;
 
 const BYTES_PER_KIB: u64 = 1024;
 const BYTES_PER_MIB: u64 = 1024 * BYTES_PER_KIB;
@@ -26,10 +26,10 @@ impl ProcessUsage {
     }
 
     fn parse(stat: &str, status: &str) -> Option<Self> {
-        let stat = proc::parse_running_stat(stat)?;
-        let peak_kib = proc::find_number(status, "VmHWM:")?;
+        let stat = proc_files::parse_running_stat(stat)?;
+        let peak_kib = proc_files::find_number(status, "VmHWM:")?;
         Some(Self {
-            cpu_time: Duration::from_micros(proc::cpu_micros(&stat)),
+            cpu_time: Duration::from_micros(proc_files::cpu_micros(&stat)),
             peak_memory: peak_kib * BYTES_PER_KIB,
         })
     }
@@ -51,7 +51,7 @@ impl ProcessUsage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sys::proc::test_support::stat_text;
+    use crate::sys::proc_files::test_support::stat_text;
 
     #[test]
     fn the_kernels_files_are_read_and_described() {

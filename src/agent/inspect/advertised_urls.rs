@@ -24,7 +24,7 @@ use crate::agent::node_layout::NodeLayout;
 use crate::agent::tls;
 use crate::event::Collected;
 use crate::event::inspection::{AdvertisedUrl, InspectedFile, NeighbourView, SHARED_KEYS, Service};
-use crate::sys::resolve::resolve;
+use crate::sys::dns::resolve;
 
 /// kubeadm finds etcd and the API servers by these annotations of their pods, in later joins, upgrades and resets.
 const ETCD_ANNOTATION: &str = "kubeadm.kubernetes.io/etcd.advertise-client-urls";

@@ -13,7 +13,7 @@ use tokio::process::Command;
 use crate::agent::etcd_log::{POD_LOGS_DIR, list_container_logs};
 use crate::event::failure::{ComponentFacts, ProcessState, Program};
 use crate::event::{Collected, NotCollected};
-use crate::sys::fold::{FoldedLine, FoldedLog};
+use crate::sys::repeated_lines::{FoldedLine, FoldedLog};
 use crate::sys::wait::timeout;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(3);

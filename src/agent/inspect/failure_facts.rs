@@ -19,7 +19,7 @@ use crate::agent::node_layout::NodeLayout;
 use crate::event::failure::{Connection, ConnectionResult, ConnectionTarget, NodeFacts};
 use crate::event::inspection::{Certificate, FileContent, InspectedFile};
 use crate::event::{Collected, Member, MemberStatus, NotCollected};
-use crate::sys::resolve::resolve;
+use crate::sys::dns::resolve;
 use crate::sys::wait::timeout;
 
 /// Long enough for a second SYN, which Linux sends after 1 s.

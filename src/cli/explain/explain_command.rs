@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 
+use super::input_files::Texts;
 use super::recorded_run::{diagnose_run, find_run_folder};
-use super::texts::Texts;
 use crate::cause::{Diagnosis, Finding, Row, diagnose};
 use crate::cli::args::WatchOutput;
 use crate::cli::{CommandResult, Exit, Failure, UsageError, stderr, stdout};

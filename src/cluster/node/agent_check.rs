@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
+use super::dynamic_linking::LinkingError;
 use super::initial_files::{FileOverrides, archive_with_agent};
-use super::linking::LinkingError;
 use super::node_error::{NodeError, Result};
 use crate::agent;
 use crate::engine::label::{self, Labels};

@@ -6,7 +6,7 @@ use std::path::Path;
 use thiserror::Error;
 
 use super::clock_check::ClockMismatch;
-use super::linking::LinkingError;
+use super::dynamic_linking::LinkingError;
 use crate::agent::AgentError;
 use crate::engine::{EngineError, EngineErrorKind};
 use crate::sys::wait::WaitError;

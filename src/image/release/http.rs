@@ -9,7 +9,7 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, Response, StatusCode};
 use thiserror::Error;
 
-use crate::sys::resolve::resolve as look_up_addresses;
+use crate::sys::dns::resolve as look_up_addresses;
 use crate::sys::wait::timeout;
 
 /// For connecting and for the beginning of a response.

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use super::error::{ReleaseError, file_error};
-use super::label::{download_version_file, read_version_file, resolve_label};
 use super::server_layout::{Location, artifact_location};
 use super::source::{
     IMAGE_ARCHIVES, ReleaseSource, RequestedFiles, VERSION_FILE, is_image_archive,
 };
+use super::version_label::{download_version_file, read_version_file, resolve_label};
 use crate::image::host::files::list_names;
 use crate::image::version::Version;
 

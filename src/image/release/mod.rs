@@ -4,14 +4,14 @@ pub(super) mod error;
 pub(super) mod fetch;
 mod from_image;
 mod http;
-pub(super) mod label;
 mod locate;
 pub(super) mod server_layout;
 pub(super) mod source;
 mod store_verified;
 #[cfg(test)]
 mod test_server;
+pub(super) mod version_label;
 
 pub(crate) use fetch::get_artifacts;
-pub(crate) use label::resolve_release_label;
 pub(crate) use source::{ReleaseSource, RequestedFiles};
+pub(crate) use version_label::resolve_release_label;

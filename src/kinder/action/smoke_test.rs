@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::{ActionContext, Result, SmokeFailure};
-use crate::cluster::deployment::{APPLY_SCRIPT, REMOVE_SCRIPT};
 use crate::cluster::node::{Node, path};
+use crate::cluster::probe_deployment::{APPLY_SCRIPT, REMOVE_SCRIPT};
 use crate::cluster::url_host;
 use crate::sys::wait::{Attempt, WaitOptions, wait};
 

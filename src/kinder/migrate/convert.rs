@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use super::commands_to_steps::{self, Steps};
 use super::equivalence;
 use super::fields::Layout;
 use super::source_file::{self, Command, SourceFile};
-use super::steps::{self, Steps};
 use super::writer::write_workflow;
 use crate::kinder::language::plan_workflow_text;
 use crate::plan::{ArtifactsLocation, Language, PlanOptions, PlannedFile};
@@ -99,7 +99,7 @@ impl KinderWorkflow<'_> {
     /// If that is impossible, or would change the workflow's meaning, all commands stay, and a note says why.
     fn convert(&self, layout: Layout) -> Result<Migration, Problems> {
         let commands = self.file.commands();
-        let steps = match steps::convert_commands(&commands) {
+        let steps = match commands_to_steps::convert_commands(&commands) {
             Ok(steps) => steps,
             Err(obstacle) => {
                 return self.write_without_steps(&commands, &obstacle.to_string(), layout);

@@ -3,6 +3,7 @@
 //! The file keeps its text and comments where both versions read them alike, its imports are inlined, and kinder's commands become
 //! joinder's steps. The result is planned, and must mean what the file means.
 
+mod commands_to_steps;
 mod comments;
 mod convert;
 mod equivalence;
@@ -10,7 +11,6 @@ mod fields;
 mod kinder_call;
 mod quote;
 mod source_file;
-mod steps;
 mod values;
 mod writer;
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use super::commands_to_steps::Steps;
 use super::fields::{Field, Item, Layout, header_comments, top_level_fields};
 use super::quote::{escape_templates, quoted};
 use super::source_file::{SourceFile, text_value};
-use super::steps::Steps;
 use super::values::{ValueKind, write_field};
 use crate::kinder::language::tree::find_value;
 

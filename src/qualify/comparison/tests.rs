@@ -3,8 +3,8 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::qualify::next_round::{PRIORITY_TESTS, Round, next_round, next_round_during};
 use crate::qualify::page::{Finding, Page};
-use crate::qualify::schedule::{PRIORITY_TESTS, Round, next_round, next_round_during};
 use crate::qualify::timing::MAX_TIMED_ROUNDS;
 
 const NEW: &str = "v1.37.3";

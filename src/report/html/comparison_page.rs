@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use super::badge::Badge;
 use super::case_page::PageView;
-use super::scale::Scale;
 use super::templates::render_template;
+use super::time_axis::Scale;
 use crate::report::node_times::NodeTimes;
 use crate::state::{Case, RunState};
 use crate::sys::clock::human_duration;

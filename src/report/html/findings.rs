@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::badge::{Badge, StatusClass};
-use super::scale::Scale;
+use super::time_axis::Scale;
 use crate::event::{INVARIANTS_TASK, Verdict};
 use crate::report::case_queries::{
     is_ignored_failure, task_verdicts, tasks_in_group, was_running_at,

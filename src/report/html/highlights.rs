@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::join_spans::describe_last_join;
-use super::scale::Scale;
+use super::time_axis::Scale;
 use super::write_gap::{describe_api_gap, describe_longest_gap};
 use crate::event::{SpanKind, Verdict};
 use crate::report::case_queries::all_verdicts;

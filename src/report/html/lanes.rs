@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use super::scale::Scale;
+use super::time_axis::Scale;
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::time_range::TimeRange;
 

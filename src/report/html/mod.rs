@@ -16,13 +16,13 @@ mod lanes;
 #[cfg(test)]
 mod markup_checks;
 mod plots;
-mod scale;
 mod search_page;
 #[cfg(test)]
 mod stress_tests;
 mod templates;
 #[cfg(test)]
 mod tests;
+mod time_axis;
 mod timeline;
 mod write_gap;
 

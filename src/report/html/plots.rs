@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::scale::Scale;
+use super::time_axis::Scale;
 use crate::state::{Case, ClusterState, Measure, MeasuredSeries};
 use crate::sys::clock::Stamp;
 

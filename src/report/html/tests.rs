@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::case_outcome::CaseOutcome;
 use super::case_page::PageView;
 use super::markup_checks::assert_safe_page;
-use super::scale::Scale;
+use super::time_axis::Scale;
 use super::{render_index, render_page};
 use crate::event::{
     CallKind, CallOutcome, ClientCall, EtcdMetrics, EtcdSample, Event, EventRecord, FaultStatus,

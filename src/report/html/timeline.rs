@@ -10,7 +10,7 @@ use super::badge::StatusClass;
 use super::css_class;
 use super::join_spans::{describe_span_kind, is_publish_timeout};
 use super::lanes::{LANE_GAP, LOW_LANE_HEIGHT, LabelStyle, Lanes, TALL_LANE_HEIGHT, assign_rows};
-use super::scale::{Scale, ZOOM_LEVELS};
+use super::time_axis::{Scale, ZOOM_LEVELS};
 use crate::event::{
     FaultStatus, Judgement, KubeadmCall, MemberId, MemberMilestone, Operation, SpanKind,
 };

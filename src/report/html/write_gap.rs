@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::scale::Scale;
+use super::time_axis::Scale;
 use crate::event::MemberMilestone;
 use crate::report::optional_text::prefix_unless_empty;
 use crate::report::periods::{leader_terms, milestone_time};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::mode::View;
+use super::output_mode::View;
 use crate::event::upstream::kubeadm::{describe_phase, failed_phase};
 use crate::event::{
     Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement, MemberId,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use super::live_view::TerminalSize;
-use super::mode::{LogReader, OutputMode, View};
+use super::output_mode::{LogReader, OutputMode, View};
 use super::render_event::{render_case_end, render_event};
 use crate::event::{Event, EventRecord};
 use crate::report::case_queries::describe_case_counts;

@@ -1,7 +1,7 @@
 //! The lines for an event, as text or as commands of a CI system. Pure.
 
 use super::event_text::{case_end_line, event_line};
-use super::mode::{LogReader, OutputMode, View};
+use super::output_mode::{LogReader, OutputMode, View};
 use crate::event::{Event, EventRecord};
 use crate::report::case_queries::{find_task, is_one_of_several_cases};
 use crate::report::ci::github;

@@ -9,7 +9,7 @@ use tokio::net::unix::pipe::Sender;
 
 use super::cluster_snapshot::ClusterSnapshot;
 use super::live_view::{LiveView, TerminalSize};
-use super::mode::{OutputMode, View, escape_ci_commands, escape_ci_commands_in_json};
+use super::output_mode::{OutputMode, View, escape_ci_commands, escape_ci_commands_in_json};
 use super::watch_table::render_table;
 use crate::text::style::paint_lines;
 

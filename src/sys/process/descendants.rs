@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::sys::proc;
+use crate::sys::proc_files;
 
 /// Marks everything that a program starts, even if it changes its group, session or parent.
 pub(super) const MARK_VARIABLE: &str = "JOINDER_TASK";
@@ -71,7 +71,7 @@ impl Descendants {
 /// Returns the id of a process's group, or `None` if the process has ended.
 fn process_group(pid: i32) -> Option<i32> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    Some(proc::parse_running_stat(&stat)?.pgrp)
+    Some(proc_files::parse_running_stat(&stat)?.pgrp)
 }
 
 /// Describes a process by its PID and its command line, which is shortened if it is long: `4711 (sleep 100)`.

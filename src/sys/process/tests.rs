@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::{Pipe, ProcessExit, ProcessResult, Program, run};
-use crate::sys::proc::test_support::{assert_ends_within, is_running};
+use crate::sys::proc_files::test_support::{assert_ends_within, is_running};
 use crate::sys::stop::Stop;
 use crate::sys::wait::timeout;
 

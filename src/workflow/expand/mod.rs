@@ -3,9 +3,9 @@
 mod cluster_values;
 mod comparison;
 mod import;
-mod labels;
 mod matrix;
 mod references;
+mod release_labels;
 mod render_tree;
 mod substitute;
 mod template;
@@ -15,8 +15,8 @@ mod vars;
 
 pub(crate) use cluster_values::uses_cluster_values;
 pub(crate) use import::{FlattenedFile, resolve_imports};
-pub(crate) use labels::ReleaseLabels;
 pub(crate) use matrix::{CaseFilter, Combination, combine_axes, read_axes};
+pub(crate) use release_labels::ReleaseLabels;
 pub(crate) use render_tree::{ARTIFACTS_PLACEHOLDER, render_case};
 pub(crate) use template::render_template;
 pub(crate) use template_values::{ClusterValues, TemplateValues, UnknownNames};

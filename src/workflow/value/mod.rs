@@ -1,10 +1,10 @@
 //! The values that can be written in a workflow file: plain types, units, selectors. They can only be read and displayed.
 
 mod bounds;
+mod client_load;
 mod cluster;
 mod duration;
 mod error_help;
-mod load;
 mod network;
 mod ordered_map;
 mod percent;
@@ -16,10 +16,10 @@ mod version;
 
 pub use bounds::Bounds;
 pub(crate) use bounds::Comparable;
+pub(crate) use client_load::Load;
 pub(crate) use cluster::{ClusterSpec, Discovery, EtcdSpec, NodeSettings, NodeVersion, Timeouts};
 pub use duration::DurationSpec;
 pub(crate) use error_help::ErrorWithHelp;
-pub(crate) use load::Load;
 pub(crate) use network::{Endpoint, IpFamily, IpVersion, Ports, SecondInterface, name_of};
 pub use ordered_map::OrderedMap;
 pub(crate) use ordered_map::Scalar;

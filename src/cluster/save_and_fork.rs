@@ -21,7 +21,7 @@ use super::cluster_images::ClusterImages;
 use super::fork_readiness::RestartedCluster;
 use super::node::{Node, NodeError, Role, copy_from_container, path, saved_file};
 use super::pod_subnet::PodSubnets;
-use super::running::{AbsentNode, Cluster};
+use super::running_cluster::{AbsentNode, Cluster};
 use super::topology::{PlannedNode, Topology};
 use super::{inventory, network};
 use crate::agent::AgentError;

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::exit_codes::{EXIT_TERMINATED, HOPELESS_EXIT_CODES, RESULT_EXIT_CODES};
+use super::pod_template::{CONTAINER, PodTemplate};
 use super::protocol::RunIdentity;
-use super::template::{CONTAINER, PodTemplate};
 
 pub(super) const RUN_ANNOTATION: &str = "joinder.io/run";
 pub(super) const SEED_ANNOTATION: &str = "joinder.io/seed";

@@ -12,7 +12,7 @@ use crate::event::failure::{ConnectionTarget, FailureFacts, Listener, NodeFacts}
 use crate::event::upstream::kubeadm;
 use crate::event::{Collected, NotCollected};
 use crate::sys::clock::Stamp;
-use crate::sys::fold::FoldedLine;
+use crate::sys::repeated_lines::FoldedLine;
 
 /// A node needs about 2 s to collect its facts. A paused node never answers.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(8);

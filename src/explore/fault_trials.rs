@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::baseline::Baseline;
+use super::explored_task::Subject;
 use super::point::{CallPoint, Point, is_write};
-use super::subject::Subject;
 use crate::fault::CallSelector;
 
 /// Long enough to break the connection, and shorter than any pause before a retry.

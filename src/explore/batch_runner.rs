@@ -3,12 +3,12 @@
 use std::ops::ControlFlow;
 
 use super::error::ExploreError;
+use super::fault_trials::Trial;
 use super::journal::{Attempt, Entry};
 use super::judge::{Judge, TrialResult};
 use super::progress::Batch;
 use super::search::Search;
 use super::task_log::RunLog;
-use super::trial::Trial;
 use super::workflows::TrialTasks;
 use crate::event::EventRecord;
 

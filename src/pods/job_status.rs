@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::error::PodsError;
+use super::pod_template::CONTAINER;
 use super::protocol::CommandEnd;
-use super::template::CONTAINER;
 
 const INDEX_ANNOTATION: &str = "batch.kubernetes.io/job-completion-index";
 const IMAGE_PROBLEMS: [&str; 4] = [
