@@ -17,6 +17,8 @@ use crate::workflow::{SelectorTerm, closest_name};
 
 pub(super) const KUBELET_CONFIGURATION: &str = "KubeletConfiguration";
 pub(super) const KUBE_PROXY_CONFIGURATION: &str = "KubeProxyConfiguration";
+pub(super) const ENDPOINT: &str = "/controlPlaneEndpoint";
+pub(super) const DISCOVERY_SERVER: &str = "/discovery/bootstrapToken/apiServerEndpoint";
 pub(super) const API_SERVER_FLAGS: &str = "/apiServer/extraArgs";
 pub(super) const KUBELET_FLAGS: &str = "/nodeRegistration/kubeletExtraArgs";
 pub(super) const NODE_NAME: &str = "/nodeRegistration/name";

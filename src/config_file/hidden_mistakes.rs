@@ -5,9 +5,8 @@ use std::num::NonZeroU16;
 
 use serde_json::Value;
 
-use super::document::{Document, KUBELET_FLAGS};
+use super::document::{DISCOVERY_SERVER, Document, ENDPOINT, KUBELET_FLAGS};
 use super::host_scanner::{Mention, split_endpoint};
-use super::topology_settings::{DISCOVERY_SERVER, ENDPOINT};
 use super::yaml_to_json::Reader;
 use crate::workflow::file::Position;
 

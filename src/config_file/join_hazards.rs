@@ -3,11 +3,10 @@
 use semver::Version;
 use serde_json::Value;
 
-use super::document::{API_SERVER_FLAGS, Document};
+use super::document::{API_SERVER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT};
 use super::hidden_mistakes::is_endpoint;
 use super::host_scanner::Mention;
 use super::read::ConfigFile;
-use super::topology_settings::{DISCOVERY_SERVER, ENDPOINT};
 use crate::cause::{Fact, FactKind};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
 use crate::kubeadm::version_rules::VersionRules;

@@ -5,7 +5,7 @@ use std::num::NonZeroU16;
 use serde_json::Value;
 
 use super::change_report::ConfigReport;
-use super::document::Document;
+use super::document::{DISCOVERY_SERVER, Document, ENDPOINT};
 use super::host_scanner::{Mention, split_endpoint};
 use super::read::{ConfigFile, Format};
 use crate::cluster::node::path::API_PORT;
@@ -20,8 +20,6 @@ use crate::workflow::{ClusterSpec, Discovery, Endpoint, IpFamily, IpVersion, Pro
 /// An endpoint is there for several control planes, and etcd needs three to tolerate the loss of one.
 const CONTROL_PLANES_WITH_ENDPOINT: u8 = 3;
 const KUBERNETES_VERSION: &str = "/kubernetesVersion";
-pub(super) const ENDPOINT: &str = "/controlPlaneEndpoint";
-pub(super) const DISCOVERY_SERVER: &str = "/discovery/bootstrapToken/apiServerEndpoint";
 
 /// Whose version of Kubernetes counts if both a workflow and a file name one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

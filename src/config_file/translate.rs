@@ -3,11 +3,10 @@
 use super::address_map::{AddressMap, Machine};
 use super::change_report::ConfigReport;
 use super::container_settings::{adapt_to_containers, append_missing};
-use super::document::{Document, NODE_NAME, NODE_NAME_FLAG};
+use super::document::{DISCOVERY_SERVER, Document, ENDPOINT, NODE_NAME, NODE_NAME_FLAG};
 use super::host_scanner::{Mention, visit_texts};
 use super::needed_files::ProvidedFiles;
 use super::read::{ConfigFile, Format};
-use super::topology_settings::{DISCOVERY_SERVER, ENDPOINT};
 use crate::cluster::node::{Role, path};
 use crate::cluster::{
     ClusterNetwork, FIRST_NODE_INDEX, PlannedNode, PodRanges, PodSubnetError, PodSubnets, Topology,
