@@ -69,7 +69,7 @@ pub fn kubeadm_output(input: &[u8]) {
     let mut redacted_lines = redactor.lines();
     let mut output = Vec::new();
     let mut on_line = |line: String, continues| {
-        output.push((Pipe::Err, redacted_lines.apply_to_piece(&line, continues)));
+        output.push((Pipe::Err, redacted_lines.redact_piece(&line, continues)));
     };
 
     let mut splitter = LineSplitter::default();

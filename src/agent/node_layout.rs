@@ -54,7 +54,7 @@ impl NodeLayout {
 
     /// Translates a path in kubeadm's default configuration into the actual path on this node. Only paths in the
     /// certificate folder can differ.
-    pub(crate) fn locate(&self, default_path: &str) -> String {
+    pub(crate) fn actual_path(&self, default_path: &str) -> String {
         match default_path.strip_prefix(DEFAULT_PKI_DIR) {
             Some(rest) => format!("{}{rest}", self.pki_dir()),
             None => default_path.to_owned(),
@@ -220,11 +220,11 @@ mod tests {
         );
 
         assert_eq!(
-            layout.locate("/etc/kubernetes/pki/etcd/ca.crt"),
+            layout.actual_path("/etc/kubernetes/pki/etcd/ca.crt"),
             "/etc/ssl/cluster/etcd/ca.crt"
         );
         assert_eq!(
-            layout.locate("/etc/etcd/pki/ca.crt"),
+            layout.actual_path("/etc/etcd/pki/ca.crt"),
             "/etc/etcd/pki/ca.crt"
         );
         assert_eq!(layout.etcd_data_dir(), "/var/data/etcd");

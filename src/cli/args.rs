@@ -14,7 +14,7 @@ use super::placement::PlacementArgs;
 use crate::config_file::ConfigFile;
 use crate::plan::ClusterFlags;
 use crate::runner::{LoadError, NodeOptions};
-use crate::workflow::{CaseFilter, Endpoint, IpFamily, name_of};
+use crate::workflow::{CaseFilter, Endpoint, IpFamily, value_name};
 
 #[derive(Debug, Args)]
 #[command(
@@ -196,8 +196,8 @@ impl RunArgs {
             NodeFlag::with_value("--kubelet", nodes.kubelet.as_deref().map(Path::display)),
             NodeFlag::with_value("--etcd", nodes.etcd.as_deref().map(Path::display)),
             NodeFlag::with_value("--config", cluster.config.as_deref().map(Path::display)),
-            NodeFlag::with_value("--endpoint", cluster.endpoint.as_ref().map(name_of)),
-            NodeFlag::with_value("--ip-family", cluster.ip_family.as_ref().map(name_of)),
+            NodeFlag::with_value("--endpoint", cluster.endpoint.as_ref().map(value_name)),
+            NodeFlag::with_value("--ip-family", cluster.ip_family.as_ref().map(value_name)),
             NodeFlag::with_value("--patience", nodes.patience),
             NodeFlag::switch("--fast", nodes.fast),
         ]

@@ -9,7 +9,7 @@ use crate::image::default_versions;
 use crate::plan::{Language, Plan, Task};
 use crate::runner::NodeOptions;
 use crate::sys::clock::human_duration;
-use crate::workflow::{CaseFilter, Discovery, Load, NodeSettings, name_of};
+use crate::workflow::{CaseFilter, Discovery, Load, NodeSettings, value_name};
 
 /// The text of `--dry-run` for one case: its cluster, warnings, known bugs and tasks. `nodes` has the images and programs of the
 /// command line.
@@ -127,11 +127,11 @@ fn describe_network(topology: &Topology) -> Option<String> {
         return None;
     }
 
-    let mut parts = vec![name_of(&network.ip_family)];
+    let mut parts = vec![value_name(&network.ip_family)];
     if !topology.is_etcd_only() {
         parts.push(format!(
             "endpoint {} at port {}",
-            name_of(&network.endpoint),
+            value_name(&network.endpoint),
             network.endpoint_port
         ));
     }

@@ -20,7 +20,7 @@ pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
     let (config_paths, workflow_paths): (Vec<PathBuf>, Vec<PathBuf>) = paths
         .iter()
         .cloned()
-        .partition(|path| Format::of_file(path).is_some());
+        .partition(|path| Format::detect_in_file(path).is_some());
     for path in &config_paths {
         lint_config_file(path)?;
     }

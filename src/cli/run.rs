@@ -167,7 +167,7 @@ fn select_part(
     };
     let durations = args.placement.load_durations()?;
     let total = schedule.len();
-    let mut selected = part.select(schedule, |case| durations.of(&case.plan));
+    let mut selected = part.select(schedule, |case| durations.expected_time_of(&case.plan));
 
     match placement.outbox_if_in_pod() {
         // A pod skips the cases that already have a result. Its cases keep their numbers, because the results of all

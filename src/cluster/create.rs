@@ -10,7 +10,7 @@ use super::load_balancer::LoadBalancer;
 use super::name_clash::check_names_are_free;
 use super::node::{self, Node, NodeError};
 use super::pod_subnet::PodRanges;
-use super::provision::{Provisioner, join_nodes};
+use super::provision::{Provisioner, wait_for_node_tasks};
 use super::running_cluster::{Cluster, Secrets, etcd_tag};
 use super::topology::{PlannedNode, Topology};
 use super::{etcd_only, network, version_skew};
@@ -209,7 +209,7 @@ async fn create_containers(
     let (load_balancer_result, external_etcd_result, nodes_result) = tokio::join!(
         provisioner.create_load_balancer_if_planned(ports.load_balancer),
         provisioner.create_external_etcd_if_planned(),
-        join_nodes(node_tasks)
+        wait_for_node_tasks(node_tasks)
     );
     let nodes = nodes_result?;
     let load_balancer = load_balancer_result?;

@@ -169,7 +169,7 @@ async fn export_output(
     redactor: &Redactor,
 ) -> Result<(), ExportError> {
     let output = node.run(argv, COMMAND_TIMEOUT).await?;
-    fs::write(file, redactor.apply(&output))?;
+    fs::write(file, redactor.redact(&output))?;
     Ok(())
 }
 
@@ -225,7 +225,7 @@ fn write_redacted(source: &mut impl Read, file: &Path, redactor: &Redactor) -> i
 
     let mut contents = Vec::new();
     source.read_to_end(&mut contents)?;
-    fs::write(file, redactor.apply(&String::from_utf8_lossy(&contents)))
+    fs::write(file, redactor.redact(&String::from_utf8_lossy(&contents)))
 }
 
 #[cfg(test)]

@@ -82,7 +82,7 @@ impl<'a> Provisioner<'a> {
         }
     }
 
-    /// Begins to create these nodes in parallel; [`join_nodes`] waits for them.
+    /// Begins to create these nodes in parallel; [`wait_for_node_tasks`] waits for them.
     pub(super) fn spawn_nodes(
         &self,
         nodes: &[PlannedNode],
@@ -101,7 +101,7 @@ impl<'a> Provisioner<'a> {
         nodes: &[PlannedNode],
     ) -> Result<Vec<Arc<Node>>, CreateError> {
         let host_ports = free_ports(nodes.len()).await?;
-        let started = join_nodes(self.spawn_nodes(nodes, &host_ports)?).await?;
+        let started = wait_for_node_tasks(self.spawn_nodes(nodes, &host_ports)?).await?;
         Ok(started.into_iter().map(|started| started.node).collect())
     }
 
@@ -315,7 +315,7 @@ impl<'a> Provisioner<'a> {
 }
 
 /// Waits for all tasks, also if one fails. Returns the nodes in the order of their indexes, or the first error.
-pub(super) async fn join_nodes(tasks: NodeTasks) -> Result<Vec<StartedNode>, CreateError> {
+pub(super) async fn wait_for_node_tasks(tasks: NodeTasks) -> Result<Vec<StartedNode>, CreateError> {
     let results = tasks.join_all().await;
 
     let mut nodes = results.into_iter().collect::<Result<Vec<_>, _>>()?;

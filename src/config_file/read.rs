@@ -24,7 +24,7 @@ pub(crate) enum Format {
 
 impl Format {
     /// Which program's file this is, by its documents; `None` if it is neither's, as with a workflow.
-    pub(crate) fn of_text(text: &str) -> Option<Self> {
+    pub(crate) fn detect_in_text(text: &str) -> Option<Self> {
         match Sources::default().parse_documents(Path::new(""), text) {
             Ok(documents) => documents.iter().find_map(Self::of_document),
             // A workflow may have kubeadm's documents in it, but never without indentation.
@@ -32,13 +32,13 @@ impl Format {
         }
     }
 
-    /// Reads a file and tells which program it is for, as `of_text` does. Also returns `None` if the file cannot be
+    /// Reads a file and tells which program it is for, as `detect_in_text` does. Also returns `None` if the file cannot be
     /// read, and for a pipe, whose contents would be used up before the caller reads them.
-    pub(crate) fn of_file(path: &Path) -> Option<Self> {
+    pub(crate) fn detect_in_file(path: &Path) -> Option<Self> {
         if input::is_pipe(path) {
             return None;
         }
-        Self::of_text(&input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).ok()?)
+        Self::detect_in_text(&input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).ok()?)
     }
 
     fn of_document(document: &YamlNode) -> Option<Self> {

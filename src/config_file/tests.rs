@@ -226,7 +226,7 @@ fn a_workflow_is_no_configuration_although_it_has_documents_in_it() {
         CLUSTER.replace('\n', "\n    ")
     );
 
-    assert_eq!(Format::of_text(&workflow), None);
+    assert_eq!(Format::detect_in_text(&workflow), None);
     assert!(error_of(&workflow).contains("is a workflow"));
     assert!(is_path("../my config.yaml") && !is_path("kind: ClusterConfiguration"));
 }

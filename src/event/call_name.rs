@@ -57,8 +57,8 @@ impl CallName {
 }
 
 impl ApiRequest {
-    /// Splits `VERB RESOURCE` or `VERB RESOURCE/NAME`. Returns `None` for a single word.
-    pub fn split(text: &str) -> Option<Self> {
+    /// Parses `VERB RESOURCE` or `VERB RESOURCE/NAME`. Returns `None` for a single word.
+    pub fn parse(text: &str) -> Option<Self> {
         let (verb, target) = text.split_once(' ')?;
         let target = target.trim_start();
         let (resource, name) = match target.split_once('/') {
@@ -118,7 +118,7 @@ impl fmt::Display for CallName {
 
 impl From<&str> for CallName {
     fn from(text: &str) -> Self {
-        match ApiRequest::split(text) {
+        match ApiRequest::parse(text) {
             Some(request) => Self::Api(request),
             None => Self::Etcd(text.to_owned()),
         }

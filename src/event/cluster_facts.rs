@@ -25,13 +25,13 @@ pub struct ClusterFacts(pub BTreeMap<String, Collected<BTreeSet<String>>>);
 
 impl ClusterFacts {
     /// `None` if the source has not answered.
-    pub fn of(&self, source: &str) -> Option<&BTreeSet<String>> {
+    pub fn reported_by(&self, source: &str) -> Option<&BTreeSet<String>> {
         self.0.get(source)?.as_ref().ok()
     }
 
     /// Whether no member has a quorum, although a node could be asked.
     pub fn lacks_quorum(&self) -> bool {
-        match self.of(ETCD) {
+        match self.reported_by(ETCD) {
             Some(facts) => !facts.contains(HAS_QUORUM),
             None => self.has_running_node(),
         }

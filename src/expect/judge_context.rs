@@ -115,8 +115,8 @@ impl<'a> JudgeContext<'a> {
 
     /// Returns how the machine was busy during the task, such as a slow disk or missed samples,
     /// which makes measured times unreliable. `None` if it was not.
-    pub(super) fn noise(&self) -> Option<Noise> {
-        self.state.measurements.noise(self.window)
+    pub(super) fn find_unreliability(&self) -> Option<Noise> {
+        self.state.measurements.find_unreliability(self.window)
     }
 
     /// Searches the task's evidence from newest to oldest, and returns the first value that

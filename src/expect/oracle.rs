@@ -364,7 +364,7 @@ fn judge_predicted_nodes(
     context: &JudgeContext<'_>,
 ) -> Vec<Conclusion> {
     let residues = context.residues();
-    let machine = Machine::from_noise(context.noise().as_ref());
+    let machine = Machine::from_noise(context.find_unreliability().as_ref());
     let predicted_residue = prediction
         .failure
         .as_ref()

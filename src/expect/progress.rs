@@ -110,7 +110,7 @@ impl Progress {
             min: None,
             max: Some(DurationSpec(self.timeout())),
         };
-        let overload = context.noise();
+        let overload = context.find_unreliability();
 
         let verdict = judge_duration(
             context.state,

@@ -186,7 +186,7 @@ impl Expectation for Promotion {
             return vec![conclusion.into_judgement(ExpectationKey::Promotion, self.describe())];
         }
 
-        let noise = context.noise();
+        let noise = context.find_unreliability();
         let mut judgements = Vec::new();
         for learner in learners {
             let conclusion = self.judge_learner(learner, context, noise.as_ref());

@@ -108,7 +108,7 @@ impl ExpectedState {
     pub(crate) fn differences(&self, facts: &ClusterFacts) -> Vec<Difference> {
         let mut differences = Vec::new();
         for source in self.sources() {
-            if let Some(actual) = facts.of(source) {
+            if let Some(actual) = facts.reported_by(source) {
                 differences.extend(self.differences_of_source(source, actual));
             }
         }

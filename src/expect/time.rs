@@ -125,7 +125,7 @@ impl Expectation for Time {
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let time_judge = TimeJudge {
             context: *context,
-            noise: context.noise(),
+            noise: context.find_unreliability(),
         };
         let mut judgements = Vec::new();
 

@@ -226,7 +226,7 @@ fn common_state(samples: &[ClusterFacts]) -> ExpectedState {
         // A sample in which the source has not answered is left out.
         let fact_sets: Vec<BTreeSet<String>> = samples
             .iter()
-            .filter_map(|sample| sample.of(source))
+            .filter_map(|sample| sample.reported_by(source))
             .cloned()
             .collect();
         if fact_sets.is_empty() {

@@ -297,7 +297,7 @@ impl<'a> Progress<'a> {
     /// earlier fault, because only the part that has tried that fault is sure to know of the follow-up.
     fn is_in_own_part(&self, trial: &Trial) -> bool {
         let name = format!("{} {}", trial.subject, trial.first_fault());
-        self.options.part.has_name(&name)
+        self.options.part.owns_name(&name)
     }
 
     /// Returns the trials that still have to run: first those that were not tried, and then the undecided trials that

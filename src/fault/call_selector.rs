@@ -146,7 +146,7 @@ impl FromStr for CallSelector {
     /// `get configmaps/kubeadm-config`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
-        let Some(request) = ApiRequest::split(text) else {
+        let Some(request) = ApiRequest::parse(text) else {
             return Ok(Self::Etcd(parse_etcd_method(text)?));
         };
 

@@ -4,7 +4,7 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 use super::config::ConfigError;
-use super::failure_facts::Witnesses;
+use super::failure_facts::FailureInspector;
 use crate::agent::{Pipe, ProcessEvent};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::event::Event;
@@ -54,8 +54,8 @@ pub(crate) struct Kubeadm {
     pub stop: Stop,
     /// kubeadm's `--v`.
     pub log_level: u8,
-    /// The nodes that are asked for facts if a command fails.
-    pub witnesses: Witnesses,
+    /// Asks the nodes for facts if a command fails.
+    pub failure_inspector: FailureInspector,
 }
 
 impl Kubeadm {
@@ -137,7 +137,9 @@ impl Kubeadm {
     ) {
         let error = transcript.find_error(Some(exit));
         let output = transcript.folded_lines();
-        let collect_facts = self.witnesses.collect_facts(node, began, output, error);
+        let collect_facts = self
+            .failure_inspector
+            .collect_facts(node, began, output, error);
 
         if let Some(facts) = self.stop.soft.run_until_cancelled(collect_facts).await {
             self.events.publish(Event::FailureInspected {
@@ -197,7 +199,7 @@ impl Kubeadm {
                     text: raw_text,
                     continues,
                 } => {
-                    let redacted_text = line_redactor.apply_to_piece(&raw_text, continues);
+                    let redacted_text = line_redactor.redact_piece(&raw_text, continues);
                     // phases look like `[certs]`, so the raw text is used: `[redacted]` would be taken for a phase
                     self.publish_new_phase(node, &raw_text, time, transcript);
                     self.publish_line(node, &redacted_text, time);

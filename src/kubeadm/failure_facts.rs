@@ -17,15 +17,15 @@ use crate::sys::repeated_lines::FoldedLine;
 /// A node needs about 2 s to collect its facts. A paused node never answers.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// The control planes of a cluster, which can tell why kubeadm has failed on any of its nodes.
-pub(crate) struct Witnesses {
+/// Asks a cluster's control planes for facts that can tell why kubeadm has failed on any of its nodes.
+pub(crate) struct FailureInspector {
     control_planes: Vec<Arc<Node>>,
     endpoint: String,
     /// The ports of the control planes.
     targets: Vec<ConnectionTarget>,
 }
 
-impl Witnesses {
+impl FailureInspector {
     /// Prepares to ask the cluster's control planes about a failure. The ports of their API servers and of etcd become
     /// the targets to which each asked node will try to connect.
     pub(crate) fn of_cluster(cluster: &Cluster) -> Self {

@@ -13,4 +13,4 @@ pub mod predict;
 pub(crate) mod version_rules;
 
 pub(crate) use execution::{Kubeadm, KubeadmError};
-pub(crate) use failure_facts::Witnesses;
+pub(crate) use failure_facts::FailureInspector;

@@ -77,7 +77,7 @@ pub(crate) fn plan_file(
     let text = file::read_workflow(path)?;
     plan_text(path, &text, options, Some(kinder_language)).map_err(|problems| {
         // If the file is a configuration of kubeadm or kind, saying so helps more than its errors as a workflow.
-        match Format::of_text(&text) {
+        match Format::detect_in_text(&text) {
             Some(format) => explain_config_file(path, format).into(),
             None => problems,
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::config_file::ConfigFile;
 use crate::engine::Network;
-use crate::workflow::{CaseFilter, Endpoint, IpFamily, ReleaseLabels, name_of};
+use crate::workflow::{CaseFilter, Endpoint, IpFamily, ReleaseLabels, value_name};
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
@@ -49,10 +49,10 @@ impl ClusterFlags {
             changes.push(format!("config {}", name.display()));
         }
         if let Some(endpoint) = &self.endpoint {
-            changes.push(format!("endpoint {}", name_of(endpoint)));
+            changes.push(format!("endpoint {}", value_name(endpoint)));
         }
         if let Some(family) = &self.ip_family {
-            changes.push(format!("ipFamily {}", name_of(family)));
+            changes.push(format!("ipFamily {}", value_name(family)));
         }
         changes
     }

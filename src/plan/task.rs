@@ -251,9 +251,9 @@ macro_rules! steps {
 
             /// Returns what happens during the step that can trigger a fault, or `None` if no fault can be injected
             /// during it.
-            pub(super) fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
+            pub(super) fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
                 match self {
-                    $(Self::$step(step) => step.fault_points(topology),)*
+                    $(Self::$step(step) => step.kubeadm_activity(topology),)*
                     Self::Group(_) => Some(StepActivity::ANY),
                     Self::Fault(_) | Self::Heal(_) | Self::Expect => None,
                 }

@@ -188,7 +188,7 @@ impl TaskChecker<'_> {
     /// Returns what happens during the task that can trigger a fault, such as the phases of kubeadm. Returns `None` if
     /// its step allows no faults.
     fn possible_triggers(&self, task: &Task) -> Option<StepActivity> {
-        let mut activity = task.step.fault_points(&self.cluster.topology)?;
+        let mut activity = task.step.kubeadm_activity(&self.cluster.topology)?;
         if task.watch_calls {
             activity.allow_any_etcd_call();
         }

@@ -125,7 +125,7 @@ fn test_from_plan(file: &WorkflowFile, plan: &Plan, durations: &Durations) -> Te
     Test {
         upgrades_old_to_new: workflow == UPGRADE_TEST,
         timed_rounds: if is_timed { MAX_TIMED_ROUNDS } else { 0 },
-        round_time: durations.of(plan),
+        round_time: durations.expected_time_of(plan),
         only_side: None,
         workflow,
         case: matrix_values.join(" "),

@@ -48,7 +48,7 @@ impl ArtifactsWriter {
     }
 
     /// For a case that is merged into the run in `dir` later. Until then, it has its own `events.jsonl` in `record_dir`.
-    pub(crate) fn for_one_case(dir: &Path, record_dir: &Path) -> io::Result<Self> {
+    pub(crate) fn for_case_to_merge(dir: &Path, record_dir: &Path) -> io::Result<Self> {
         Ok(Self {
             will_be_merged: true,
             ..Self::with_record_in(dir, record_dir)?

@@ -260,7 +260,7 @@ impl Jobs<'_> {
     /// Starts to write the events of a single case into `record_folder`, and its result into the run's ledger
     /// if there is one. Nothing is printed, because the case is shown when it is merged into the run.
     fn start_own_recording(&self, events: &Bus, record_folder: &Path) -> io::Result<Recording> {
-        let mut artifacts = ArtifactsWriter::for_one_case(self.folder.path(), record_folder)?;
+        let mut artifacts = ArtifactsWriter::for_case_to_merge(self.folder.path(), record_folder)?;
         if let Some(ledger) = self.ledger {
             artifacts.open_ledger(ledger)?;
         }

@@ -218,7 +218,7 @@ impl KinderCase<'_> {
             &program_stop,
             // A long line arrives in several pieces.
             |_pipe, piece, line_continues| {
-                let text = line_redactor.apply_to_piece(&piece, line_continues);
+                let text = line_redactor.redact_piece(&piece, line_continues);
                 events.publish(output_event(task, text));
             },
             Some(&mut self.output_readers),
@@ -323,14 +323,14 @@ fn warn_of_remaining_processes(
         let processes = result.leaked.join(", ");
         events.warn(format!(
             "{program} leaves processes running: {}",
-            redactor.apply(&processes)
+            redactor.redact(&processes)
         ));
     }
     if !result.survivors.is_empty() {
         let processes = result.survivors.join(", ");
         events.warn(format!(
             "{program} LEFT processes that could not be ended: {}",
-            redactor.apply(&processes)
+            redactor.redact(&processes)
         ));
     }
 }

@@ -179,7 +179,7 @@ fn list_folder(folder: &Path) -> io::Result<FolderListing> {
 }
 
 fn is_kubeadm_or_kind_config(file: &Path) -> bool {
-    Format::of_file(file).is_some()
+    Format::detect_in_file(file).is_some()
 }
 
 /// Whether a file's name ends in `.yaml` or `.yml`, in any case, perhaps followed by `.gz`.

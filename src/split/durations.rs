@@ -55,7 +55,7 @@ impl Durations {
     }
 
     /// Returns how long the plan's case is expected to take.
-    pub(crate) fn of(&self, plan: &Plan) -> Duration {
+    pub(crate) fn expected_time_of(&self, plan: &Plan) -> Duration {
         self.recorded_time(plan).unwrap_or_else(|| guess_time(plan))
     }
 

@@ -28,7 +28,7 @@ impl Part {
     }
 
     /// Returns the part with this `index` among `count` smaller parts of this one. The indexes are interleaved, so that
-    /// `has_name` gives the smaller parts together exactly the names of this part.
+    /// `owns_name` gives the smaller parts together exactly the names of this part.
     #[must_use]
     pub fn subdivide(self, index: usize, count: usize) -> Self {
         Self {
@@ -53,7 +53,7 @@ impl Part {
 
     /// Returns whether the unit with this name belongs to this part. A hash assigns each name to exactly one part, so
     /// this works for units that are only discovered during the run, when the parts cannot agree on a list.
-    pub(crate) fn has_name(self, name: &str) -> bool {
+    pub(crate) fn owns_name(self, name: &str) -> bool {
         let digest = Sha256::digest(name);
         let number = usize::from(u16::from_be_bytes([digest[0], digest[1]]));
         number % self.count == self.index
@@ -143,10 +143,10 @@ mod tests {
     #[test]
     fn the_smaller_parts_of_a_part_have_exactly_its_names() {
         for name in (0..100).map(|number| number.to_string()) {
-            assert_eq!(parts(3).filter(|part| part.has_name(&name)).count(), 1);
+            assert_eq!(parts(3).filter(|part| part.owns_name(&name)).count(), 1);
             for part in parts(3) {
-                let owners = (0..4).filter(|index| part.subdivide(*index, 4).has_name(&name));
-                assert_eq!(owners.count(), usize::from(part.has_name(&name)));
+                let owners = (0..4).filter(|index| part.subdivide(*index, 4).owns_name(&name));
+                assert_eq!(owners.count(), usize::from(part.owns_name(&name)));
             }
         }
     }

@@ -278,7 +278,7 @@ impl Measurements {
 
     /// Why durations that were measured during `range` are unreliable: the machine was busy, the disk was slow, or
     /// both. `None` if they are reliable.
-    pub fn noise(&self, range: TimeRange) -> Option<Noise> {
+    pub fn find_unreliability(&self, range: TimeRange) -> Option<Noise> {
         let busy_machine = self.detect_busy_machine(range);
         let Some(slow_disk) = self.describe_slow_disk(range.start) else {
             return busy_machine;
@@ -428,21 +428,25 @@ mod tests {
             },
         );
         let description = measurements
-            .noise(between_seconds(2, 2))
+            .find_unreliability(between_seconds(2, 2))
             .map(|noise| noise.description);
         assert_eq!(
             description.as_deref(),
             Some("10 of 20 samples of etcd on cp-1 could not be taken in time")
         );
-        assert_eq!(measurements.noise(between_seconds(3, 3)), None);
+        assert_eq!(measurements.find_unreliability(between_seconds(3, 3)), None);
         measurements.count_samples("cp-2", &sample(4, 1, 7));
         assert_eq!(
-            measurements.noise(between_seconds(4, 4)),
+            measurements.find_unreliability(between_seconds(4, 4)),
             None,
             "it was the first answer after a silence"
         );
         measurements.count_samples("cp-2", &sample(5, 1, 7));
-        assert!(measurements.noise(between_seconds(5, 5)).is_some());
+        assert!(
+            measurements
+                .find_unreliability(between_seconds(5, 5))
+                .is_some()
+        );
     }
 
     #[test]
@@ -452,7 +456,7 @@ mod tests {
         measurements.record_metrics("cp-1", at_seconds(1), &fsync_metrics(0.512));
         measurements.record_metrics("cp-1", at_seconds(5), &fsync_metrics(1.024));
         let description = measurements
-            .noise(between_seconds(2, 9))
+            .find_unreliability(between_seconds(2, 9))
             .expect("noise")
             .description;
         assert!(
@@ -460,7 +464,7 @@ mod tests {
             "{description}"
         );
         assert_eq!(
-            measurements.noise(between_seconds(1, 9)),
+            measurements.find_unreliability(between_seconds(1, 9)),
             None,
             "the task itself made the disk slow"
         );

@@ -242,7 +242,7 @@ fn random_times_and_members_cause_no_panic() {
             .values_before("etcd", Measure::Rss, time);
         cluster
             .measurements
-            .noise(TimeRange::new(at_seconds(0), time));
+            .find_unreliability(TimeRange::new(at_seconds(0), time));
         cluster.leader_at(time);
         cluster.newest_member_list();
         if rng.u8(..20) == 0 {

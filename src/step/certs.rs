@@ -63,7 +63,7 @@ impl RunStep for Certs {
     }
 
     /// A fault can wait for the calls of `kubeadm certs renew` to the API server.
-    fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
         let kubeadm_on = match &self.nodes {
             Some(selector) => topology.select(selector).certain_nodes(),
             None => None,

@@ -53,7 +53,7 @@ impl RunStep for Cmd {
         format!("run {}", shell::abbreviated_command_line(argv))
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         // The program may run kubeadm, so a fault can wait for any call to etcd.
         Some(StepActivity {
             etcd_calls: EtcdMethod::ALL,
@@ -93,8 +93,8 @@ impl RunStep for Cmd {
         if !result.leaked.is_empty() {
             context.events.warn(format!(
                 "{} left processes running, which joinder killed: {}",
-                redactor.apply(&program.program),
-                redactor.apply(&result.leaked.join(", "))
+                redactor.redact(&program.program),
+                redactor.redact(&result.leaked.join(", "))
             ));
         }
         check_exit(&program, result, &redactor)
@@ -145,7 +145,7 @@ fn set_artifacts_dir(command: &mut Program, artifacts_dir: &str) {
 /// Fails unless the program has exited with code 0. Also fails if it has left processes behind that could not be
 /// killed.
 fn check_exit(program: &Program, result: ProcessResult, redactor: &Redactor) -> Result<()> {
-    let command = redactor.apply(&command_line(program));
+    let command = redactor.redact(&command_line(program));
 
     match result.exit {
         ProcessExit::Exited(0) => check_no_survivors(&command, &result.survivors, redactor),
@@ -158,7 +158,7 @@ fn check_exit(program: &Program, result: ProcessResult, redactor: &Redactor) -> 
         }
         ProcessExit::NotStarted(reason) => Err(StepError::NotStarted {
             command,
-            reason: redactor.apply(&reason),
+            reason: redactor.redact(&reason),
         }),
     }
 }
@@ -175,7 +175,7 @@ fn check_no_survivors(command: &str, survivors: &[String], redactor: &Redactor) 
     }
     Err(StepError::Failed(format!(
         "{command} has ended, but these processes of it could not be killed: {}",
-        redactor.apply(&survivors.join(", "))
+        redactor.redact(&survivors.join(", "))
     )))
 }
 

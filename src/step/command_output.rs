@@ -43,7 +43,7 @@ impl<'a> OutputPublisher<'a> {
             task_index: self.task_index,
             node: self.node_name.to_owned(),
             is_stderr: pipe == Pipe::Err,
-            line: redactor.apply_to_piece(text, continues),
+            line: redactor.redact_piece(text, continues),
         });
     }
 }

@@ -89,7 +89,7 @@ impl RunStep for Downgrade {
         }
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity::default())
     }
 

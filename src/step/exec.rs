@@ -96,7 +96,7 @@ impl RunStep for Exec {
         format!("run {command} in {}{exit_code}", self.nodes)
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         // The command may run kubeadm, so a fault can wait for any call and any line.
         Some(StepActivity {
             etcd_calls: EtcdMethod::ALL,
@@ -142,7 +142,7 @@ impl ExecCommand {
     /// How errors name the command on this node.
     fn label(&self, node: &Node, redactor: &Redactor) -> String {
         match self {
-            Self::Command(argv) => format!("{} on {}", redactor.apply(&argv.join(" ")), node.name),
+            Self::Command(argv) => format!("{} on {}", redactor.redact(&argv.join(" ")), node.name),
             Self::Script(_) => format!("the script on {}", node.name),
         }
     }

@@ -31,7 +31,7 @@ impl RunStep for Export {
         }
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         None
     }
 

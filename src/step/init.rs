@@ -47,7 +47,7 @@ impl RunStep for Init {
         "initialize the cluster".into()
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
             records_api_calls: true,
             reports_phases: true,

@@ -10,7 +10,7 @@ use crate::event::Operation;
 use crate::kubeadm::config::{ClusterSettings, ConfigError};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::kubeadm::version_rules::VersionRules;
-use crate::kubeadm::{Kubeadm, KubeadmError, Witnesses};
+use crate::kubeadm::{FailureInspector, Kubeadm, KubeadmError};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{WaitOptions, patience_factor};
@@ -48,7 +48,7 @@ impl KubeadmContext {
                 redactor: cluster.redactor(),
                 stop: stop.clone(),
                 log_level: overrides.log_level(),
-                witnesses: Witnesses::of_cluster(cluster),
+                failure_inspector: FailureInspector::of_cluster(cluster),
             },
             cluster_rules,
             rules_by_node,

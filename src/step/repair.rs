@@ -66,7 +66,7 @@ impl RunStep for Repair {
         format!("remove the remains of failed joins{nodes}")
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity::ANY)
     }
 

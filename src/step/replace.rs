@@ -43,7 +43,7 @@ impl RunStep for Replace {
         format!("replace {} by new nodes", self.nodes)
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
             reports_phases: true,
             ..StepActivity::default()

@@ -62,7 +62,7 @@ impl RunStep for Reset {
     }
 
     /// A fault can wait for the calls and phases of `kubeadm reset` on the selected nodes.
-    fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.nodes);
         Some(StepActivity {
             etcd_calls: &[EtcdMethod::MemberList, EtcdMethod::MemberRemove],

@@ -356,7 +356,7 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
 
     let layout = read_layout(node).await?;
     let member = RestoredMember::new(node, &layout);
-    let cluster_ca = layout.locate(path::CLUSTER_CA);
+    let cluster_ca = layout.actual_path(path::CLUSTER_CA);
     let mut args = vec![
         BACKUP_COPY,
         RESTORED_DATA_DIR,

@@ -80,7 +80,7 @@ impl RunStep for Scale {
         format!("scale to {}{order}", sizes.join(" and "))
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
             reports_phases: true,
             ..StepActivity::default()

@@ -44,7 +44,7 @@ pub(crate) trait RunStep {
     /// have faults at all.
     ///
     /// By default, a step that creates or removes nodes cannot have faults, and any other one runs no kubeadm.
-    fn fault_points(&self, _topology: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _topology: &Topology) -> Option<StepActivity> {
         if Self::CHANGES_NODES {
             None
         } else {

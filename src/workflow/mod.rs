@@ -17,4 +17,4 @@ pub(crate) use value::{
     Load, NodeSettings, NodeVersion, Percent, Residue, Scalar, SecondInterface, SelectorError,
     SelectorTerm, Size, Timeouts, VersionConstraint,
 };
-pub(crate) use value::{as_text, name_of};
+pub(crate) use value::{as_text, value_name};

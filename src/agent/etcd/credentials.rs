@@ -34,9 +34,9 @@ impl EtcdAccess {
         };
         Self {
             address,
-            ca: layout.locate(&self.ca),
-            cert: self.cert.as_deref().map(|cert| layout.locate(cert)),
-            key: layout.locate(&self.key),
+            ca: layout.actual_path(&self.ca),
+            cert: self.cert.as_deref().map(|cert| layout.actual_path(cert)),
+            key: layout.actual_path(&self.key),
         }
     }
 

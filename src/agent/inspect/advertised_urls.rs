@@ -146,7 +146,7 @@ fn read_shared_keys() -> Result<BTreeMap<String, BTreeSet<String>>, InspectError
 
     let mut keys_by_path = BTreeMap::new();
     for path in SHARED_KEYS {
-        if let Some(file) = kubeadm_files::read_entry(&layout.locate(path), kubeadm_start)? {
+        if let Some(file) = kubeadm_files::read_entry(&layout.actual_path(path), kubeadm_start)? {
             keys_by_path.insert(path.to_owned(), file.content.public_keys());
         }
     }

@@ -39,7 +39,7 @@ pub(super) fn read_kubeadm_files(
 
     let mut files = BTreeMap::new();
     for path in list_kubeadm_paths(&layout)? {
-        if let Some(file) = read_entry(&layout.locate(&path), kubeadm_start)? {
+        if let Some(file) = read_entry(&layout.actual_path(&path), kubeadm_start)? {
             files.insert(path, file);
         }
     }
@@ -112,7 +112,7 @@ fn read_content(path: &str, written: Timestamp) -> Result<FileContent, InspectEr
 /// also begin with `default_path`, even if the node's `layout` has moved the folder. The list is empty if the folder
 /// does not exist.
 fn list_folder(default_path: &str, layout: &NodeLayout) -> Result<Vec<String>, InspectError> {
-    let folder = layout.locate(default_path);
+    let folder = layout.actual_path(default_path);
     let entries = match fs::read_dir(&folder) {
         Ok(entries) => entries,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),

@@ -222,7 +222,7 @@ impl Proxy {
     /// Returns the folder that holds the CA on this node, which kubeadm's configuration may have moved from its
     /// default.
     fn locate_ca(&self) -> String {
-        NodeLayout::of_this_node().locate(&self.ca_dir.to_string_lossy())
+        NodeLayout::of_this_node().actual_path(&self.ca_dir.to_string_lossy())
     }
 
     /// Sets up TLS on the open connections to kubeadm and to the etcd `member`, with new certificates from etcd's CA. Then it

@@ -108,7 +108,7 @@ impl Texts {
             return;
         }
 
-        let configs = if Format::of_text(text) == Some(Format::Kubeadm) {
+        let configs = if Format::detect_in_text(text) == Some(Format::Kubeadm) {
             self.parse_configuration_file(name, text)
         } else {
             ConfigFile::find_embedded(name, text)

@@ -53,7 +53,7 @@ async fn print_events(mut events: mpsc::UnboundedReceiver<EventRecord>) -> TaskC
 
     while let Some(EventRecord { event, .. }) = events.recv().await {
         counts.add(&event);
-        let text = formatter.apply(&event);
+        let text = formatter.render_event(&event);
         if !is_terminal && !text.is_empty() {
             let _ = stdout::print_text(&text);
         }

@@ -87,7 +87,7 @@ impl EtcdRules {
     }
 
     /// Whether listing members needs a quorum. Before 3.5, each member returns its own list.
-    pub fn lists_by_quorum(&self) -> bool {
+    pub fn member_list_needs_quorum(&self) -> bool {
         (self.version.major, self.version.minor) >= (3, 5)
     }
 
@@ -319,8 +319,9 @@ mod tests {
         }
         assert!(EtcdRules::for_version("3.6.0").is_ok_and(|rules| rules.has_max_learners_flag()));
         assert!(
-            EtcdRules::for_version("3.5.31")
-                .is_ok_and(|rules| !rules.has_max_learners_flag() && rules.lists_by_quorum())
+            EtcdRules::for_version("3.5.31").is_ok_and(
+                |rules| !rules.has_max_learners_flag() && rules.member_list_needs_quorum()
+            )
         );
         assert!(EtcdRules::for_version("").is_err());
     }

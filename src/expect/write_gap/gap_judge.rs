@@ -64,7 +64,7 @@ impl<'a> GapJudge<'a> {
     /// Signs of overload (`Noise`), such as a slow disk or missed samples, count if they show in the
     /// time range as a whole, or during the very gap that would fail.
     pub(super) fn judge(&self, kind: GapKind, bounds: Bounds<DurationSpec>) -> Conclusion {
-        let overload_in_range = self.state.measurements.noise(self.range);
+        let overload_in_range = self.state.measurements.find_unreliability(self.range);
 
         let gaps = match self.gaps_of_kind(kind) {
             Ok(gaps) => gaps,

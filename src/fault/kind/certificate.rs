@@ -225,8 +225,8 @@ impl ReplacedCertificates {
 
     /// Reads etcd's CA from the node, and issues the node's flawed certificate.
     async fn issue_with_ca_of(&self, node: &Node) -> Result<IssuedCertificate, InjectError> {
-        let ca_cert = read_required_file(node, &self.layout.locate(path::ETCD_CA)).await?;
-        let ca_key = read_required_file(node, &self.layout.locate(path::ETCD_CA_KEY)).await?;
+        let ca_cert = read_required_file(node, &self.layout.actual_path(path::ETCD_CA)).await?;
+        let ca_key = read_required_file(node, &self.layout.actual_path(path::ETCD_CA_KEY)).await?;
 
         Authority::from_pem(&String::from_utf8_lossy(&ca_cert), &ca_key)
             .and_then(|authority| self.issue_flawed_certificate(node, &authority))

@@ -206,7 +206,7 @@ impl ActionContext {
     }
 
     fn mask_secrets(&self, text: &str) -> String {
-        self.step_context.redactor().apply(text)
+        self.step_context.redactor().redact(text)
     }
 
     /// Publishes a line of the action's output.
@@ -302,7 +302,7 @@ fn kubectl_argv(args: &[&str]) -> Vec<String> {
 /// Wraps an engine in one that changes nothing, and instead publishes what it would do as notes, without secrets.
 fn dry_run_engine(engine: Arc<dyn ContainerEngine>, events: Bus) -> Arc<dyn ContainerEngine> {
     let redactor = Redactor::new([secrets::TOKEN.to_owned(), secrets::certificate_key()]);
-    let sink = Arc::new(move |text: &str| events.note(redactor.apply(text)));
+    let sink = Arc::new(move |text: &str| events.note(redactor.redact(text)));
     Arc::new(DryRunEngine::new(engine, sink))
 }
 

@@ -86,7 +86,7 @@ impl Predictor {
 
         let etcd_rules = etcd::EtcdRules::for_version(&before.etcd_version)?;
         // since etcd 3.5, listing the members needs a quorum
-        if !etcd_rules.lists_by_quorum() {
+        if !etcd_rules.member_list_needs_quorum() {
             return Err(Unpredictable::EtcdTooOld(before.etcd_version.clone()));
         }
 

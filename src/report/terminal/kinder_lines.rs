@@ -14,7 +14,7 @@ pub(crate) struct KinderLines {
 impl KinderLines {
     /// Takes the next event, and returns what kinder (kubeadm's own test tool) would print for it. kinder only prints
     /// something when a task starts or ends.
-    pub(crate) fn apply(&mut self, event: &Event) -> String {
+    pub(crate) fn render_event(&mut self, event: &Event) -> String {
         if let Event::CaseStarted {
             language, tasks, ..
         } = event
@@ -113,7 +113,7 @@ mod tests {
         fixture
             .entries
             .iter()
-            .map(|entry| lines.apply(&entry.event))
+            .map(|entry| lines.render_event(&entry.event))
             .collect()
     }
 

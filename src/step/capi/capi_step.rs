@@ -104,7 +104,7 @@ impl RunStep for Capi {
         format!("Cluster API{version}: {}", actions.join(", "))
     }
 
-    fn fault_points(&self, _: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, _: &Topology) -> Option<StepActivity> {
         Some(StepActivity {
             etcd_calls: &[MemberAdd, MemberList, MemberPromote, Status],
             reports_phases: true,

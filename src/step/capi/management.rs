@@ -17,7 +17,7 @@ use crate::image::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS};
 use crate::kubeadm::config::{self, ClusterSettings};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::kubeadm::version_rules::VersionRules;
-use crate::kubeadm::{Kubeadm, Witnesses};
+use crate::kubeadm::{FailureInspector, Kubeadm};
 use crate::state::Bus;
 use crate::step::kubeadm_context::config_error;
 use crate::step::{CaseContext, Result, StepError};
@@ -180,7 +180,7 @@ impl ManagementCluster {
             redactor: self.cluster.redactor(),
             stop: stop.clone(),
             log_level: KUBEADM_LOG_LEVEL,
-            witnesses: Witnesses::of_cluster(&self.cluster),
+            failure_inspector: FailureInspector::of_cluster(&self.cluster),
         };
         kubeadm
             .run_with_config(self.node(), "init", &config, &["--skip-phases=addon"])
@@ -349,7 +349,7 @@ impl ManagementCluster {
         let redacted = self
             .cluster
             .redactor()
-            .apply(&String::from_utf8_lossy(&log));
+            .redact(&String::from_utf8_lossy(&log));
 
         write_atomic(
             &dir.join(format!("{manager}.log")),

@@ -12,7 +12,7 @@ use super::cloud_init::bootstrap;
 use super::management::{ListError, ManagementCluster, ObjectKind};
 use super::objects::provisioned_status;
 use crate::cluster::node::{Node, Role};
-use crate::kubeadm::{Kubeadm, Witnesses};
+use crate::kubeadm::{FailureInspector, Kubeadm};
 use crate::step::init::finish_init;
 use crate::step::scale::{add_nodes, delete_container};
 use crate::step::{CaseContext, Result, StepError};
@@ -356,7 +356,7 @@ impl<'a> Provider<'a> {
             redactor: cluster.redactor(),
             stop: self.stop.clone(),
             log_level: self.context.kubeadm_overrides.log_level(),
-            witnesses: Witnesses::of_cluster(&cluster),
+            failure_inspector: FailureInspector::of_cluster(&cluster),
         };
         let machine_name = machine.to_owned();
         let task = self.running_bootstraps.spawn(async move {

@@ -132,7 +132,7 @@ impl RunStep for Join {
 
     /// A fault can wait for the calls and phases of `kubeadm join`. That runs on the selected nodes, except for the
     /// first control plane, which never joins.
-    fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
         let mut selected = topology.select(&self.selector());
         selected.nodes.remove(&FIRST_CONTROL_PLANE);
 

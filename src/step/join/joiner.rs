@@ -214,7 +214,7 @@ async fn read_discovery(
 
     // The configuration may be asked for before `kubeadm init` has created these files.
     let may_be_missing = settings.kubeadm_overrides.allow_no_ca;
-    let ca_path = source.layout().await?.locate(path::CLUSTER_CA);
+    let ca_path = source.layout().await?.actual_path(path::CLUSTER_CA);
     let ca = read_file(source, &ca_path, may_be_missing).await?;
     let admin_conf = if mode.needs_admin_kubeconfig() {
         read_file(source, path::ADMIN_CONF, may_be_missing).await?

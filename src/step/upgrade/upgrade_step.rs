@@ -87,7 +87,7 @@ impl RunStep for Upgrade {
     }
 
     /// A fault can wait for the calls and phases of `kubeadm upgrade` on the selected nodes.
-    fn fault_points(&self, topology: &Topology) -> Option<StepActivity> {
+    fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.selector());
         Some(StepActivity {
             etcd_calls: &[EtcdMethod::MemberList, EtcdMethod::Status],

@@ -43,7 +43,7 @@ impl Redactor {
     }
 
     /// Returns a complete text, of one line or many, with its secrets masked.
-    pub(crate) fn apply(&self, text: &str) -> String {
+    pub(crate) fn redact(&self, text: &str) -> String {
         let mut line_redactor = self.lines();
         let mut masked_lines: Vec<String> = Vec::new();
 
@@ -54,7 +54,7 @@ impl Redactor {
             }
 
             // The line redactor handles keys that span lines. `mask` adds further rules, such as for passwords in URLs.
-            let partly_masked = line_redactor.apply(line);
+            let partly_masked = line_redactor.redact(line);
             let fully_masked = mask(&partly_masked).into_owned();
             masked_lines.push(fully_masked);
         }
@@ -102,7 +102,7 @@ impl LineRedactor<'_> {
     ///
     /// A secret may span two pieces. So the end of each piece but the last is held back, and is masked and returned
     /// together with the next piece.
-    pub fn apply_to_piece(&mut self, piece: &str, continues: bool) -> String {
+    pub fn redact_piece(&mut self, piece: &str, continues: bool) -> String {
         let joined = std::mem::take(&mut self.held_back_text) + piece;
         let mut text = joined.as_str();
 
@@ -118,7 +118,7 @@ impl LineRedactor<'_> {
         if continues {
             self.apply_to_unfinished_line(text)
         } else {
-            self.apply(text)
+            self.redact(text)
         }
     }
 
@@ -126,7 +126,7 @@ impl LineRedactor<'_> {
     ///
     /// A private key in PEM spans several lines, each of which is masked entirely. For that, `self` remembers whether the
     /// previous line was within a PEM block.
-    pub(crate) fn apply(&mut self, line: &str) -> String {
+    pub(crate) fn redact(&mut self, line: &str) -> String {
         let is_private_key_line = self.pem_block.is_private_key_line(line);
         self.pem_block = self.pem_block.after_line(line);
         if is_private_key_line {
@@ -166,7 +166,7 @@ impl LineRedactor<'_> {
 
         let (front, back) = text.split_at(cut);
         back.clone_into(&mut self.held_back_text);
-        self.apply(front)
+        self.redact(front)
     }
 
     /// Returns the mask for a piece of a line, and remembers whether a key or another secret continues after it.
@@ -184,7 +184,7 @@ impl LineRedactor<'_> {
         const BYTES_BETWEEN_CUTS: usize = HELD_BACK_BYTES / CUT_ATTEMPTS;
 
         // Masking changes the state of a redactor, so all trials use clones.
-        let masked_whole = self.clone().apply(text);
+        let masked_whole = self.clone().redact(text);
 
         for attempt in 0..CUT_ATTEMPTS {
             let distance_from_end = HELD_BACK_BYTES + attempt * BYTES_BETWEEN_CUTS;
@@ -192,7 +192,7 @@ impl LineRedactor<'_> {
             let (front, back) = text.split_at(cut);
 
             let mut trial = self.clone();
-            let masked_in_parts = trial.apply(front) + &trial.apply(back);
+            let masked_in_parts = trial.redact(front) + &trial.redact(back);
             if masked_in_parts == masked_whole {
                 return Some(cut);
             }
@@ -385,18 +385,18 @@ mod tests {
     }
 
     fn redact_by_format(text: &str) -> String {
-        Redactor::default().apply(text)
+        Redactor::default().redact(text)
     }
 
     #[test]
     fn replaces_every_occurrence() {
         let redactor = Redactor::new(["short one".into(), String::new()]);
         assert_eq!(
-            redactor.apply("--token short one again short one"),
+            redactor.redact("--token short one again short one"),
             "--token [redacted] again [redacted]"
         );
         assert_eq!(
-            redactor.apply(&format!("data: {}", STANDARD.encode("short one"))),
+            redactor.redact(&format!("data: {}", STANDARD.encode("short one"))),
             "data: [redacted]"
         );
     }
@@ -527,13 +527,13 @@ mod tests {
                 let second = format!("{after}, ö{}", " x y".repeat(4 * 1024));
                 let mut lines = redactor.lines();
                 let pieces = [
-                    lines.apply_to_piece(&first, true),
-                    lines.apply_to_piece(&second, true),
-                    lines.apply_to_piece("end", false),
+                    lines.redact_piece(&first, true),
+                    lines.redact_piece(&second, true),
+                    lines.redact_piece("end", false),
                 ];
                 assert_eq!(
                     pieces.concat(),
-                    redactor.apply(&(first + &second + "end")),
+                    redactor.redact(&(first + &second + "end")),
                     "{cut} of {secret}"
                 );
                 assert!(pieces.concat().contains(MASK));
@@ -553,9 +553,9 @@ mod tests {
             body.clone(),
             format!("{body} end"),
         ]
-        .map(|text| lines.apply_to_piece(&text, true));
+        .map(|text| lines.redact_piece(&text, true));
         assert!(!pieces.concat().contains("Zm9v"), "{pieces:?}");
-        assert_eq!(lines.apply_to_piece("", false), " end");
+        assert_eq!(lines.redact_piece("", false), " end");
     }
 
     #[test]
@@ -569,7 +569,7 @@ mod tests {
             ("all is well, still", MASK),
             ("all is well, still", "all is well, still"),
         ] {
-            assert_eq!(lines.apply(line), expected);
+            assert_eq!(lines.redact(line), expected);
         }
     }
 
@@ -580,8 +580,8 @@ mod tests {
         fn a_secret_is_removed_wherever_its_line_is_cut(around in crate::sys::arbitrary::texts(), cut in 0..TOKEN.len()) {
             let redactor = Redactor::new([TOKEN.to_owned()]);
             let mut lines = redactor.lines();
-            let first = lines.apply_to_piece(&format!("{around}{}", &TOKEN[..cut]), true);
-            let second = lines.apply_to_piece(&format!("{}{around}", &TOKEN[cut..]), false);
+            let first = lines.redact_piece(&format!("{around}{}", &TOKEN[..cut]), true);
+            let second = lines.redact_piece(&format!("{}{around}", &TOKEN[cut..]), false);
             assert!(!(first + &second).contains(TOKEN));
         }
     }

@@ -20,7 +20,7 @@ pub(crate) use client_load::Load;
 pub(crate) use cluster::{ClusterSpec, Discovery, EtcdSpec, NodeSettings, NodeVersion, Timeouts};
 pub use duration::DurationSpec;
 pub(crate) use error_help::ErrorWithHelp;
-pub(crate) use network::{Endpoint, IpFamily, IpVersion, Ports, SecondInterface, name_of};
+pub(crate) use network::{Endpoint, IpFamily, IpVersion, Ports, SecondInterface, value_name};
 pub use ordered_map::OrderedMap;
 pub(crate) use ordered_map::Scalar;
 pub(crate) use percent::Percent;

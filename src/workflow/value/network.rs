@@ -114,7 +114,7 @@ pub struct SecondInterface {
 }
 
 /// Returns the name of an enum value, such as an [`Endpoint`] or an [`IpFamily`], as it is spelled in files and flags.
-pub(crate) fn name_of(value: &impl clap::ValueEnum) -> String {
+pub(crate) fn value_name(value: &impl clap::ValueEnum) -> String {
     let possible_value = value.to_possible_value();
     possible_value
         .map(|value| value.get_name().to_owned())
