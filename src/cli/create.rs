@@ -15,6 +15,7 @@ use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
     stdout,
 };
+use crate::config_file::ClusterSize;
 use crate::engine::ContainerEngine;
 use crate::image::ImageProvider;
 use crate::image::version::{Version, VersionRequest};
@@ -166,9 +167,9 @@ impl CreateArgs {
     /// Builds the `cluster` section that a workflow would have for these flags. A number of nodes that no flag sets
     /// is taken from the file of `--config`, which is in `options`.
     fn cluster_spec(&self, options: &PlanOptions) -> ClusterSpec {
-        let (control_planes_in_file, workers_in_file) = match &options.cluster.config {
+        let size_in_file = match &options.cluster.config {
             Some(file) => file.size(self.cluster.endpoint),
-            None => (0, 0),
+            None => ClusterSize::default(),
         };
         let stacked_etcd_version = if self.external_etcd {
             None
@@ -188,8 +189,11 @@ impl CreateArgs {
                 version: stacked_etcd_version,
                 ..EtcdSpec::default()
             },
-            control_planes: Some(self.control_plane_nodes.unwrap_or(control_planes_in_file)),
-            workers: self.worker_nodes.unwrap_or(workers_in_file),
+            control_planes: Some(
+                self.control_plane_nodes
+                    .unwrap_or(size_in_file.control_planes),
+            ),
+            workers: self.worker_nodes.unwrap_or(size_in_file.workers),
             nodes: self.volume_settings(),
             load_balancer,
             versions: self.node_version.clone(),

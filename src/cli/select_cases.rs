@@ -7,7 +7,7 @@ use super::UsageError;
 use super::args::SelectArgs;
 use crate::plan::{Plan, PlanOptions};
 use crate::runner::{WorkflowFile, load_workflows, suggest_name};
-use crate::workflow::CaseFilter;
+use crate::workflow::{AxisValue, CaseFilter};
 
 /// Plans the cases of the workflows that `--case` selects, and keeps those of `--partition`. Fails if a `--case` names an axis or
 /// a value that no matrix has, or if no case matches.
@@ -40,7 +40,7 @@ pub(super) fn load_selected_cases(
 fn check_filters(filters: &[CaseFilter], files: &[WorkflowFile]) -> Result<(), UsageError> {
     let known_values = matrix_values(files);
     for filter in filters {
-        for (axis, value) in filter.split_pairs(&known_values) {
+        for AxisValue { axis, value } in filter.split_pairs(&known_values) {
             check_matrix_value(axis, value, files)?;
         }
     }
@@ -48,11 +48,11 @@ fn check_filters(filters: &[CaseFilter], files: &[WorkflowFile]) -> Result<(), U
 }
 
 /// All pairs of an axis and one of its values, from the matrices of all files.
-fn matrix_values(files: &[WorkflowFile]) -> Vec<(&str, &str)> {
+fn matrix_values(files: &[WorkflowFile]) -> Vec<AxisValue<'_>> {
     let mut pairs = Vec::new();
     for (axis, values) in files.iter().flat_map(|file| &file.contents.axes) {
         for value in values {
-            pairs.push((axis.as_str(), value.as_str()));
+            pairs.push(AxisValue { axis, value });
         }
     }
     pairs

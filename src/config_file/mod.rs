@@ -25,4 +25,4 @@ mod yaml_to_json;
 pub(crate) use change_report::ConfigReport;
 pub(crate) use inline::{find_foreign_hosts, is_path};
 pub(crate) use read::{ConfigFile, Format};
-pub(crate) use topology_settings::VersionSource;
+pub(crate) use topology_settings::{ClusterSize, VersionSource};

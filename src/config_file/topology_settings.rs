@@ -28,6 +28,13 @@ pub(crate) enum VersionSource {
     PreferWorkflow,
 }
 
+/// How many nodes of each role a file asks for.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ClusterSize {
+    pub(crate) control_planes: u8,
+    pub(crate) workers: u8,
+}
+
 impl ConfigFile {
     /// Fills in what `spec` leaves open. The addresses of the test cluster depend on that, so [`ConfigFile::translate`] comes afterwards.
     pub(crate) fn complete_topology(
@@ -229,26 +236,26 @@ impl ConfigFile {
 
     /// Gives `spec` the file's numbers of nodes, unless the workflow says how many control planes there are.
     fn choose_size(&self, spec: &mut ClusterSpec, report: &mut ConfigReport) {
-        let (file_control_planes, file_workers) = self.size(spec.endpoint);
+        let size_in_file = self.size(spec.endpoint);
 
         if spec.control_planes.is_none() {
-            spec.control_planes = Some(file_control_planes);
+            spec.control_planes = Some(size_in_file.control_planes);
             if spec.workers == 0 {
-                spec.workers = file_workers;
+                spec.workers = size_in_file.workers;
             }
         }
-        let chosen_control_planes = spec.control_planes.unwrap_or(file_control_planes);
+        let chosen_control_planes = spec.control_planes.unwrap_or(size_in_file.control_planes);
 
         // A file of kubeadm does not state numbers of nodes, so there is no change to report for it.
         if self.format == Format::Kind {
             report.add_if_changed(
                 "control planes",
-                file_control_planes.to_string(),
+                size_in_file.control_planes.to_string(),
                 chosen_control_planes.to_string(),
             );
             report.add_if_changed(
                 "workers",
-                file_workers.to_string(),
+                size_in_file.workers.to_string(),
                 spec.workers.to_string(),
             );
         }
@@ -259,10 +266,13 @@ impl ConfigFile {
     }
 
     /// Returns the numbers of control planes and of workers. `endpoint` overrides the file's own endpoint.
-    pub(crate) fn size(&self, endpoint: Option<Endpoint>) -> (u8, u8) {
+    pub(crate) fn size(&self, endpoint: Option<Endpoint>) -> ClusterSize {
         // A file of kind lists its nodes.
         if let Some(control_planes) = self.kind_cluster.control_planes {
-            return (control_planes, self.kind_cluster.workers);
+            return ClusterSize {
+                control_planes,
+                workers: self.kind_cluster.workers,
+            };
         }
 
         // A file of kubeadm has the first control plane, and a node for each `JoinConfiguration`.
@@ -283,7 +293,10 @@ impl ConfigFile {
         if has_endpoint {
             control_planes = control_planes.max(CONTROL_PLANES_WITH_ENDPOINT);
         }
-        (control_planes, workers)
+        ClusterSize {
+            control_planes,
+            workers,
+        }
     }
 
     /// Derives the cluster's versions of IP from the subnets and addresses in the file.

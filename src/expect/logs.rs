@@ -410,9 +410,9 @@ fn search_kubeadm_on(
 
 fn kubeadm_lines_since(node: &NodeState, since: Stamp) -> Vec<&str> {
     let mut lines = Vec::new();
-    for (printed_at, line) in &node.kubeadm_lines {
-        if *printed_at >= since {
-            lines.push(line.as_str());
+    for line in &node.kubeadm_lines {
+        if line.printed_at >= since {
+            lines.push(line.text.as_str());
         }
     }
     lines

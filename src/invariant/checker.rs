@@ -2,7 +2,7 @@
 
 use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{EventRecord, Judgement, Verdict};
-use crate::state::ClusterState;
+use crate::state::{ClusterState, UnwatchedMember};
 
 /// A verdict names at most this many events: the first ones and the last.
 const MAX_EVIDENCE: usize = 8;
@@ -109,7 +109,7 @@ fn apply_expected_violations(verdicts: &mut [InvariantVerdict], expected: &[Inva
 fn require_all_samples(result: RuleResult, context: &RuleContext) -> RuleResult {
     if matches!(result, RuleResult::Held { .. })
         && !context.setup.has_external_etcd
-        && let Some((node, reason)) = context.state.unwatched_member()
+        && let Some(UnwatchedMember { node, reason }) = context.state.unwatched_member()
     {
         return RuleResult::Inconclusive(format!("{node} was not watched until the end: {reason}"));
     }

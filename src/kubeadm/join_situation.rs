@@ -267,9 +267,9 @@ impl<'a> QueriedNode<'a> {
 /// Whether the metrics of the node's etcd were read, and lack the one that shows to which peers it is connected.
 fn lacks_peer_metric(state: &ClusterState, node: &str) -> bool {
     if let Some(node_state) = state.nodes.get(node)
-        && let Some((_read_at, metrics)) = &node_state.metrics
+        && let Some(reading) = &node_state.metrics
     {
-        return metrics.lacks_active_peers;
+        return reading.values.lacks_active_peers;
     }
     false
 }

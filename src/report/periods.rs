@@ -38,14 +38,14 @@ pub(super) struct Phase<'a> {
 /// end.
 pub(super) fn kubeadm_phases(run: &KubeadmRun) -> Vec<Phase<'_>> {
     let mut phases: Vec<Phase<'_>> = Vec::new();
-    for (name, start) in &run.phases {
+    for announced in &run.phases {
         if let Some(previous) = phases.last_mut() {
-            previous.period.end = Some(*start);
+            previous.period.end = Some(announced.began);
         }
         phases.push(Phase {
-            name,
+            name: &announced.name,
             period: OpenTimeRange {
-                start: *start,
+                start: announced.began,
                 end: None,
             },
         });

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::fault_log::{FaultKey, GRPC_OK};
 use super::join_tracker::FinishedJoin;
-use super::kubeadm_run::subcommand_of;
+use super::kubeadm_run::{AnnouncedPhase, subcommand_of};
 use super::member_tracking::SAMPLE_INTERVAL;
 use super::{
     ClusterState, Downtime, JoinSpan, LeaderTerm, NodeMilestone, Observation, OperationRecord,
@@ -151,7 +151,10 @@ impl ClusterState {
                 phase,
             } => {
                 if let Some(run) = self.node_mut(node).kubeadm_runs.last_mut() {
-                    run.phases.push((phase.clone(), *observed_at));
+                    run.phases.push(AnnouncedPhase {
+                        name: phase.clone(),
+                        began: *observed_at,
+                    });
                 }
             }
             Event::KubeadmLine {

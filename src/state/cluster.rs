@@ -42,6 +42,13 @@ pub struct LeaderTerm {
     pub term: u64,
 }
 
+/// An etcd member on a node that joinder has lost access to.
+pub struct UnwatchedMember<'a> {
+    pub node: &'a str,
+    /// Why joinder has no access to the node.
+    pub reason: &'a str,
+}
+
 /// A time in which a member was down on purpose: it, or its node, was killed, stopped, restarted or disconnected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Downtime {
@@ -275,15 +282,15 @@ impl ClusterState {
         self.nodes.get(node)?.lost_reason.as_deref()
     }
 
-    /// Finds a node with an etcd member that joinder has lost access to, and returns its name and the reason. A node
-    /// whose member the workflow has ever taken down does not count, because that may explain the loss.
-    pub fn unwatched_member(&self) -> Option<(&str, &str)> {
+    /// Finds a node with an etcd member that joinder has lost access to. A node whose member the workflow has ever
+    /// taken down does not count, because that may explain the loss.
+    pub fn unwatched_member(&self) -> Option<UnwatchedMember<'_>> {
         for (name, node) in &self.nodes {
             let Some(reason) = &node.lost_reason else {
                 continue;
             };
             if node.has_member && !self.was_ever_taken_down(name) {
-                return Some((name, reason));
+                return Some(UnwatchedMember { node: name, reason });
             }
         }
         None

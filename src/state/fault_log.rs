@@ -20,11 +20,18 @@ pub struct FaultLog {
     /// In the order in which they were armed.
     pub histories: Vec<FaultHistory>,
     /// kubeadm's calls, by node and method.
-    pub call_stats: BTreeMap<(String, String), ProxiedCallStats>,
+    pub call_stats: BTreeMap<CallStatsKey, ProxiedCallStats>,
     /// The oldest are dropped if there are too many.
     pub recent_calls: VecDeque<RecordedCall>,
     /// The end of the last call that was dropped.
     pub calls_dropped_until: Option<Stamp>,
+}
+
+/// Identifies the calls of one method by the kubeadm of one node.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CallStatsKey {
+    pub node: String,
+    pub method: String,
 }
 
 #[derive(Clone, Debug)]
@@ -112,7 +119,10 @@ impl FaultLog {
             self.calls_dropped_until = Some(dropped.call.ended);
         }
 
-        let key = (node.to_owned(), call.method.clone());
+        let key = CallStatsKey {
+            node: node.to_owned(),
+            method: call.method.clone(),
+        };
         self.call_stats.entry(key).or_default().add(call);
     }
 }

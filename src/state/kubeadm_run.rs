@@ -13,6 +13,13 @@ use crate::sys::repeated_lines::FoldedLog;
 /// Last lines that are kept of a failed command.
 const MAX_LAST_LINES: usize = 15;
 
+/// A phase of a kubeadm command, as its output shows it.
+#[derive(Clone, Debug)]
+pub struct AnnouncedPhase {
+    pub name: String,
+    pub began: Stamp,
+}
+
 /// One kubeadm command on a node.
 #[derive(Clone, Debug, Default)]
 pub struct KubeadmRun {
@@ -27,7 +34,7 @@ pub struct KubeadmRun {
     /// Number of the event that shows its end.
     pub end_seq: u64,
     /// The phases that it announced.
-    pub phases: Vec<(String, Stamp)>,
+    pub phases: Vec<AnnouncedPhase>,
     /// `None` if etcd never refused its member because of other learners.
     pub slot_refusals: Option<SlotRefusals>,
     /// The parts of a join that its lines have shown, each with the time of the last such line.
@@ -74,7 +81,7 @@ impl KubeadmRun {
     /// The phase that its error names, or else the last one that it announced.
     pub fn phase(&self) -> Option<&str> {
         let failed = self.error.as_deref().and_then(kubeadm::failed_phase);
-        let last_announced = self.phases.last().map(|(phase, _)| phase.as_str());
+        let last_announced = self.phases.last().map(|phase| phase.name.as_str());
         failed.or(last_announced)
     }
 
@@ -84,7 +91,7 @@ impl KubeadmRun {
             return ended;
         }
         match self.phases.last() {
-            Some((_phase, phase_began)) => *phase_began,
+            Some(phase) => phase.began,
             None => self.began,
         }
     }
@@ -211,7 +218,10 @@ mod tests {
     #[test]
     fn the_phase_of_a_failure_is_the_one_that_kubeadm_names() {
         let mut run = KubeadmRun {
-            phases: vec![("kubelet-start".into(), Stamp::default())],
+            phases: vec![AnnouncedPhase {
+                name: "kubelet-start".into(),
+                began: Stamp::default(),
+            }],
             ..KubeadmRun::default()
         };
         assert_eq!(run.phase(), Some("kubelet-start"));

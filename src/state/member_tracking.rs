@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::cluster::LeaderReport;
+use super::nodes::MetricsReading;
 use super::{ClusterState, LeaderTerm, MemberHistory, Observation, ObservedSince};
 use crate::event::upstream::etcd::{self, MIN_CONNECTION_AGE};
 use crate::event::{
@@ -87,7 +88,10 @@ impl ClusterState {
         metrics: &EtcdMetrics,
     ) -> Vec<Event> {
         let node_state = self.node_mut(node);
-        node_state.metrics = Some((time, metrics.clone()));
+        node_state.metrics = Some(MetricsReading {
+            read_at: time,
+            values: metrics.clone(),
+        });
         if let Some(id) = node_state.member_id() {
             self.update_connections(id, &metrics.active_peers, time);
         }

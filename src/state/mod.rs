@@ -33,7 +33,7 @@ mod time_series;
 pub(crate) use case::{Case, CaseStatus};
 pub(crate) use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
 pub(crate) use client_stats::{CallSummary, ClientStats, RepeatedFailure};
-pub(crate) use cluster::{ClusterState, Downtime, LeaderTerm, ObservedSince};
+pub(crate) use cluster::{ClusterState, Downtime, LeaderTerm, ObservedSince, UnwatchedMember};
 pub use event_bus::Bus;
 pub(crate) use explained_verdict::{EvidenceLine, ExplainedVerdict};
 pub(crate) use fault_log::{FaultLog, ProxiedCallStats, RecordedCall};
@@ -43,7 +43,7 @@ pub(crate) use kubeadm_run::KubeadmRun;
 pub(crate) use measurements::{Measure, MeasuredSeries, Noise};
 pub(crate) use member_history::{MemberHistory, Observation};
 pub(crate) use nodes::{
-    Activity, NodeMilestone, NodeState, OperationRecord, RecordedSpan, StableValue,
+    Activity, CurrentActivity, NodeMilestone, NodeState, OperationRecord, RecordedSpan, StableValue,
 };
 pub(crate) use open_time_range::OpenTimeRange;
 pub(crate) use run::RunEnd;

@@ -134,8 +134,8 @@ pub struct NodeState {
     pub(super) last_status: Option<MemberStatus>,
     /// Its member's last list; `None` for learners, which return none, and for members that do not answer.
     pub(super) last_list: Option<Vec<Member>>,
-    /// The last metrics of its member, and when they were read.
-    pub metrics: Option<(Stamp, EtcdMetrics)>,
+    /// The last metrics of its member.
+    pub metrics: Option<MetricsReading>,
     has_ever_answered: bool,
     /// When its member did not answer after it had answered before; without an end while that lasts.
     pub outages: Vec<OpenTimeRange>,
@@ -149,11 +149,31 @@ pub struct NodeState {
     pub is_joining: bool,
     pub last_join_ended: Option<Stamp>,
     /// The last lines that kubeadm printed on it.
-    pub kubeadm_lines: VecDeque<(Stamp, String)>,
+    pub kubeadm_lines: VecDeque<KubeadmLine>,
     /// When the newest of the dropped lines was printed.
     pub lines_dropped_until: Option<Stamp>,
     /// How the time of its joins was spent; the whole join comes after its parts.
     pub spans: Vec<RecordedSpan>,
+}
+
+/// The metrics of an etcd member at one time.
+#[derive(Clone, Debug)]
+pub struct MetricsReading {
+    pub read_at: Stamp,
+    pub values: EtcdMetrics,
+}
+
+/// A line of kubeadm's output.
+#[derive(Clone, Debug)]
+pub struct KubeadmLine {
+    pub printed_at: Stamp,
+    pub text: String,
+}
+
+/// What a node is doing, and since when.
+pub struct CurrentActivity<'a> {
+    pub activity: Activity<'a>,
+    pub since: Stamp,
 }
 
 /// An etcd process, until it serves clients.
@@ -215,15 +235,24 @@ fn write_kubeadm_progress(f: &mut fmt::Formatter<'_>, run: &KubeadmRun) -> fmt::
 
 impl NodeState {
     /// What the node is doing, and since when; `None` before its container is created.
-    pub fn activity(&self) -> Option<(Activity<'_>, Stamp)> {
+    pub fn current_activity(&self) -> Option<CurrentActivity<'_>> {
         if let Some(run) = self.kubeadm_runs.last() {
-            return Some((Activity::Kubeadm(run), run.last_change()));
+            return Some(CurrentActivity {
+                activity: Activity::Kubeadm(run),
+                since: run.last_change(),
+            });
         }
         if let Some(up_since) = self.up_since {
-            return Some((Activity::Up, up_since));
+            return Some(CurrentActivity {
+                activity: Activity::Up,
+                since: up_since,
+            });
         }
         let created = self.created?;
-        Some((Activity::Booting, created))
+        Some(CurrentActivity {
+            activity: Activity::Booting,
+            since: created,
+        })
     }
 
     /// The time of all operations of one kind on it; `None` if there was none.
@@ -320,13 +349,12 @@ impl NodeState {
             run.record_line(time, line);
         }
 
-        let dropped = push_bounded(
-            &mut self.kubeadm_lines,
-            (time, line.to_owned()),
-            MAX_KUBEADM_LINES,
-        );
-        if let Some((printed_at, _)) = dropped {
-            self.lines_dropped_until = Some(printed_at);
+        let newest = KubeadmLine {
+            printed_at: time,
+            text: line.to_owned(),
+        };
+        if let Some(dropped) = push_bounded(&mut self.kubeadm_lines, newest, MAX_KUBEADM_LINES) {
+            self.lines_dropped_until = Some(dropped.printed_at);
         }
     }
 

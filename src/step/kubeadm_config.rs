@@ -74,7 +74,7 @@ pub(super) fn kubeadm_upgrade_config(
     Ok(Some(documents))
 }
 
-/// Runs `kubeadm COMMAND ARGS` on a node. If `config` is given, kubeadm gets it as its configuration file.
+/// Runs `kubeadm COMMAND` on a node, with `config` as its configuration file.
 ///
 /// # Errors
 /// kubeadm's own error line.
@@ -83,13 +83,10 @@ pub(crate) async fn run_kubeadm(
     cluster: &Cluster,
     node: &Node,
     command: &str,
-    (config, args): (Option<&str>, &[&str]),
+    config: &str,
     stop: &Stop,
 ) -> Result<()> {
     let runner = KubeadmContext::new(context, cluster, stop)?.runner;
-    match config {
-        Some(config) => runner.run_with_config(node, command, config, args).await?,
-        None => runner.run_without_config(node, command, args).await?,
-    }
+    runner.run_with_config(node, command, config, &[]).await?;
     Ok(())
 }

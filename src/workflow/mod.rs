@@ -9,7 +9,7 @@ pub(crate) mod limits;
 mod value;
 
 pub(crate) use examples::{find_example, list_examples};
-pub(crate) use expand::{ARTIFACTS_PLACEHOLDER, CaseFilter, ReleaseLabels};
+pub(crate) use expand::{ARTIFACTS_PLACEHOLDER, AxisValue, CaseFilter, ReleaseLabels};
 pub(crate) use file::{Findings, KeyPath, Problems, closest_name};
 pub use value::{Bounds, DurationSpec, OrderedMap, Selector, When};
 pub(crate) use value::{

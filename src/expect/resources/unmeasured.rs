@@ -214,13 +214,13 @@ impl MeasurementQuery<'_> {
         node_name: &str,
         node: &'n NodeState,
     ) -> Option<&'n EtcdMetrics> {
-        let (read_at, metrics) = node.metrics.as_ref()?;
+        let reading = node.metrics.as_ref()?;
         let has_stopped_earlier =
-            *read_at < self.range.start && !self.is_expected_to_run(node_name, node);
+            reading.read_at < self.range.start && !self.is_expected_to_run(node_name, node);
         if has_stopped_earlier {
             None
         } else {
-            Some(metrics)
+            Some(&reading.values)
         }
     }
 

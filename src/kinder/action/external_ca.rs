@@ -80,16 +80,7 @@ async fn run_init_phase(context: &ActionContext, node: &Node, phase: &str) -> Re
 
     let config = step::kubeadm_init_config(step_context, cluster, node, stop)?;
     let command = format!("init phase {phase}");
-    let no_flags: &[&str] = &[];
-    step::run_kubeadm(
-        step_context,
-        cluster,
-        node,
-        &command,
-        (Some(config.as_str()), no_flags),
-        stop,
-    )
-    .await?;
+    step::run_kubeadm(step_context, cluster, node, &command, &config, stop).await?;
     Ok(())
 }
 

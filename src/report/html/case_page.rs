@@ -256,10 +256,10 @@ fn kubeadm_calls_table(cluster: &ClusterState, case: &Case) -> Table {
     }
 
     let mut table = vec![CALL_HEADERS.map(str::to_owned).to_vec()];
-    for ((node, method), calls) in &cluster.faults.call_stats {
+    for (key, calls) in &cluster.faults.call_stats {
         table.push(vec![
-            case.short_node_name(node).to_owned(),
-            method.clone(),
+            case.short_node_name(&key.node).to_owned(),
+            key.method.clone(),
             calls.total.to_string(),
             format_call_count(calls.succeeded),
             describe_refusals(calls),

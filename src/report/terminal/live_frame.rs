@@ -110,13 +110,13 @@ fn node_rows<'a>(cluster: &'a ClusterState, case: &Case) -> Vec<NodeRow<'a>> {
     let mut rows = Vec::new();
     for (name, node) in cluster.sorted_nodes() {
         if !node.is_removed
-            && let Some((activity, activity_start)) = node.activity()
+            && let Some(current) = node.current_activity()
         {
             rows.push(NodeRow {
                 position: rows.len(),
                 name: make_printable(case.short_node_name(name)),
-                activity,
-                activity_start,
+                activity: current.activity,
+                activity_start: current.since,
                 member_state: member_state(cluster, name),
             });
         }

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use crate::report::case_queries::is_group;
 use crate::report::optional_text::prefix_unless_empty;
-use crate::state::{Case, ClusterState, NodeState, RunState, TaskRecord, TaskState};
+use crate::state::{
+    Case, ClusterState, CurrentActivity, NodeState, RunState, TaskRecord, TaskState,
+};
 use crate::sys::clock::{Stamp, human_duration};
 
 /// A task is slow after half of its timeout, and at the latest after this time.
@@ -91,7 +93,7 @@ fn describe_busy_nodes(cluster: &ClusterState, case: &Case, now: Stamp) -> Strin
 
 /// Says what a node is doing and for how long; `None` if it is idle or was removed.
 fn describe_if_busy(name: &str, node: &NodeState, now: Stamp) -> Option<String> {
-    let (activity, since) = node.activity()?;
+    let CurrentActivity { activity, since } = node.current_activity()?;
     if node.is_removed || !activity.is_busy() {
         return None;
     }

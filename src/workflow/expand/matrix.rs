@@ -18,6 +18,13 @@ const SEPARATORS: [char; 2] = [',', ' '];
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CaseFilter(String);
 
+/// An axis of a matrix with one value, such as `order=parallel`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AxisValue<'a> {
+    pub axis: &'a str,
+    pub value: &'a str,
+}
+
 impl CaseFilter {
     /// The filter that selects exactly these values of the axes.
     pub fn from_pairs(pairs: &[(String, String)]) -> Self {
@@ -30,9 +37,9 @@ impl CaseFilter {
 
     /// Whether a case, given as its value for each axis of the matrix, has all the values that this filter names.
     pub fn matches(&self, case: &[(String, String)]) -> bool {
-        let case_pairs: Vec<(&str, &str)> = case
+        let case_pairs: Vec<AxisValue<'_>> = case
             .iter()
-            .map(|(axis, value)| (axis.as_str(), value.as_str()))
+            .map(|(axis, value)| AxisValue { axis, value })
             .collect();
         let required_pairs = self.split_pairs(&case_pairs);
         required_pairs.iter().all(|pair| case_pairs.contains(pair))
@@ -42,7 +49,7 @@ impl CaseFilter {
     ///
     /// A value may itself contain commas and spaces, so the `known` pairs of axis and value decide where it ends: the
     /// longest known value that matches is taken. An unknown value ends at the next separator.
-    pub fn split_pairs(&self, known: &[(&str, &str)]) -> Vec<(&str, &str)> {
+    pub fn split_pairs(&self, known: &[AxisValue<'_>]) -> Vec<AxisValue<'_>> {
         let mut pairs = Vec::new();
         let mut rest = self.0.trim_start_matches(SEPARATORS);
 
@@ -50,7 +57,7 @@ impl CaseFilter {
             let (axis, after_axis) = rest.split_once('=').unwrap_or((rest, ""));
             let length = value_length(after_axis, axis, known);
             let (value, after_value) = after_axis.split_at(length);
-            pairs.push((axis, value));
+            pairs.push(AxisValue { axis, value });
             rest = after_value.trim_start_matches(SEPARATORS);
         }
         pairs
@@ -59,11 +66,11 @@ impl CaseFilter {
 
 /// Returns the length of the value of `axis` at the start of `text`. This is the longest value of that axis among the
 /// `known` pairs that `text` begins with. If no known value matches, the value extends to the next separator.
-fn value_length(text: &str, axis: &str, known: &[(&str, &str)]) -> usize {
+fn value_length(text: &str, axis: &str, known: &[AxisValue<'_>]) -> usize {
     let mut matching_lengths = Vec::new();
-    for (known_axis, value) in known {
-        if *known_axis == axis && begins_with_value(text, value) {
-            matching_lengths.push(value.len());
+    for pair in known {
+        if pair.axis == axis && begins_with_value(text, pair.value) {
+            matching_lengths.push(pair.value.len());
         }
     }
 

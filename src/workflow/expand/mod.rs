@@ -15,7 +15,7 @@ mod vars;
 
 pub(crate) use cluster_values::uses_cluster_values;
 pub(crate) use import::{FlattenedFile, resolve_imports};
-pub(crate) use matrix::{CaseFilter, Combination, combine_axes, read_axes};
+pub(crate) use matrix::{AxisValue, CaseFilter, Combination, combine_axes, read_axes};
 pub(crate) use release_labels::ReleaseLabels;
 pub(crate) use render_tree::{ARTIFACTS_PLACEHOLDER, render_case};
 pub(crate) use template::render_template;
