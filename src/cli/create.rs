@@ -15,6 +15,7 @@ use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
     stdout,
 };
+use crate::cluster::ServerAddress;
 use crate::config_file::ClusterSize;
 use crate::engine::ContainerEngine;
 use crate::image::ImageProvider;
@@ -373,7 +374,7 @@ async fn hand_over_cluster(
 
     let requested_file = args.kubeconfig.as_deref();
     let file_with_cluster =
-        match kubeconfig::export_for_host(name, requested_file, invoked_as).await {
+        match kubeconfig::export(name, requested_file, ServerAddress::OnHost, invoked_as).await {
             Ok(()) => requested_file,
             Err(error) => {
                 stderr::print(&describe_error(

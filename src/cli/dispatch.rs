@@ -16,6 +16,7 @@ use super::{
     migrate, parse, pod, qualify, report, run, save_and_fork, scale, schema, stderr, version,
     watch,
 };
+use crate::cluster::ServerAddress;
 use crate::report::sanitize_for_output;
 use crate::sys::secret;
 
@@ -188,8 +189,17 @@ async fn dispatch_get(command: Get, invoked_as: InvokedAs) -> CommandResult {
         Get::BuildArtifacts(args) => variant::get_artifacts(&args).await,
         Get::KubeconfigPath { cluster } => kinder::print_kubeconfig_path(&cluster.name),
         Get::Kubeconfig { cluster, internal } => {
-            get::print_kubeconfig(&cluster.name, internal).await
+            get::print_kubeconfig(&cluster.name, server_address(internal)).await
         }
+    }
+}
+
+/// The address that the flag `--internal`, or its absence, asks for.
+fn server_address(internal: bool) -> ServerAddress {
+    if internal {
+        ServerAddress::Internal
+    } else {
+        ServerAddress::OnHost
     }
 }
 
@@ -201,7 +211,8 @@ async fn dispatch_export(command: Export, invoked_as: InvokedAs) -> CommandResul
             kubeconfig: file,
             internal,
         } => {
-            kubeconfig::export(&cluster.name, file.as_deref(), internal, invoked_as).await?;
+            let server = server_address(internal);
+            kubeconfig::export(&cluster.name, file.as_deref(), server, invoked_as).await?;
             Ok(Exit::Passed)
         }
     }

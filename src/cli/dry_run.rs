@@ -157,10 +157,10 @@ fn write_node_settings(settings: &NodeSettings, text: &mut String) {
     if let Some(name) = &settings.hostname {
         parts.push(format!("host name {name}"));
     }
-    for (variable, _value) in &settings.env.0 {
+    for variable in settings.env.keys() {
         parts.push(format!("${variable}"));
     }
-    for (path, _contents) in &settings.files.0 {
+    for path in settings.files.keys() {
         parts.push(path.clone());
     }
     for mount in &settings.mounts {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::connect::{attach_cluster, connect_runtime};
 use super::stdout::Printout;
 use super::{CommandResult, Exit, InvokedAs, OutputFormat, stderr, stdout};
-use crate::cluster::{self, ExistingCluster};
+use crate::cluster::{self, ExistingCluster, ServerAddress};
 use crate::engine::{Container, label};
 use crate::image::PublishedImages;
 use crate::runner::{base_plan_options, load_workflows, unpublished_needs};
@@ -32,7 +32,7 @@ fn cluster_row(cluster: &ExistingCluster) -> [String; 4] {
     let running = cluster
         .nodes
         .iter()
-        .filter(|node| node.state == "running")
+        .filter(|node| node.is_running())
         .count();
     [
         cluster.name.clone(),
@@ -104,10 +104,10 @@ fn node_role(node: &Container) -> String {
     node.labels.get(label::ROLE).cloned().unwrap_or_default()
 }
 
-pub(super) async fn print_kubeconfig(name: &str, internal: bool) -> CommandResult {
+pub(super) async fn print_kubeconfig(name: &str, server: ServerAddress) -> CommandResult {
     let runtime = connect_runtime().await?;
     let cluster = attach_cluster(&runtime, name).await?;
-    stdout::print_verbatim(&cluster.kubeconfig(internal).await?)
+    stdout::print_verbatim(&cluster.kubeconfig(server).await?)
 }
 
 pub(super) fn print_example(name: &Path) -> CommandResult {

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::connect::{attach_cluster, connect_runtime};
 use super::{EnvironmentError, InvokedAs, stderr};
+use crate::cluster::ServerAddress;
 use crate::sys::file::{check_replaceable, write_atomic};
 use crate::sys::wait::{Attempt, WaitOptions, wait};
 use crate::sys::{env, input};
@@ -46,15 +47,14 @@ const CONTEXTS: EntryList = EntryList {
     body_key: "context",
 };
 
-/// Adds a cluster to the user's kubeconfig, or to `file`, and makes it the current context. With `internal`, the entry has the
-/// address inside the cluster's network instead of the port on this machine.
+/// Adds a cluster to the user's kubeconfig, or to `file`, and makes it the current context.
 pub(super) async fn export(
     cluster_name: &str,
     file: Option<&Path>,
-    internal: bool,
+    server: ServerAddress,
     invoked_as: InvokedAs,
 ) -> anyhow::Result<()> {
-    let admin_config = read_admin_config(cluster_name, internal).await?;
+    let admin_config = read_admin_config(cluster_name, server).await?;
     let context_name = invoked_as.context_name(cluster_name);
 
     let path = file_to_merge_into(&user_files(file)?);
@@ -69,20 +69,10 @@ pub(super) async fn export(
     Ok(())
 }
 
-/// Like [`export`], with the address by which programs on this machine reach the cluster.
-pub(super) async fn export_for_host(
-    cluster_name: &str,
-    file: Option<&Path>,
-    invoked_as: InvokedAs,
-) -> anyhow::Result<()> {
-    let internal = false;
-    export(cluster_name, file, internal, invoked_as).await
-}
-
-async fn read_admin_config(cluster_name: &str, internal: bool) -> anyhow::Result<Value> {
+async fn read_admin_config(cluster_name: &str, server: ServerAddress) -> anyhow::Result<Value> {
     let runtime = connect_runtime().await?;
     let cluster = attach_cluster(&runtime, cluster_name).await?;
-    let text = cluster.kubeconfig(internal).await?;
+    let text = cluster.kubeconfig(server).await?;
     parse_config(&text).context(EnvironmentError("cannot parse kubeadm's kubeconfig".into()))
 }
 

@@ -13,7 +13,7 @@ use super::args::NameArgs;
 use super::connect::attach_cluster;
 use super::{CommandResult, Exit, Failure, InvokedAs, Signals, doctor, kubeconfig, stderr};
 use crate::cluster::node::FileOverrides;
-use crate::cluster::{self, CreateOptions, ForkPlan, SavedCluster};
+use crate::cluster::{self, CreateOptions, ForkPlan, SavedCluster, ServerAddress};
 use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Lifetime};
 use crate::image::ImageProvider;
@@ -180,7 +180,7 @@ async fn export_kubeconfig(
     file: Option<&Path>,
     invoked_as: InvokedAs,
 ) -> CommandResult {
-    let Err(error) = kubeconfig::export_for_host(name, file, invoked_as).await else {
+    let Err(error) = kubeconfig::export(name, file, ServerAddress::OnHost, invoked_as).await else {
         return Ok(Exit::Passed);
     };
 

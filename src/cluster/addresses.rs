@@ -70,8 +70,7 @@ impl NetworkOptions {
 
 /// How the nodes reach an API server. By default, a cluster with several control planes gets a load balancer.
 fn choose_endpoint(spec: &ClusterSpec) -> Endpoint {
-    let is_etcd_only = spec.etcd.members.is_some();
-    if is_etcd_only {
+    if spec.is_etcd_only() {
         return Endpoint::FirstNode;
     }
     if let Some(chosen_endpoint) = spec.endpoint {

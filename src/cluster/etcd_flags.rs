@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
-use crate::workflow::{ClusterSpec, OrderedMap, Scalar};
+use crate::workflow::{ClusterSpec, Scalar};
 
 /// A flag's name without dashes, and its value.
 pub(super) type Flag = (String, String);
@@ -40,10 +40,8 @@ fn has_flag(flags: &[Flag], wanted_name: &str) -> bool {
 
 /// The flags under `etcd.args`, without the dashes that users often copy with their names.
 fn user_flags(spec: &ClusterSpec) -> Vec<Flag> {
-    let OrderedMap(args) = &spec.etcd.args;
-
     let mut flags = Vec::new();
-    for (name, Scalar(value)) in args {
+    for (name, Scalar(value)) in spec.etcd.args.iter() {
         flags.push((name.trim_start_matches('-').to_owned(), value.clone()));
     }
     flags

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::addresses::url_host;
 use super::node::{NodeFile, path};
-use super::running_cluster::EtcdStart;
+use super::running_cluster::{EtcdStart, InitialClusterState};
 use super::topology::EtcdOnlyOptions;
 use crate::agent::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 
@@ -60,8 +60,10 @@ impl EtcdOnlyOptions {
     pub fn command_line(&self, name: &str, address: IpAddr, start: &EtcdStart) -> Vec<String> {
         let client_url = format!("https://{}:{}", url_host(address), path::ETCD_CLIENT_PORT);
         let peer_url = peer_url(address);
-        // a founder is one of the members that the cluster begins with
-        let cluster_state = if start.is_founder { "new" } else { "existing" };
+        let cluster_state = match start.cluster_state {
+            InitialClusterState::New => "new",
+            InitialClusterState::Existing => "existing",
+        };
 
         // each time that the node becomes a member it gets a new data folder, so that old data cannot interfere
         let data_dir = format!("{}/{}", path::ETCD_DATA, start.earlier_memberships + 1);
@@ -121,7 +123,7 @@ mod tests {
         };
         let start = EtcdStart {
             initial_cluster: vec!["a=https://10.213.0.11:2380".into()],
-            is_founder: true,
+            cluster_state: InitialClusterState::New,
             earlier_memberships: 1,
         };
 

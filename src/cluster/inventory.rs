@@ -324,7 +324,7 @@ async fn attach_nodes(
     let mut running = Vec::new();
     let mut absent = Vec::new();
     for container in containers {
-        if container.state != "running" {
+        if !container.is_running() {
             absent.push(absent_node(container, &container.state));
             continue;
         }

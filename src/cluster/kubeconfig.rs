@@ -25,13 +25,21 @@ pub enum KubeconfigError {
     Write { path: PathBuf, source: io::Error },
 }
 
+/// The address of the API server in a kubeconfig.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServerAddress {
+    /// The cluster's endpoint in the container network, as kubeadm wrote it.
+    Internal,
+    /// The port on the host's 127.0.0.1 that leads to that endpoint.
+    OnHost,
+}
+
 impl Cluster {
-    /// Reads the administrator's kubeconfig from the first node. With `internal`, its server is the cluster's endpoint in the container
-    /// network, as kubeadm wrote it. Otherwise the server is the port on the host's 127.0.0.1 that leads there.
+    /// Reads the administrator's kubeconfig from the first node, and returns it with the chosen address as its server.
     ///
     /// # Errors
     /// If the cluster has no Kubernetes, or the file cannot be read, for example before `kubeadm init`.
-    pub async fn kubeconfig(&self, internal: bool) -> Result<String, NodeError> {
+    pub async fn kubeconfig(&self, server: ServerAddress) -> Result<String, NodeError> {
         if self.is_etcd_only() {
             return Err(NodeError::Agent(AgentError::Refused {
                 node: self.first_node().name.clone(),
@@ -45,19 +53,19 @@ impl Cluster {
             .await
             .map_err(explain_missing_file)?;
         let text = String::from_utf8_lossy(&bytes).into_owned();
-        if internal {
-            return Ok(text);
+        match server {
+            ServerAddress::Internal => Ok(text),
+            ServerAddress::OnHost => {
+                let url_on_host = format!("https://127.0.0.1:{}", self.host_port);
+                Ok(replace_server(&text, &url_on_host))
+            }
         }
-
-        let url_on_host = format!("https://127.0.0.1:{}", self.host_port);
-        Ok(replace_server(&text, &url_on_host))
     }
 
     /// Writes a kubeconfig for use on the host to `file`, readable only by its owner. Its first line names the run, so that the removal
     /// of the cluster can recognize the file.
     pub async fn write_kubeconfig(&self, run_id: &str, file: &Path) -> Result<(), KubeconfigError> {
-        let internal = false;
-        let kubeconfig = self.kubeconfig(internal).await?;
+        let kubeconfig = self.kubeconfig(ServerAddress::OnHost).await?;
         let text = format!("{}\n{kubeconfig}", marker_line(run_id));
 
         write_atomic(file, text.as_bytes(), 0o600).map_err(|source| KubeconfigError::Write {

@@ -60,14 +60,14 @@ pub use garbage::collect_garbage;
 pub(crate) use garbage::{GarbageReport, UncertainRun};
 pub(crate) use inventory::{ExistingCluster, advertised_address, list_clusters};
 pub use inventory::{InventoryError, attach, find_cluster};
-pub(crate) use kubeconfig::KubeconfigError;
+pub(crate) use kubeconfig::{KubeconfigError, ServerAddress};
 pub(crate) use name_clash::check_names_are_free;
 pub(crate) use network::{
     NETWORK_RANGE, count_free_subnets, is_free, parse_address_range, preferred_subnet,
 };
 pub(crate) use pod_subnet::{PodRanges, PodSubnet, PodSubnetError, PodSubnets};
 pub(crate) use remove::{remove_by_labels, remove_node};
-pub(crate) use running_cluster::{AbsentNode, Cluster, Secrets, etcd_tag};
+pub(crate) use running_cluster::{AbsentNode, Cluster, InitialClusterState, Secrets, etcd_tag};
 pub use save_and_fork::SavedCluster;
 pub(crate) use save_and_fork::{ForkError, ForkPlan};
 pub(crate) use selector_plan::{EmptySelection, FIRST_CONTROL_PLANE, check_selector};

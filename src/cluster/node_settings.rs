@@ -74,9 +74,9 @@ impl MergedNodeSettings {
 }
 
 /// Converts a map in a workflow, such as `env`, to plain texts.
-pub(super) fn to_text_map(OrderedMap(entries): &OrderedMap<Scalar>) -> BTreeMap<String, String> {
+pub(super) fn to_text_map(map: &OrderedMap<Scalar>) -> BTreeMap<String, String> {
     let mut texts = BTreeMap::new();
-    for (key, Scalar(value)) in entries {
+    for (key, Scalar(value)) in map.iter() {
         texts.insert(key.clone(), value.clone());
     }
     texts

@@ -69,13 +69,21 @@ impl Secrets {
     }
 }
 
+/// etcd's `--initial-cluster-state`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InitialClusterState {
+    /// The member is one of those that the cluster begins with.
+    New,
+    /// The member joins a cluster that already exists.
+    Existing,
+}
+
 /// How a node's etcd starts, if the cluster is etcd alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdStart {
     /// `NAME=URL`, one for each member.
     pub initial_cluster: Vec<String>,
-    /// Is it one of the members that the cluster begins with?
-    pub is_founder: bool,
+    pub cluster_state: InitialClusterState,
     /// How often the node was made a member before. Each time it gets a new data folder, so that old data cannot interfere.
     pub earlier_memberships: u32,
 }
@@ -191,9 +199,14 @@ impl Cluster {
 
     /// Records how the node's etcd is to start from now on, in a cluster without Kubernetes.
     ///
-    /// `initial_cluster` becomes etcd's `--initial-cluster`, and `is_founder` means `--initial-cluster-state=new`. The node's memberships
-    /// are counted, because each one gets a data folder of its own.
-    pub fn begin_membership(&self, node: &str, initial_cluster: Vec<String>, is_founder: bool) {
+    /// `initial_cluster` becomes etcd's `--initial-cluster`. The node's memberships are counted, because each one gets
+    /// a data folder of its own.
+    pub fn begin_membership(
+        &self,
+        node: &str,
+        initial_cluster: Vec<String>,
+        cluster_state: InitialClusterState,
+    ) {
         let mut starts = lock(&self.etcd_starts);
         let earlier_memberships = match starts.get(node) {
             Some(previous) => previous.earlier_memberships + 1,
@@ -202,7 +215,7 @@ impl Cluster {
 
         let start = EtcdStart {
             initial_cluster,
-            is_founder,
+            cluster_state,
             earlier_memberships,
         };
         starts.insert(node.to_owned(), start);

@@ -76,9 +76,9 @@ impl KubeadmSettings {
     pub(super) fn from_spec(spec: &ClusterSpec) -> Self {
         let timeouts = &spec.timeouts;
         Self {
-            etcd_api_call: timeouts.etcd_api_call.map(|DurationSpec(timeout)| timeout),
-            tls_bootstrap: timeouts.tls_bootstrap.map(|DurationSpec(timeout)| timeout),
-            discovery: timeouts.discovery.map(|DurationSpec(timeout)| timeout),
+            etcd_api_call: timeouts.etcd_api_call.map(DurationSpec::duration),
+            tls_bootstrap: timeouts.tls_bootstrap.map(DurationSpec::duration),
+            discovery: timeouts.discovery.map(DurationSpec::duration),
             etcd_args: etcd_flags::from_spec(spec, patience_factor()),
             is_fast: spec.fast,
         }

@@ -46,13 +46,17 @@ impl TrackedNode {
         }
     }
 
+    pub fn is_running(&self) -> bool {
+        self.state == "running"
+    }
+
     /// Returns whether the node runs, but no attempt to connect to it has ended yet, with success or with an error.
     fn awaits_first_attempt(&self) -> bool {
-        self.state == "running" && self.node.is_none() && self.connect_error.is_none()
+        self.is_running() && self.node.is_none() && self.connect_error.is_none()
     }
 
     fn can_start_attempt(&self) -> bool {
-        self.state == "running" && !self.is_connecting
+        self.is_running() && !self.is_connecting
     }
 }
 

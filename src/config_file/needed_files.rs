@@ -174,10 +174,10 @@ impl ProvidedFiles<'_> {
 
 /// Returns whether the settings write a file at `path`, or below it.
 fn writes_file_at(settings: &NodeSettings, path: &Path) -> bool {
-    let files = &settings.files.0;
-    files
-        .iter()
-        .any(|(file, _contents)| Path::new(file).starts_with(path))
+    settings
+        .files
+        .keys()
+        .any(|file| Path::new(file).starts_with(path))
 }
 
 /// Returns whether the settings mount something at `path`, above it or below it.

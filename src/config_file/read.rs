@@ -9,7 +9,7 @@ use super::kind_cluster::{is_kind_cluster, read_kind_cluster};
 use super::yaml_to_json::{Reader, items_of, text_of};
 use crate::kubeadm::overrides::CLUSTER_CONFIGURATION;
 use crate::sys::input;
-use crate::workflow::file::{Problem, Sources, YamlNode};
+use crate::workflow::file::{Problem, SkippedChecksNote, Sources, YamlNode};
 use crate::workflow::limits::FILE_SIZE_LIMIT;
 use crate::workflow::{ClusterSpec, Problems};
 
@@ -148,7 +148,7 @@ impl ConfigFile {
     }
 
     pub(super) fn error(&self, problem: Problem) -> Problems {
-        Problems::new(self.sources.clone(), vec![problem], false)
+        Problems::new(self.sources.clone(), vec![problem], SkippedChecksNote::Omit)
     }
 }
 

@@ -6,8 +6,8 @@ use super::kubeadm_shapes::NAME_AND_VALUE;
 use super::shape::Shape;
 use crate::kubeadm::api_versions::{V1BETA3, V1BETA4};
 use crate::workflow::file::{
-    MapEntry, PlainScalar, Position, Problem, ScalarStyle, Sources, YamlNode, YamlScalar,
-    YamlValue, classify_plain_scalar,
+    MapEntry, PlainScalar, Position, Problem, ScalarStyle, SkippedChecksNote, Sources, YamlNode,
+    YamlScalar, YamlValue, classify_plain_scalar,
 };
 use crate::workflow::{Problems, closest_name};
 
@@ -42,7 +42,7 @@ impl Reader {
     }
 
     pub(super) fn into_problems(self) -> Problems {
-        Problems::new(self.sources, self.errors, false)
+        Problems::new(self.sources, self.errors, SkippedChecksNote::Omit)
     }
 
     /// Parses the YAML in a text. After an error there are no documents.

@@ -129,6 +129,12 @@ pub struct Container {
     pub ports: BTreeMap<u16, u16>,
 }
 
+impl Container {
+    pub fn is_running(&self) -> bool {
+        self.state == "running"
+    }
+}
+
 /// A bridge network to create.
 #[derive(Clone, Debug)]
 pub struct NetworkSpec {

@@ -51,5 +51,7 @@ pub const EVENT_FORMAT: u32 = 4;
 /// The oldest format that can still be read. Format 3 has `undecided` for `inconclusive`.
 pub const OLDEST_EVENT_FORMAT: u32 = 3;
 
-/// The task name, with number 0, in [`Event::Judged`] for invariants: they belong to the whole case.
+/// The task name in [`Event::Judged`] for invariants: they belong to the whole case.
 pub const INVARIANTS_TASK: &str = "invariants";
+/// The task index that goes with [`INVARIANTS_TASK`]. Real tasks count from 1.
+pub const INVARIANTS_TASK_INDEX: usize = 0;

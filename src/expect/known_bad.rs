@@ -80,6 +80,13 @@ pub enum Affected {
     No,
 }
 
+/// The result of a task that has not failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TaskPass {
+    Conclusive,
+    Inconclusive,
+}
+
 /// A task that has failed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FailedTask<'a> {
@@ -236,15 +243,14 @@ impl KnownBad {
     }
 
     /// Returns the verdict on this known bug if the task in which it should show has not failed;
-    /// `None` if the bug is about other versions. `is_conclusive` is false if the task itself was
-    /// inconclusive.
-    pub fn judge_pass(&self, builds: &Builds, is_conclusive: bool) -> Option<Judgement> {
+    /// `None` if the bug is about other versions.
+    pub fn judge_pass(&self, builds: &Builds, pass: TaskPass) -> Option<Judgement> {
         let affected = self.affects(builds);
         if affected == Affected::No {
             return None;
         }
 
-        let conclusion = if !is_conclusive {
+        let conclusion = if pass == TaskPass::Inconclusive {
             Conclusion::inconclusive(
                 "the task is inconclusive, so it does not show whether the bug is there",
             )
@@ -800,19 +806,19 @@ mod tests {
         }
     }
 
-    fn verdict_on_pass(entry: &KnownBad, version: &str, is_conclusive: bool) -> Option<Verdict> {
-        let judgement = entry.judge_pass(&release(version), is_conclusive);
+    fn verdict_on_pass(entry: &KnownBad, version: &str, pass: TaskPass) -> Option<Verdict> {
+        let judgement = entry.judge_pass(&release(version), pass);
         judgement.map(|judgement| judgement.verdict)
     }
 
     #[test]
     fn passing_where_it_should_fail_is_a_failure_unless_the_entry_allows_it() {
         assert_eq!(
-            verdict_on_pass(&entry(""), "v1.34.4", true),
+            verdict_on_pass(&entry(""), "v1.34.4", TaskPass::Conclusive),
             Some(Verdict::Fail)
         );
         assert_eq!(
-            verdict_on_pass(&entry(""), "v1.34.4", false),
+            verdict_on_pass(&entry(""), "v1.34.4", TaskPass::Inconclusive),
             Some(Verdict::Inconclusive)
         );
         assert_eq!(
@@ -822,17 +828,22 @@ mod tests {
                     ..entry("")
                 },
                 "v1.34.4",
-                true
+                TaskPass::Conclusive
             ),
             Some(Verdict::Pass)
         );
-        assert_eq!(verdict_on_pass(&entry(""), "v1.36.3", true), None);
+        assert_eq!(
+            verdict_on_pass(&entry(""), "v1.36.3", TaskPass::Conclusive),
+            None
+        );
     }
 
     #[test]
     fn a_custom_build_is_judged_by_whether_it_shows_the_bug() {
         let entry = entry("error: can only promote");
-        let fixed = entry.judge_pass(&custom_build(), true).expect("a verdict");
+        let fixed = entry
+            .judge_pass(&custom_build(), TaskPass::Conclusive)
+            .expect("a verdict");
         assert!(
             fixed.verdict == Verdict::Pass && fixed.actual.ends_with("this build does not have it"),
             "{fixed:?}"

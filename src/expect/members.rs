@@ -89,8 +89,7 @@ impl Members {
     }
 
     fn timeout(&self) -> Duration {
-        self.within
-            .map_or(SETTLE_TIMEOUT, |DurationSpec(within)| within)
+        self.within.map_or(SETTLE_TIMEOUT, DurationSpec::duration)
     }
 
     /// Whether the members have exactly the expected names, in any order. True if the workflow

@@ -37,8 +37,7 @@ pub struct NodesReady {
 
 impl NodesReady {
     fn timeout(&self) -> Duration {
-        self.within
-            .map_or(READY_TIMEOUT, |DurationSpec(within)| within)
+        self.within.map_or(READY_TIMEOUT, DurationSpec::duration)
     }
 
     fn is_met_by(&self, nodes: &NodeReadiness) -> bool {

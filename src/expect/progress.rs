@@ -58,8 +58,7 @@ enum ScriptError {
 
 impl Progress {
     fn timeout(&self) -> Duration {
-        self.within
-            .map_or(DEFAULT_TIMEOUT, |DurationSpec(within)| within)
+        self.within.map_or(DEFAULT_TIMEOUT, DurationSpec::duration)
     }
 
     /// Judges whether the test Deployment became available in time, by the last attempt in the

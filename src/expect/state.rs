@@ -179,8 +179,7 @@ impl ExpectedState {
     }
 
     fn timeout(&self) -> Duration {
-        self.within
-            .map_or(SETTLE_TIMEOUT, |DurationSpec(within)| within)
+        self.within.map_or(SETTLE_TIMEOUT, DurationSpec::duration)
     }
 
     /// Fails if a fact is not as expected. Otherwise passes, provided that each source has answered.

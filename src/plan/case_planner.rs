@@ -145,7 +145,7 @@ pub(super) fn plan_case(
 
 /// Gives the nodes disks of their own if a fault needs them, even if the workflow does not ask for that.
 fn add_disks_for_faults(workflow: &mut Workflow) {
-    let has_kubernetes = workflow.cluster.etcd.members.is_none();
+    let has_kubernetes = !workflow.cluster.is_etcd_only();
     if has_kubernetes && workflow.tasks.iter().any(Task::needs_disks) {
         workflow.cluster.disks = true;
     }

@@ -77,7 +77,7 @@ fn check_value_size(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
         return;
     }
 
-    let Size(bytes_per_write) = value_size;
+    let bytes_per_write = value_size.bytes();
     let bytes_per_second = Size(bytes_per_write.saturating_mul(load.write_rate().into()));
     if bytes_per_second > MAX_BYTES_PER_SECOND {
         let message = format!(

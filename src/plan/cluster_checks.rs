@@ -6,7 +6,7 @@ use crate::config_file;
 use crate::image::ImageError;
 use crate::image::version::{Version, VersionRequest};
 use crate::kubeadm::overrides::{INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides};
-use crate::workflow::{ClusterSpec, Findings, KeyPath, NodeSettings, OrderedMap, Scalar, Selector};
+use crate::workflow::{ClusterSpec, Findings, KeyPath, NodeSettings, Scalar, Selector};
 
 /// Linux's `HOST_NAME_MAX`, less the zero at the end.
 const MAX_HOSTNAME_LENGTH: usize = 63;
@@ -143,8 +143,7 @@ fn check_hostname(settings: &NodeSettings, path: &KeyPath, findings: &mut Findin
 }
 
 fn check_env(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
-    let OrderedMap(variables) = &settings.env;
-    for (name, _value) in variables {
+    for name in settings.env.keys() {
         if !is_variable_name(name) {
             findings.report_with_help(
                 &path.key("env"),
@@ -166,8 +165,7 @@ fn is_variable_name(name: &str) -> bool {
 /// that ends in `/` creates a folder, and so must have an empty text.
 fn check_files(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings<'_>) {
     let path = path.key("files");
-    let OrderedMap(files) = &settings.files;
-    for (file, Scalar(text)) in files {
+    for (file, Scalar(text)) in settings.files.iter() {
         let is_folder = file.ends_with('/');
         if !is_absolute_path_below_root(file) {
             findings.report_with_help(

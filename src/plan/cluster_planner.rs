@@ -135,8 +135,7 @@ fn apply_flags(spec: &mut ClusterSpec, options: &PlanOptions) {
     let flags = &options.cluster;
     spec.ip_family = flags.ip_family.or(spec.ip_family);
 
-    let is_etcd_only = spec.etcd.members.is_some();
-    if is_etcd_only {
+    if spec.is_etcd_only() {
         return;
     }
     if options.fast {
@@ -179,8 +178,7 @@ fn take_config_file(
     spec: &mut ClusterSpec,
     inputs: &ClusterInputs<'_>,
 ) -> Result<Option<ChosenConfigFile>, Problems> {
-    let is_etcd_only = spec.etcd.members.is_some();
-    if is_etcd_only {
+    if spec.is_etcd_only() {
         return Ok(None);
     }
     let path_in_workflow = spec.kubeadm.take_if(|value| config_file::is_path(value));

@@ -16,7 +16,8 @@ use crate::workflow::expand::{
     UnknownNames,
 };
 use crate::workflow::file::{
-    self, Dialect, Position, Problem, Problems, Sources, YamlNode, YamlValue, should_stop_checking,
+    self, Dialect, Position, Problem, Problems, SkippedChecksNote, Sources, YamlNode, YamlValue,
+    should_stop_checking,
 };
 use crate::workflow::limits::{
     MAX_PROBLEMS, OVERHEAD_BYTES_PER_VALUE, PLANNED_SIZE_LIMIT, PLANNED_TASKS_LIMIT,
@@ -106,8 +107,11 @@ pub(crate) fn plan_text(
     let document = match sources.parse(path, text) {
         Ok(document) => document,
         Err(problem) => {
-            let has_skipped_checks = false;
-            return Err(Problems::new(sources, vec![problem], has_skipped_checks));
+            return Err(Problems::new(
+                sources,
+                vec![problem],
+                SkippedChecksNote::Omit,
+            ));
         }
     };
 
@@ -128,8 +132,12 @@ pub(crate) fn plan_text(
     }
 
     if !problems.is_empty() {
-        let has_skipped_checks = planned.has_unchecked_tasks;
-        return Err(Problems::new(sources, problems, has_skipped_checks));
+        let note = if planned.has_unchecked_tasks {
+            SkippedChecksNote::Show
+        } else {
+            SkippedChecksNote::Omit
+        };
+        return Err(Problems::new(sources, problems, note));
     }
     Ok(PlannedFile {
         source_files: sources.paths(),

@@ -5,7 +5,7 @@ use crate::workflow::{ClusterSpec, Findings, KeyPath, Timeouts};
 /// Reports settings for Kubernetes in a cluster of only etcd, and the reverse: they would be ignored.
 pub(super) fn check_ignored_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     let path = KeyPath::default().key("cluster");
-    if spec.etcd.members.is_some() {
+    if spec.is_etcd_only() {
         check_has_no_kubernetes_settings(spec, &path, findings);
     } else {
         check_has_no_etcd_only_settings(spec, &path.key("etcd"), findings);
@@ -54,7 +54,7 @@ fn check_has_no_etcd_only_settings(
 ) {
     let settings = [
         ("nodes", spec.etcd.nodes.is_some()),
-        ("env", !spec.etcd.env.0.is_empty()),
+        ("env", !spec.etcd.env.is_empty()),
     ];
 
     for (key, is_set) in settings {

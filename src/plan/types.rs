@@ -12,7 +12,7 @@ use crate::invariant::{CaseSetup, Invariants};
 use crate::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use crate::kubeadm::version_rules::VersionError;
 use crate::step::Order;
-use crate::workflow::{ClusterSpec, DurationSpec, Load, Selector, SelectorTerm, Timeouts};
+use crate::workflow::{ClusterSpec, Load, Selector, SelectorTerm, Timeouts};
 
 /// The language of a workflow; it also decides by which rules the workflow runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -201,14 +201,13 @@ impl Plan {
     /// Summarizes a task for events and reports. If the task is part of a group, `group_index` is the index of that
     /// group.
     fn outline_task(&self, task: &Task, group_index: Option<usize>) -> TaskPlan {
-        let DurationSpec(timeout) = task.timeout;
         TaskPlan {
             index: task.index,
             group: group_index,
             name: task.name.clone(),
             summary: self.describe_step(&task.step),
             description: task.description.clone(),
-            timeout,
+            timeout: task.timeout.duration(),
             force: task.force,
         }
     }

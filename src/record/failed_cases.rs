@@ -6,6 +6,7 @@ use std::path::Path;
 use super::EVENTS_FILE;
 use super::error::RecordError;
 use super::read::read_unmasked_events;
+use super::warnings::EndEvent;
 use crate::event::Event;
 
 /// The exit codes of a run with a failed case, and with an inconclusive one.
@@ -41,8 +42,8 @@ pub(crate) fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> 
     let mut progress = RunProgress::default();
     let read_warnings = read_unmasked_events(dir, |record| progress.apply(record.event))?;
 
-    let has_run_ended = progress.exit_code.is_some();
-    let mut warnings = read_warnings.messages(has_run_ended);
+    let end_event = EndEvent::present_if_some(progress.exit_code);
+    let mut warnings = read_warnings.messages(end_event);
     warnings.extend(progress.describe_unstarted_cases());
 
     let cases: Vec<FailedCase> = progress.not_passed.into_values().collect();

@@ -211,6 +211,7 @@ mod tests {
     use nix::sys::stat::Mode;
 
     use super::*;
+    use crate::record::EndEvent;
     use crate::record::fixture::{json_lines, record_text, run_folder};
     use crate::state::fixture::RunFixture;
     use crate::sys::arbitrary::check_texts;
@@ -219,7 +220,7 @@ mod tests {
         let dir = run_folder(&(lines.join("\n") + "\n"));
         read_events(dir.path(), |_| {})
             .expect("read")
-            .messages(true)
+            .messages(EndEvent::Present)
     }
 
     #[test]
@@ -269,7 +270,7 @@ mod tests {
             let mut entries = Vec::new();
             let warnings = read_unmasked_events(dir.path(), |entry| entries.push(entry));
 
-            assert_eq!(warnings.expect("read").messages(true), [""; 0]);
+            assert_eq!(warnings.expect("read").messages(EndEvent::Present), [""; 0]);
             assert_eq!(record_text(&entries), written);
         });
     }

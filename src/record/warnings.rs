@@ -2,6 +2,23 @@
 
 use super::error::{DamagedLine, NoEventReason};
 
+/// Whether a record has the event that ends its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EndEvent {
+    Present,
+    Missing,
+}
+
+impl EndEvent {
+    /// `end` is a value that only the end event provides, such as the run's exit code.
+    pub(crate) fn present_if_some<T: Copy>(end: Option<T>) -> Self {
+        match end {
+            Some(_) => Self::Present,
+            None => Self::Missing,
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct ReadWarnings {
     pub(super) unknown_events: usize,
@@ -14,9 +31,8 @@ pub(crate) struct ReadWarnings {
 }
 
 impl ReadWarnings {
-    /// One sentence for each kind of defect that was found in a run's file of events. `has_run_ended` says whether the file
-    /// has the event that ends the run.
-    pub(crate) fn messages(&self, has_run_ended: bool) -> Vec<String> {
+    /// One sentence for each kind of defect that was found in a run's file of events.
+    pub(crate) fn messages(&self, end_event: EndEvent) -> Vec<String> {
         let mut messages = self.describe_skipped_lines();
         messages.extend(self.describe_sequence_defects());
 
@@ -24,7 +40,7 @@ impl ReadWarnings {
             messages
                 .push("the last line is incomplete: the run was killed, or is still going".into());
         }
-        if !has_run_ended {
+        if end_event == EndEvent::Missing {
             messages.push("the run has no end: it was killed, or is still going".into());
         }
         messages

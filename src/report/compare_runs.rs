@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use super::case_files::READABLE_BY_ALL;
 use super::html::{COMPARISON_FILE, CaseWithRun, render_comparison};
-use crate::record::{RecordError, read_events};
+use crate::record::{EndEvent, RecordError, read_events};
 use crate::state::RunState;
 use crate::sys::file::write_atomic;
 
@@ -124,10 +124,9 @@ impl RecordedRun {
             case.run.finished = state.finished;
         }
 
-        let has_run_ended = state.finished.is_some();
         Ok(Self {
             cases,
-            warnings: warnings.messages(has_run_ended),
+            warnings: warnings.messages(EndEvent::present_if_some(state.finished)),
         })
     }
 }

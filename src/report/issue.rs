@@ -14,7 +14,7 @@ use crate::event::{
     Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement,
     MemberMilestone, Verdict,
 };
-use crate::record::{EVENTS_FILE, RecordError, read_events};
+use crate::record::{EVENTS_FILE, EndEvent, RecordError, read_events};
 use crate::state::{Case, CaseStatus, RunState};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::repeated_lines::FoldedLog;
@@ -43,8 +43,7 @@ pub(crate) struct Issue {
 pub(crate) fn render_issue(dir: &Path) -> Result<Issue, RecordError> {
     let mut search = FailureSearch::default();
     let read_warnings = read_events(dir, |entry| search.apply(entry))?;
-    let has_run_ended = search.run.finished.is_some();
-    let warnings = read_warnings.messages(has_run_ended);
+    let warnings = read_warnings.messages(EndEvent::present_if_some(search.run.finished));
 
     if let Some(failure) = search.first_failure() {
         return Ok(Issue {

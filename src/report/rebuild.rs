@@ -6,7 +6,7 @@ use super::case_files::{ReportFile, render_case_files, render_run_files};
 use super::case_queries::is_one_of_several_cases;
 use super::html;
 use super::terminal::summary::render_summary;
-use crate::record::{RecordError, events_file, read_events};
+use crate::record::{EndEvent, RecordError, events_file, read_events};
 use crate::state::RunState;
 use crate::sys::clock::Stamp;
 
@@ -68,8 +68,7 @@ fn replay_and_write_cases(dir: &Path, run: &mut RunState) -> Result<Vec<String>,
         write_files(dir, render_case_files(run, unfinished, last_event_time))?;
     }
 
-    let has_run_ended = run.finished.is_some();
-    Ok(warnings.messages(has_run_ended))
+    Ok(warnings.messages(EndEvent::present_if_some(run.finished)))
 }
 
 fn write_files(dir: &Path, files: Vec<ReportFile>) -> Result<(), RecordError> {

@@ -15,7 +15,7 @@ use super::setup_error::SetupError;
 use crate::cluster::node::FileOverrides;
 use crate::cluster::{self, ClusterImages, ExistingCluster};
 use crate::engine::label::Lifetime;
-use crate::engine::{ContainerEngine, EngineInfo};
+use crate::engine::{Container, ContainerEngine, EngineInfo};
 use crate::fault::FaultManager;
 use crate::image::ImageProvider;
 use crate::kubeadm::overrides::KubeadmOverrides;
@@ -117,7 +117,7 @@ impl ConnectedEngine {
 }
 
 fn has_running_node(cluster: &ExistingCluster) -> bool {
-    cluster.nodes.iter().any(|node| node.state == "running")
+    cluster.nodes.iter().any(Container::is_running)
 }
 
 /// Where a case writes its files; `None` for those that it does not write.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::case_facts::{CaseFacts, TaskFacts};
 use crate::event::{Judgement, Outcome, Verdict};
-use crate::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad};
+use crate::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad, TaskPass};
 use crate::invariant::{Invariant, InvariantVerdict};
 use crate::plan::{Plan, Task};
 
@@ -437,8 +437,12 @@ fn judge_absent_bugs<'plan>(
             continue;
         };
 
-        let is_conclusive = !task.decision.inconclusive;
-        if let Some(judgement) = bug.judge_pass(&task.facts.builds, is_conclusive) {
+        let pass = if task.decision.inconclusive {
+            TaskPass::Inconclusive
+        } else {
+            TaskPass::Conclusive
+        };
+        if let Some(judgement) = bug.judge_pass(&task.facts.builds, pass) {
             absent_bugs.push(AbsentBug {
                 task: task.planned,
                 judgement,

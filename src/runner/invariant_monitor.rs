@@ -5,19 +5,18 @@ use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 
 use super::case_facts::CaseFacts;
-use crate::event::{CheckId, Event, EventRecord, INVARIANTS_TASK, Judgement, Verdict};
+use crate::event::{
+    CheckId, Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Verdict,
+};
 use crate::invariant::{InvariantChecker, InvariantVerdict};
 use crate::plan::Plan;
 use crate::state::{Bus, RunState};
 use crate::sys::lock;
 use crate::sys::stop::Stop;
 
-/// The index of the task in the event with an invariant's verdict. Real tasks are counted from 1.
-pub(super) const INVARIANT_TASK_INDEX: usize = 0;
-
 pub(super) fn invariant_event(judgement: Judgement) -> Event {
     Event::Judged {
-        task_index: INVARIANT_TASK_INDEX,
+        task_index: INVARIANTS_TASK_INDEX,
         task_name: INVARIANTS_TASK.to_owned(),
         judgement,
     }

@@ -5,11 +5,10 @@ use std::path::Path;
 
 use super::case_facts::{CaseFacts, CustomPrograms, LastingFault, StepResult, TaskFacts};
 use super::decision::{CaseResult, decide_case, find_task};
-use super::invariant_monitor::INVARIANT_TASK_INDEX;
 use super::recording::recorded_result;
 use crate::event::{
-    CasePlan, CheckId, Event, EventRecord, Evidence, ExpectationKey, Judgement, Outcome,
-    StepFailure, Verdict,
+    CasePlan, CheckId, Event, EventRecord, Evidence, ExpectationKey, INVARIANTS_TASK_INDEX,
+    Judgement, Outcome, StepFailure, Verdict,
 };
 use crate::expect::{Assessment, FailedPart, Failure, JudgeContext, RunningVersions};
 use crate::invariant::InvariantChecker;
@@ -156,7 +155,7 @@ impl ReplayedCase {
     fn replay_event(&mut self, entry: &EventRecord, state: &ClusterState) -> Option<String> {
         match &entry.event {
             Event::Judged {
-                task_index: INVARIANT_TASK_INDEX,
+                task_index: INVARIANTS_TASK_INDEX,
                 judgement,
                 ..
             } => self.compare_invariant(judgement, state),

@@ -6,13 +6,10 @@ use std::time::Duration;
 use super::explained_verdict::EvidenceLog;
 use super::{ExplainedVerdict, KubeadmFailure, TaskRecord};
 use crate::event::{
-    CasePlan, Event, EventRecord, INVARIANTS_TASK, Judgement, Operation, TaskPlan, UsedImage,
-    Verdict,
+    CasePlan, Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Operation,
+    TaskPlan, UsedImage, Verdict,
 };
 use crate::sys::clock::Stamp;
-
-/// Invariants belong to no task, and are recorded under this index. Real tasks count from 1.
-const INVARIANTS_TASK_INDEX: usize = 0;
 
 #[derive(Clone, Debug, Default)]
 pub struct Case {

@@ -4,8 +4,9 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use crate::event::{
-    CasePlan, CheckId, EVENT_FORMAT, EtcdSample, Event, EventRecord, INVARIANTS_TASK, Judgement,
-    Member, MemberId, MemberMilestone, Operation, Outcome, TaskPlan, Verdict,
+    CasePlan, CheckId, EVENT_FORMAT, EtcdSample, Event, EventRecord, INVARIANTS_TASK,
+    INVARIANTS_TASK_INDEX, Judgement, Member, MemberId, MemberMilestone, Operation, Outcome,
+    TaskPlan, Verdict,
 };
 use crate::state::RunState;
 use crate::sys::clock::Stamp;
@@ -537,7 +538,7 @@ impl RunFixture {
             expected: format!("what {name} wants"),
             ..make_judgement(name, verdict, actual, evidence)
         };
-        self.publish_judgement(0, INVARIANTS_TASK, judgement);
+        self.publish_judgement(INVARIANTS_TASK_INDEX, INVARIANTS_TASK, judgement);
     }
 
     /// Runs the last task, `delete`, which cannot remove the `leftovers`, and ends the run.

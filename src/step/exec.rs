@@ -207,8 +207,7 @@ impl Exec {
     }
 
     fn env_vars(&self) -> BTreeMap<String, String> {
-        let OrderedMap(variables) = &self.env;
-        variables
+        self.env
             .iter()
             .map(|(name, Scalar(value))| (name.clone(), value.clone()))
             .collect()

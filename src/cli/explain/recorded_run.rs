@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::cause::{Clues, Diagnosis, Finding, diagnose};
 use crate::cli::stderr;
 use crate::event::Event;
-use crate::record::{RecordError, events_file, read_events};
+use crate::record::{EndEvent, RecordError, events_file, read_events};
 use crate::state::RunState;
 
 /// Returns the folder of a recorded run if `path` is that folder or the events file in it, and otherwise `None`.
@@ -30,7 +30,7 @@ pub(super) fn diagnose_run(folder: &Path) -> Result<Vec<Diagnosis>, RecordError>
         run.apply(entry);
         commands.add(&entry.event);
     })?;
-    stderr::warn_each(&warnings.messages(run.finished.is_some()));
+    stderr::warn_each(&warnings.messages(EndEvent::present_if_some(run.finished)));
 
     let recorded: Vec<Diagnosis> = run
         .cases()

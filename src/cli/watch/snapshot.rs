@@ -243,7 +243,7 @@ impl<'a> ClusterView<'a> {
     /// Whether a node runs and answers, and if not, why. It looks at the container, then at the connection to the node's agent,
     /// then at the age of the last sample of etcd.
     fn node_health(&self, name: &str, tracked: &TrackedNode) -> NodeHealth {
-        if tracked.state != "running" {
+        if !tracked.is_running() {
             return NodeHealth {
                 state: NodeStatus::ContainerNotRunning(tracked.state.clone()),
                 problem: None,

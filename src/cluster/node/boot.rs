@@ -221,7 +221,7 @@ async fn explain_failed_attach(
     engine: &dyn ContainerEngine,
 ) -> NodeError {
     let container = match engine.inspect_container(name).await {
-        Ok(container) if container.state != "running" => container,
+        Ok(container) if !container.is_running() => container,
         _ => return error,
     };
 

@@ -307,7 +307,7 @@ impl TaskPlanner<'_> {
 /// A warning if a task's timeout is so short that its unit was surely forgotten. The task is named by its index, as kinder
 /// does: `task-03`.
 fn short_timeout_warning(task: &Task) -> Option<String> {
-    let DurationSpec(timeout) = task.timeout;
+    let timeout = task.timeout.duration();
     if timeout >= MIN_PLAUSIBLE_TIMEOUT {
         return None;
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::kinder::language::tree::{find_value, list_items, scalar_text};
 use crate::workflow::file::{
-    Dialect, Problem, Problems, Sources, YamlNode, YamlValue, read_workflow,
+    Dialect, Problem, Problems, SkippedChecksNote, Sources, YamlNode, YamlValue, read_workflow,
 };
 
 pub(super) struct SourceFile {
@@ -38,8 +38,7 @@ pub(super) fn load_with_imports(path: &Path, text: String) -> Result<SourceFile,
     }
 
     // The error includes the texts in `sources`, so that it can quote the lines of its problems.
-    let has_skipped_checks = false;
-    Err(Problems::new(sources, problems, has_skipped_checks))
+    Err(Problems::new(sources, problems, SkippedChecksNote::Omit))
 }
 
 impl SourceFile {

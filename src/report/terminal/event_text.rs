@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::output_mode::View;
 use crate::event::upstream::kubeadm::{describe_phase, failed_phase};
 use crate::event::{
-    Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement, MemberId,
-    MemberMilestone, Operation, Outcome,
+    Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, INVARIANTS_TASK_INDEX,
+    Judgement, MemberId, MemberMilestone, Operation, Outcome,
 };
 use crate::report::case_queries::{is_problem, join_task_names};
 use crate::report::optional_text::{prefix_unless_empty, suffix_unless_empty};
@@ -14,8 +14,6 @@ use crate::state::{Case, CaseStatus, TaskRecord};
 use crate::sys::clock::human_duration;
 use crate::text::style::{StyledLine, Tone, surround_nonempty, truncate_to_width, verdict_label};
 
-/// The task index in the verdicts on invariants.
-const INVARIANTS_TASK_INDEX: usize = 0;
 /// 120 columns, less those of the time.
 const MAX_VERDICT_WIDTH: usize = 111;
 /// Starts another line of the same event, indented as far as the time is wide.

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::request::{ChangeRequest, list_members, named_or_answering_voter};
 use crate::agent::MemberChange;
 use crate::cluster::node::Node;
-use crate::cluster::{peer_url, select_one_node};
+use crate::cluster::{InitialClusterState, peer_url, select_one_node};
 use crate::event::Member;
 use crate::step::{CaseContext, Result, with_prefix};
 use crate::sys::stop::Stop;
@@ -73,9 +73,7 @@ impl AddMember {
         let members_after = request.send(stop).await?;
 
         let initial_cluster = initial_cluster(&members_after, &node.name, &url);
-        // The member joins an existing cluster: `--initial-cluster-state=existing`.
-        let is_founder = false;
-        cluster.begin_membership(&node.name, initial_cluster, is_founder);
+        cluster.begin_membership(&node.name, initial_cluster, InitialClusterState::Existing);
         context.events.note(format!("added {addition}"));
         Ok(())
     }

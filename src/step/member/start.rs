@@ -11,7 +11,9 @@ use super::etcd_binary::replace_etcd_binary;
 use super::request::list_members;
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, path};
-use crate::cluster::{Cluster, Topology, member_status, peer_url, select_one_node};
+use crate::cluster::{
+    Cluster, InitialClusterState, Topology, member_status, peer_url, select_one_node,
+};
 use crate::event::{Member, NodeChange, Operation};
 use crate::step::condition::{check_knows_leader, to_attempt};
 use crate::step::{CaseContext, NotYet, Result, StepError, with_prefix};
@@ -155,9 +157,12 @@ fn record_initial_cluster(cluster: &Cluster, founders: &[&Arc<Node>]) {
         .map(|node| format!("{}={}", node.name, peer_url(node.address)))
         .collect();
 
-    let is_founder = true;
     for node in founders {
-        cluster.begin_membership(&node.name, initial_cluster.clone(), is_founder);
+        cluster.begin_membership(
+            &node.name,
+            initial_cluster.clone(),
+            InitialClusterState::New,
+        );
     }
 }
 

@@ -18,13 +18,20 @@ pub(crate) fn should_stop_checking(problems: &[Problem]) -> bool {
     problems.len() >= MAX_PROBLEMS || problems.iter().any(|problem| problem.exceeds_limit)
 }
 
+/// Whether a list of errors ends with the note that checks across tasks were skipped because of them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum SkippedChecksNote {
+    Show,
+    #[default]
+    Omit,
+}
+
 /// All errors, with the files that they refer to.
 #[derive(Clone, Debug, Default)]
 pub struct Problems {
     sources: Sources,
     list: Vec<Problem>,
-    /// Whether some checks were skipped because of the errors.
-    has_skipped_checks: bool,
+    skipped_checks_note: SkippedChecksNote,
 }
 
 /// An error, and the other positions that have the same one.
@@ -44,7 +51,11 @@ impl Problems {
     ///
     /// If a file has a character that only looks like a space, an error for it is added, because such a character
     /// causes errors that seem to be elsewhere.
-    pub(crate) fn new(sources: Sources, mut list: Vec<Problem>, has_skipped_checks: bool) -> Self {
+    pub(crate) fn new(
+        sources: Sources,
+        mut list: Vec<Problem>,
+        skipped_checks_note: SkippedChecksNote,
+    ) -> Self {
         list.extend(sources.find_unicode_space());
         list.sort_by_key(|problem| problem.position);
         list.dedup();
@@ -53,7 +64,7 @@ impl Problems {
         Self {
             sources,
             list,
-            has_skipped_checks,
+            skipped_checks_note,
         }
     }
 
@@ -142,8 +153,7 @@ fn annotate<'a>(level: Level<'a>, problem: &'a Problem, sources: &'a Sources) ->
 impl From<Problem> for Problems {
     /// For an error without a position.
     fn from(problem: Problem) -> Self {
-        let has_skipped_checks = false;
-        Self::new(Sources::default(), vec![problem], has_skipped_checks)
+        Self::new(Sources::default(), vec![problem], SkippedChecksNote::Omit)
     }
 }
 
@@ -166,7 +176,7 @@ impl fmt::Display for Problems {
                 f,
                 "\n\nFix these first: after {MAX_PROBLEMS} mistakes, the rest is not checked."
             )?;
-        } else if self.has_skipped_checks {
+        } else if self.skipped_checks_note == SkippedChecksNote::Show {
             f.write_str("\n\nFix this first: checks across tasks were skipped and may find more.")?;
         }
         Ok(())

@@ -15,7 +15,7 @@ mod tree;
 mod yaml11;
 
 pub(crate) use decode_all::decode;
-pub(crate) use diagnostics::{Problems, render_warning, should_stop_checking};
+pub(crate) use diagnostics::{Problems, SkippedChecksNote, render_warning, should_stop_checking};
 pub(crate) use findings::Findings;
 pub(crate) use position::Position;
 pub(crate) use problem::{Problem, closest_name};

@@ -63,6 +63,13 @@ pub struct ClusterSpec {
     pub disks: bool,
 }
 
+impl ClusterSpec {
+    /// Returns whether the cluster is etcd alone, without Kubernetes.
+    pub(crate) fn is_etcd_only(&self) -> bool {
+        self.etcd.members.is_some()
+    }
+}
+
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

@@ -159,7 +159,7 @@ mod tests {
         fn a_displayed_duration_reads_as_less_than_a_second_from_it(millis in 0..10_000_000_u64) {
             let duration = Duration::from_millis(millis);
             let read: DurationSpec = DurationSpec(duration).to_string().parse().expect("a duration");
-            assert!(read.0.abs_diff(duration) < Duration::from_secs(1));
+            assert!(read.duration().abs_diff(duration) < Duration::from_secs(1));
         }
 
         #[test]

@@ -211,7 +211,7 @@ mod tests {
         #[test]
         fn a_displayed_size_reads_as_at_most_a_tenth_less(bytes: u64) {
             let read: Size = Size(bytes).to_string().parse().expect("a size");
-            prop_assert!(read.0 <= bytes && bytes - read.0 <= bytes / 10);
+            prop_assert!(read.bytes() <= bytes && bytes - read.bytes() <= bytes / 10);
         }
 
         #[test]
