@@ -32,8 +32,8 @@ impl Format {
         }
     }
 
-    /// Reads a file and tells which program it is for, as `detect_in_text` does. Also returns `None` if the file cannot be
-    /// read, and for a pipe, whose contents would be used up before the caller reads them.
+    /// Reads a file and tells which program it is for, as `detect_in_text` does. Also returns `None` if the file
+    /// cannot be read, and for a pipe, whose contents would be used up before the caller reads them.
     pub(crate) fn detect_in_file(path: &Path) -> Option<Self> {
         if input::is_pipe(path) {
             return None;
