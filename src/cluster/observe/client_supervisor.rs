@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use super::agent_restart::wait_for_new_agent;
 use crate::agent::{Agent, AgentError, Call, CallResult, EtcdAccess, LoadClient, LoadSpec};
 use crate::cluster::node::{Node, Role, path};
 use crate::event::Event;
@@ -174,11 +175,7 @@ async fn pause_before_restart(
     stop: &CancellationToken,
 ) -> ControlFlow<()> {
     tokio::select! {
-        () = stop.cancelled() => ControlFlow::Break(()),
-        changed = agents.changed() => match changed {
-            Ok(()) => ControlFlow::Continue(()),
-            Err(_node_dropped) => ControlFlow::Break(()),
-        },
+        after_wait = wait_for_new_agent(agents, stop) => after_wait,
         () = sleep(RESTART_DELAY) => ControlFlow::Continue(()),
     }
 }

@@ -1,5 +1,6 @@
 //! Observes nodes while they join: samplers in the nodes, and joinder's own clients of etcd.
 
+mod agent_restart;
 mod client_supervisor;
 mod data_hashes;
 mod observer;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use super::agent_restart::wait_for_new_agent;
 use super::client_supervisor::{
     ClientContext, LoadSettings, Voters, supervise_clients, track_voters,
 };
@@ -266,20 +266,6 @@ impl Sampler {
                 node.name
             ));
         }
-    }
-}
-
-/// Waits until a restarted node has a new agent. Returns `Break` if `stop` fires or the node is gone.
-async fn wait_for_new_agent(
-    agent_updates: &mut watch::Receiver<Arc<Agent>>,
-    stop: &CancellationToken,
-) -> ControlFlow<()> {
-    tokio::select! {
-        () = stop.cancelled() => ControlFlow::Break(()),
-        update = agent_updates.changed() => match update {
-            Ok(()) => ControlFlow::Continue(()),
-            Err(_node_dropped) => ControlFlow::Break(()),
-        },
     }
 }
 
