@@ -67,7 +67,7 @@ pub(super) async fn follow_registration(default_name: &str, responder: &Responde
             registration = Registration::begin();
         }
 
-        // The requests use the kubelet's certificate, which `kubeadm reset` may have deleted.
+        // Without the certificate, as after `kubeadm reset`, no registration is in progress.
         if registration.is_in_progress && certificate.exists() {
             registration.report_new_steps(default_name, responder).await;
         }
@@ -99,6 +99,7 @@ impl Registration {
             CERTIFICATE_POLL_INTERVAL
         }
     }
+
     /// Asks the API server for this node's Node and `CSINode` objects, and reports to the host each step of the
     /// registration that has not been reported yet.
     async fn report_new_steps(&mut self, default_name: &str, responder: &Responder) {

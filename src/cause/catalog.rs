@@ -93,6 +93,22 @@ pub(super) struct Cause {
     pub(super) reproduce: Reproduction,
 }
 
+impl Cause {
+    pub(super) fn can_lead_to(&self, symptom: &Symptom) -> bool {
+        self.ends_in.contains(&symptom.id)
+    }
+
+    /// Returns whether the cause never ends in a symptom that it shares with other causes, such as a timeout.
+    pub(super) fn always_has_own_error(&self) -> bool {
+        self.ends_in.is_empty()
+    }
+
+    /// Returns whether a node whose join has failed for this cause must be reset before it joins again.
+    pub(super) fn needs_reset(&self) -> bool {
+        self.then >= Retry::Reset
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Frequency {
@@ -122,6 +138,15 @@ pub(super) enum Reproduction {
     Run(String),
     /// Why containers cannot show it.
     Impossible(#[cfg_attr(not(test), expect(dead_code, reason = "for docs/errors.md"))] String),
+}
+
+impl Reproduction {
+    pub(super) fn command(&self) -> Option<String> {
+        match self {
+            Self::Run(arguments) => Some(format!("joinder run {arguments}")),
+            Self::Impossible(_) => None,
+        }
+    }
 }
 
 /// Proves a cause if each key that it has is met.
@@ -172,31 +197,6 @@ impl Sign {
             &self.unless,
             &self.until,
         ]
-    }
-}
-
-impl Cause {
-    pub(super) fn can_lead_to(&self, symptom: &Symptom) -> bool {
-        self.ends_in.contains(&symptom.id)
-    }
-
-    /// Returns whether the cause never ends in a symptom that it shares with other causes, such as a timeout.
-    pub(super) fn always_has_own_error(&self) -> bool {
-        self.ends_in.is_empty()
-    }
-
-    /// Returns whether a node whose join has failed for this cause must be reset before it joins again.
-    pub(super) fn needs_reset(&self) -> bool {
-        self.then >= Retry::Reset
-    }
-}
-
-impl Reproduction {
-    pub(super) fn command(&self) -> Option<String> {
-        match self {
-            Self::Run(arguments) => Some(format!("joinder run {arguments}")),
-            Self::Impossible(_) => None,
-        }
     }
 }
 

@@ -11,15 +11,6 @@ pub(super) struct Values {
     by_name: BTreeMap<String, String>,
 }
 
-/// Values end up in commands that people copy. So a value must have nothing that a shell would interpret, and no `@`,
-/// before which a password can stand.
-fn is_safe_in_command(value: &str) -> bool {
-    let is_plain_word = value
-        .chars()
-        .all(|c| c.is_ascii_alphanumeric() || "-_.:/[]=+,".contains(c));
-    is_plain_word && (1..=MAX_VALUE_LENGTH).contains(&value.len())
-}
-
 impl Values {
     /// Adds a value, unless `name` already has a value or this value is unsafe to copy into a shell.
     pub(super) fn add(&mut self, name: &str, value: &str) {
@@ -59,6 +50,15 @@ impl Values {
 
         text + rest
     }
+}
+
+/// Values end up in commands that people copy. So a value must have nothing that a shell would interpret, and no `@`,
+/// before which a password can stand.
+fn is_safe_in_command(value: &str) -> bool {
+    let is_plain_word = value
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-_.:/[]=+,".contains(c));
+    is_plain_word && (1..=MAX_VALUE_LENGTH).contains(&value.len())
 }
 
 #[cfg(test)]

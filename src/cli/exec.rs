@@ -169,13 +169,12 @@ async fn run_in_node(node: &Node, command: &[String], stop: &Stop) -> anyhow::Re
 
 /// The exit code that a shell reports for a program that has exited with `code`, or was ended by `signal`.
 fn shell_exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
-    if let Some(code) = code {
-        u8::try_from(code).unwrap_or(UNKNOWN_EXIT_CODE)
-    } else if let Some(signal) = signal {
-        u8::try_from(SIGNAL_EXIT_CODE_BASE + signal).unwrap_or(UNKNOWN_EXIT_CODE)
-    } else {
-        UNKNOWN_EXIT_CODE
-    }
+    let code = match (code, signal) {
+        (Some(code), _) => code,
+        (None, Some(signal)) => SIGNAL_EXIT_CODE_BASE + signal,
+        (None, None) => return UNKNOWN_EXIT_CODE,
+    };
+    u8::try_from(code).unwrap_or(UNKNOWN_EXIT_CODE)
 }
 
 #[cfg(test)]

@@ -61,10 +61,10 @@ fn move_action_before_flags(grammar: &Command, mut words: Vec<OsString>) -> Vec<
 /// The index of the word `do` if that is the command, as in `kinder --loglevel debug do kubeadm-init`. Returns `None`
 /// if it is missing, or is an argument of another command.
 fn find_do_command(words: &[OsString]) -> Option<usize> {
-    let after_program_name = 1;
-    let do_index = (after_program_name..words.len()).find(|index| words[*index] == "do")?;
+    // The first word is the program's name.
+    let do_index = (1..words.len()).find(|index| words[*index] == "do")?;
 
-    if has_only_log_level_flags(&words[after_program_name..do_index]) {
+    if has_only_log_level_flags(&words[1..do_index]) {
         Some(do_index)
     } else {
         None

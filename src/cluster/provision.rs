@@ -351,7 +351,7 @@ impl NodeJob {
         self.events
             .publish_operation(Operation::Boot, &self.plan.name, boot_began);
 
-        self.warn_if_disks_are_missing(&mut node).await;
+        self.check_disks_or_warn(&mut node).await;
 
         self.events.publish(Event::NodeUp {
             node: self.plan.name,
@@ -364,8 +364,9 @@ impl NodeJob {
         })
     }
 
-    /// Warns if a node that is meant to have disks of its own has not mounted them.
-    async fn warn_if_disks_are_missing(&self, node: &mut Node) {
+    /// If a node is meant to have disks of its own, records in its `has_disks` whether it has mounted them. Warns if
+    /// the check fails.
+    async fn check_disks_or_warn(&self, node: &mut Node) {
         if self.plan.has_disks()
             && let Err(error) = node.check_disks().await
         {

@@ -48,23 +48,6 @@ impl Mention {
     }
 }
 
-fn is_loopback_name(name: &str) -> bool {
-    matches!(name, "localhost" | "localhost.localdomain")
-}
-
-fn is_service_name(name: &str) -> bool {
-    matches!(name, "kubernetes" | "kubernetes.default")
-        || name.split('.').any(|label| label == "svc")
-        || name.ends_with("cluster.local")
-}
-
-/// A mention at the start of a text.
-struct Token {
-    mention: Mention,
-    /// How many bytes of the text it takes up.
-    length: usize,
-}
-
 impl std::fmt::Display for Mention {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -73,6 +56,16 @@ impl std::fmt::Display for Mention {
             Self::Name(name) | Self::Word(name) => f.write_str(name),
         }
     }
+}
+
+fn is_loopback_name(name: &str) -> bool {
+    matches!(name, "localhost" | "localhost.localdomain")
+}
+
+fn is_service_name(name: &str) -> bool {
+    matches!(name, "kubernetes" | "kubernetes.default")
+        || name.split('.').any(|label| label == "svc")
+        || name.ends_with("cluster.local")
 }
 
 /// Splits `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
@@ -156,6 +149,13 @@ fn is_name_char(character: char) -> bool {
 
 fn leading_chars(text: &str, is_part: impl Fn(char) -> bool) -> &str {
     &text[..text.len() - text.trim_start_matches(is_part).len()]
+}
+
+/// A mention at the start of a text.
+struct Token {
+    mention: Mention,
+    /// How many bytes of the text it takes up.
+    length: usize,
 }
 
 /// Finds an address such as `10.0.0.1`, or a range such as `10.0.0.0/24`, at the start of `rest`.

@@ -97,8 +97,8 @@ impl ConfigFile {
     fn documents_for_nodes(&self, topology: &Topology, report: &mut ConfigReport) -> Vec<Document> {
         let mut documents = self.documents.clone();
         if self.format == Format::Kubeadm {
-            distribute_control_plane_joins(&mut documents);
-            distribute_worker_joins(&mut documents);
+            distribute_joins(&mut documents, Role::ControlPlane);
+            distribute_joins(&mut documents, Role::Worker);
         }
 
         let mut usable = Vec::new();
@@ -129,45 +129,33 @@ impl ConfigFile {
     }
 }
 
-/// Gives the `JoinConfiguration`s of control planes to the control planes 2, 3 and so on. If there is only one, all
-/// joining control planes share its settings.
-fn distribute_control_plane_joins(documents: &mut Vec<Document>) {
+/// Gives the `JoinConfiguration`s of a role to its joining nodes: the control planes 2, 3 and so on, or the workers
+/// 1, 2 and so on. If there is only one, all those nodes share its settings, but keep their own names and addresses.
+fn distribute_joins(documents: &mut Vec<Document>, role: Role) {
+    let is_control_plane = role == Role::ControlPlane;
     let mut joins: Vec<&mut Document> = documents
         .iter_mut()
-        .filter(|document| document.kind == JOIN_CONFIGURATION && document.is_for_control_plane())
+        .filter(|document| document.kind == JOIN_CONFIGURATION)
+        .filter(|join| join.is_for_control_plane() == is_control_plane)
         .collect();
-    for (join, number) in joins.iter_mut().zip(2..=u8::MAX) {
-        join.nodes = Some(SelectorTerm::ControlPlane(number));
-    }
 
-    if let [only_join] = joins.as_slice() {
-        let for_all = share_join(only_join, SelectorTerm::Secondaries);
-        documents.insert(0, for_all);
-    }
-}
-
-/// Gives the `JoinConfiguration`s of workers to the workers 1, 2 and so on. If there is only one, all workers share its
-/// settings.
-fn distribute_worker_joins(documents: &mut Vec<Document>) {
-    let mut joins: Vec<&mut Document> = documents
-        .iter_mut()
-        .filter(|document| document.kind == JOIN_CONFIGURATION && !document.is_for_control_plane())
-        .collect();
     for (join, number) in joins.iter_mut().zip(1..u8::MAX) {
-        join.nodes = Some(SelectorTerm::Worker(number));
+        join.nodes = Some(if is_control_plane {
+            SelectorTerm::ControlPlane(number + 1)
+        } else {
+            SelectorTerm::Worker(number)
+        });
     }
 
     if let [only_join] = joins.as_slice() {
-        let for_all = share_join(only_join, SelectorTerm::Workers);
+        let mut for_all = only_join.without_own_hosts();
+        for_all.nodes = Some(if is_control_plane {
+            SelectorTerm::Secondaries
+        } else {
+            SelectorTerm::Workers
+        });
         documents.insert(0, for_all);
     }
-}
-
-/// Returns a copy of one node's `JoinConfiguration` for all `nodes`, which keep their own names and addresses.
-fn share_join(join: &Document, nodes: SelectorTerm) -> Document {
-    let mut shared = join.without_own_hosts();
-    shared.nodes = Some(nodes);
-    shared
 }
 
 fn selects_any_node(topology: &Topology, selector: &Selector) -> bool {

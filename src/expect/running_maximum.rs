@@ -5,16 +5,16 @@ use std::cmp;
 use crate::state::RegisterCall;
 use crate::sys::clock::Stamp;
 
-/// For any time, the call with the greatest sort key among those that had ended before it.
-pub(super) struct RunningMaximum<'a> {
-    /// One entry for each call that has ended, sorted by time.
-    entries: Vec<Entry<'a>>,
-}
-
 struct Entry<'a> {
     time: Stamp,
     /// The greatest call among those that had ended by `time`.
     call: &'a RegisterCall,
+}
+
+/// For any time, the call with the greatest sort key among those that had ended before it.
+pub(super) struct RunningMaximum<'a> {
+    /// One entry for each call that has ended, sorted by time.
+    entries: Vec<Entry<'a>>,
 }
 
 impl<'a> RunningMaximum<'a> {

@@ -255,10 +255,8 @@ impl<'a> Progress<'a> {
 
     /// Returns a suspect of a finding that no known bug explains, and that has not run with the other version yet.
     pub(super) fn next_suspect_to_compare(&self) -> Option<(Trial, Symptom)> {
-        let compares_versions = self.options.other_version.is_some();
-        if !compares_versions {
-            return None;
-        }
+        // Without another version, there is nothing to compare with.
+        self.options.other_version.as_ref()?;
 
         for finding in &self.findings {
             for suspect in self.unexplained_suspects(finding) {

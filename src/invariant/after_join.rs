@@ -93,6 +93,14 @@ impl InspectedJoin<'_> {
     }
 }
 
+/// The event that reports the inspection of a joined node.
+#[derive(Clone, Copy)]
+struct InspectionEvent<'a> {
+    node: &'a str,
+    began: Stamp,
+    seq: u64,
+}
+
 /// The invariant that a check finds no flaw on any control plane that joins.
 pub(super) struct AfterJoin<Check> {
     flawless_nodes: PassedChecks,
@@ -110,14 +118,6 @@ impl<Check> Default for AfterJoin<Check> {
             check: PhantomData,
         }
     }
-}
-
-/// The event that reports the inspection of a joined node.
-#[derive(Clone, Copy)]
-struct InspectionEvent<'a> {
-    node: &'a str,
-    began: Stamp,
-    seq: u64,
 }
 
 impl<Check> AfterJoin<Check> {

@@ -48,6 +48,20 @@ struct ListsWithNode<'a> {
     current: &'a [Member],
 }
 
+impl ListsWithNode<'_> {
+    /// Describes how a manifest contradicts the first member list. Returns `None` if it fits the first or the
+    /// current list: a repeated `kubeadm join` finds its member already there, and writes the current list.
+    fn find_flaw_in(&self, manifest: &Manifest) -> Option<String> {
+        let fits_current_list = manifest
+            .find_flaw(self.current, self.node_address)
+            .is_none();
+        if fits_current_list {
+            return None;
+        }
+        manifest.find_flaw(&self.first.members, self.node_address)
+    }
+}
+
 /// etcd's manifest, as a join has written it.
 struct Manifest {
     node: String,
@@ -215,20 +229,6 @@ impl InitialCluster {
             first,
             current,
         })
-    }
-}
-
-impl ListsWithNode<'_> {
-    /// Describes how a manifest contradicts the first member list. Returns `None` if it fits the first or the
-    /// current list: a repeated `kubeadm join` finds its member already there, and writes the current list.
-    fn find_flaw_in(&self, manifest: &Manifest) -> Option<String> {
-        let fits_current_list = manifest
-            .find_flaw(self.current, self.node_address)
-            .is_none();
-        if fits_current_list {
-            return None;
-        }
-        manifest.find_flaw(&self.first.members, self.node_address)
     }
 }
 

@@ -233,6 +233,14 @@ fn select_var_overrides(
     overrides
 }
 
+/// What the combinations so far have yielded.
+#[derive(Default)]
+struct MatrixProgress {
+    planned: PlannedFile,
+    tally: ProblemTally,
+    selected_count: usize,
+}
+
 /// What the cases of one file have in common.
 struct MatrixPlanner<'a> {
     path: &'a Path,
@@ -242,14 +250,6 @@ struct MatrixPlanner<'a> {
     sources: &'a Sources,
     var_overrides: BTreeMap<String, RawText>,
     case_size: CaseSize,
-}
-
-/// What the combinations so far have yielded.
-#[derive(Default)]
-struct MatrixProgress {
-    planned: PlannedFile,
-    tally: ProblemTally,
-    selected_count: usize,
 }
 
 impl MatrixPlanner<'_> {

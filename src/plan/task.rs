@@ -100,7 +100,8 @@ impl Task {
         fault_of_step.into_iter().chain(&self.faults)
     }
 
-    /// Whether this task, or a task in its group, can add nodes to the cluster.
+    /// Whether this task, or a task in its group, is a `scale` or a `replace` step. A `capi` step can add nodes
+    /// too, but does not count here.
     pub(super) fn can_add_nodes(&self) -> bool {
         self.with_group_tasks()
             .any(|task| matches!(task.step, Step::Scale(_) | Step::Replace(_)))

@@ -73,8 +73,8 @@ impl TimeDifference {
     /// Decides with the Mann-Whitney test whether the `new` times differ from the `old` ones by more than chance.
     ///
     /// Each new time is paired with each old one. If both versions are equally fast, the new time is the longer one
-    /// about as often as the shorter one. An imbalance of more than two standard deviations has a chance of less than 5
-    /// %.
+    /// about as often as the shorter one. An imbalance of more than two standard deviations has a chance of less than
+    /// 5 %.
     fn between(new: &[Duration], old: &[Duration]) -> Self {
         const STANDARD_DEVIATIONS: usize = 2;
 

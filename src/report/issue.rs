@@ -81,6 +81,11 @@ pub(crate) fn render_confirmed_issue(dir: &Path, confirmation: &Confirmation) ->
     Some(failure.to_markdown())
 }
 
+struct FailedCase {
+    case: Case,
+    history: CaseHistory,
+}
+
 /// Replays a run, and remembers its first failed case.
 #[derive(Default)]
 struct FailureSearch {
@@ -88,11 +93,6 @@ struct FailureSearch {
     highest_seq: u64,
     current_history: CaseHistory,
     first_failed: Option<FailedCase>,
-}
-
-struct FailedCase {
-    case: Case,
-    history: CaseHistory,
 }
 
 impl FailureSearch {

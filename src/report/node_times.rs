@@ -121,6 +121,39 @@ struct TimesRow {
     times: Vec<TimeCell>,
 }
 
+impl TimesRow {
+    /// A row with the time that `measure` finds for each column.
+    fn new(name: String, measure: impl Fn(Metric) -> Option<Duration>) -> Self {
+        let mut times = Vec::new();
+        for column in COLUMNS {
+            if let Some(time) = measure(column.metric) {
+                times.push(TimeCell {
+                    column: column.title,
+                    time,
+                });
+            }
+        }
+        Self { name, times }
+    }
+
+    fn time_in(&self, column: &str) -> Option<Duration> {
+        let cell = self.times.iter().find(|cell| cell.column == column)?;
+        Some(cell.time)
+    }
+
+    /// The row's name, followed by its time in each of these columns, or `-` if it has no time there.
+    fn to_cells(&self, columns: &[&str]) -> Vec<String> {
+        let mut cells = vec![self.name.clone()];
+        for column in columns {
+            match self.time_in(column) {
+                Some(time) => cells.push(human_duration(time)),
+                None => cells.push("-".to_owned()),
+            }
+        }
+        cells
+    }
+}
+
 struct TimeCell {
     /// The title of its column.
     column: &'static str,
@@ -193,38 +226,5 @@ impl NodeTimes {
 
     fn has_value_in(&self, column: &str) -> bool {
         self.rows.iter().any(|row| row.time_in(column).is_some())
-    }
-}
-
-impl TimesRow {
-    /// A row with the time that `measure` finds for each column.
-    fn new(name: String, measure: impl Fn(Metric) -> Option<Duration>) -> Self {
-        let mut times = Vec::new();
-        for column in COLUMNS {
-            if let Some(time) = measure(column.metric) {
-                times.push(TimeCell {
-                    column: column.title,
-                    time,
-                });
-            }
-        }
-        Self { name, times }
-    }
-
-    fn time_in(&self, column: &str) -> Option<Duration> {
-        let cell = self.times.iter().find(|cell| cell.column == column)?;
-        Some(cell.time)
-    }
-
-    /// The row's name, followed by its time in each of these columns, or `-` if it has no time there.
-    fn to_cells(&self, columns: &[&str]) -> Vec<String> {
-        let mut cells = vec![self.name.clone()];
-        for column in columns {
-            match self.time_in(column) {
-                Some(time) => cells.push(human_duration(time)),
-                None => cells.push("-".to_owned()),
-            }
-        }
-        cells
     }
 }

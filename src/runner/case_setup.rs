@@ -41,30 +41,6 @@ pub(crate) struct ConnectedEngine {
     running_cases: AtomicUsize,
 }
 
-/// Counts a case as running until it is dropped.
-struct RunningCaseGuard<'a> {
-    running_cases: &'a AtomicUsize,
-}
-
-impl<'a> RunningCaseGuard<'a> {
-    fn new(running_cases: &'a AtomicUsize) -> Self {
-        running_cases.fetch_add(1, Ordering::Relaxed);
-        Self { running_cases }
-    }
-}
-
-impl Drop for RunningCaseGuard<'_> {
-    fn drop(&mut self) {
-        self.running_cases.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-/// The result of a case, and the number of other clusters that have shared the engine with it.
-pub(super) struct WithNeighbours<T> {
-    pub(super) result: T,
-    pub(super) neighbours: usize,
-}
-
 impl ConnectedEngine {
     pub(crate) fn new(runtime: Arc<dyn ContainerEngine>, info: EngineInfo) -> Self {
         Self {
@@ -114,6 +90,30 @@ impl ConnectedEngine {
             .filter(|cluster| cluster.name != own_cluster && has_running_node(cluster))
             .count()
     }
+}
+
+/// Counts a case as running until it is dropped.
+struct RunningCaseGuard<'a> {
+    running_cases: &'a AtomicUsize,
+}
+
+impl<'a> RunningCaseGuard<'a> {
+    fn new(running_cases: &'a AtomicUsize) -> Self {
+        running_cases.fetch_add(1, Ordering::Relaxed);
+        Self { running_cases }
+    }
+}
+
+impl Drop for RunningCaseGuard<'_> {
+    fn drop(&mut self) {
+        self.running_cases.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The result of a case, and the number of other clusters that have shared the engine with it.
+pub(super) struct WithNeighbours<T> {
+    pub(super) result: T,
+    pub(super) neighbours: usize,
 }
 
 fn has_running_node(cluster: &ExistingCluster) -> bool {

@@ -121,8 +121,8 @@ impl Run<'_> {
             ArtifactsWriter::check_ledger(ledger)?;
         }
 
-        let progress_display = Activities::new(schedule.len());
-        let recording = self.start_merged_recording(&folder, &progress_display)?;
+        let activities = Activities::new(schedule.len());
+        let recording = self.start_merged_recording(&folder, &activities)?;
         self.collect_garbage().await;
 
         let jobs = Jobs {
@@ -130,7 +130,7 @@ impl Run<'_> {
             folder: &folder,
             ledger: ledger.as_deref(),
             outbox,
-            activities: progress_display,
+            activities,
             progress: RefCell::new(Progress {
                 waiting: schedule.into(),
                 ..Progress::default()

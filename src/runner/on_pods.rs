@@ -40,13 +40,13 @@ impl Run<'_> {
         let ledger = folder.ledger_path(&self.options.rounds);
         let inbox = Inbox::open(folder.path(), self.id, ledger.as_deref())?;
 
-        let progress_display = Activities::new(schedule.len());
-        let recording = self.start_merged_recording(&folder, &progress_display)?;
+        let activities = Activities::new(schedule.len());
+        let recording = self.start_merged_recording(&folder, &activities)?;
         let mut merger = CaseMerger {
             run: self,
             schedule,
             folder: &folder,
-            activities: progress_display,
+            activities,
             merged_case_numbers: BTreeSet::new(),
             summary: RunSummary::default(),
         };

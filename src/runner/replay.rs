@@ -415,6 +415,15 @@ fn is_custom_program(recorded: &CasePlan, program: &str) -> bool {
             .any(|replaced| replaced == program)
 }
 
+/// What a record says about a task's step that has ended.
+struct EndedStep<'a> {
+    began: Stamp,
+    ended: Stamp,
+    versions: RunningVersions<'a>,
+    failed_joins: Option<usize>,
+    failures: &'a [StepFailure],
+}
+
 /// The evidence for a task, and the verdicts that follow from it.
 #[derive(Default)]
 struct ReplayedTask {
@@ -423,15 +432,6 @@ struct ReplayedTask {
     assessed_evidence_count: usize,
     assessment: Option<Assessment>,
     fault_verdicts: Vec<Judgement>,
-}
-
-/// What a record says about a task's step that has ended.
-struct EndedStep<'a> {
-    began: Stamp,
-    ended: Stamp,
-    versions: RunningVersions<'a>,
-    failed_joins: Option<usize>,
-    failures: &'a [StepFailure],
 }
 
 impl ReplayedTask {

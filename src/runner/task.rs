@@ -324,7 +324,7 @@ impl<'a> StartedTask<'a> {
         };
         let result = self.decide_and_record(facts, &context.events);
 
-        // A task that has passed lasts until its expectations are judged. Any other ends with its step.
+        // The wait for the expectations is part of the task's duration only if its step passed.
         let duration = if result.outcome.passed() {
             self.start_instant.elapsed()
         } else {

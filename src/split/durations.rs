@@ -21,12 +21,6 @@ const TIME_OF_KINDER_WORKFLOW: Duration = Duration::from_mins(10);
 /// A ledger is not trusted, and sums of its times must not overflow.
 const MAX_TIME: Duration = Duration::from_hours(24);
 
-/// The recorded times of cases.
-#[derive(Debug, Default)]
-pub(crate) struct Durations {
-    rounds_by_workflow: BTreeMap<String, Vec<RecordedRound>>,
-}
-
 #[derive(Debug)]
 struct RecordedRound {
     /// The variables of the round's case, as in `order=serial workers=2`.
@@ -41,6 +35,12 @@ impl RecordedRound {
             .iter()
             .all(|(axis, value)| variables.contains(&format!("{axis}={value}").as_str()))
     }
+}
+
+/// The recorded times of cases.
+#[derive(Debug, Default)]
+pub(crate) struct Durations {
+    rounds_by_workflow: BTreeMap<String, Vec<RecordedRound>>,
 }
 
 impl Durations {

@@ -197,7 +197,7 @@ impl ClusterState {
     fn apply_etcd_event(&mut self, entry: &EventRecord) -> Vec<Event> {
         match &entry.event {
             Event::EtcdSampled { node, sample } => {
-                self.track_answers_of_node(entry.seq, node, sample);
+                self.record_sample_on_node(entry.seq, node, sample);
                 if let Some(members) = &sample.members {
                     self.track_max_voters(members);
                     self.track_unstarted_voters(members, sample.observed_at);
@@ -487,7 +487,7 @@ impl ClusterState {
 
     /// Adds a sample to its node. If the node's member has just stopped answering, or answers again, etcd counts as disturbed, since
     /// an election may follow in both cases.
-    fn track_answers_of_node(&mut self, seq: u64, node: &str, sample: &EtcdSample) {
+    fn record_sample_on_node(&mut self, seq: u64, node: &str, sample: &EtcdSample) {
         let node_state = self.node_mut(node);
         let stopped_or_resumed = node_state.stops_or_resumes_answering(sample);
         node_state.record_sample(sample, seq);

@@ -120,28 +120,6 @@ impl Bus {
     }
 }
 
-/// Shifts the numbers of a series of events, so that the series starts at another number.
-struct Renumbering {
-    old_first_seq: u64,
-    new_first_seq: u64,
-}
-
-impl Renumbering {
-    /// Changes the event's own number, and the numbers of the events that it cites as evidence.
-    fn apply_to(&self, entry: &mut EventRecord) {
-        entry.seq = self.new_seq(entry.seq);
-        if let Event::Judged { judgement, .. } = &mut entry.event {
-            for cited_seq in &mut judgement.evidence {
-                *cited_seq = self.new_seq(*cited_seq);
-            }
-        }
-    }
-
-    fn new_seq(&self, old_seq: u64) -> u64 {
-        (self.new_first_seq + old_seq).saturating_sub(self.old_first_seq)
-    }
-}
-
 impl Stream {
     /// Numbers each event, applies it to the state, and passes it to the watchers and the listeners. Events that the state derives from it,
     /// and those that watchers respond with, join the end of the queue.
@@ -182,6 +160,28 @@ impl Stream {
         let masked = entry.mask_secrets();
         self.listeners
             .retain(|listener| listener.send(masked.clone()).is_ok());
+    }
+}
+
+/// Shifts the numbers of a series of events, so that the series starts at another number.
+struct Renumbering {
+    old_first_seq: u64,
+    new_first_seq: u64,
+}
+
+impl Renumbering {
+    /// Changes the event's own number, and the numbers of the events that it cites as evidence.
+    fn apply_to(&self, entry: &mut EventRecord) {
+        entry.seq = self.new_seq(entry.seq);
+        if let Event::Judged { judgement, .. } = &mut entry.event {
+            for cited_seq in &mut judgement.evidence {
+                *cited_seq = self.new_seq(*cited_seq);
+            }
+        }
+    }
+
+    fn new_seq(&self, old_seq: u64) -> u64 {
+        (self.new_first_seq + old_seq).saturating_sub(self.old_first_seq)
     }
 }
 

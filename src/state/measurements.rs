@@ -66,14 +66,6 @@ struct SampleCounts {
     last_sample_failed: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct LatestUsage {
-    pub observed_at: Stamp,
-    pub usage: ResourceUsage,
-    /// CPU time per elapsed time since the previous measurement, so 1 is one full core; `None` for the first.
-    pub cores: Option<f64>,
-}
-
 impl SampleCounts {
     fn taken_in(&self, range: TimeRange) -> u128 {
         self.taken.growth_in(range).unwrap_or(0).into()
@@ -82,6 +74,14 @@ impl SampleCounts {
     fn missed_in(&self, range: TimeRange) -> u128 {
         self.missed.growth_in(range).unwrap_or(0).into()
     }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct LatestUsage {
+    pub observed_at: Stamp,
+    pub usage: ResourceUsage,
+    /// CPU time per elapsed time since the previous measurement, so 1 is one full core; `None` for the first.
+    pub cores: Option<f64>,
 }
 
 impl LatestUsage {

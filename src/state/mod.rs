@@ -46,6 +46,6 @@ pub(crate) use nodes::{
     Activity, CurrentActivity, NodeMilestone, NodeState, OperationRecord, RecordedSpan, StableValue,
 };
 pub(crate) use open_time_range::OpenTimeRange;
-pub(crate) use run::RunEnd;
 pub use run::RunState;
+pub(crate) use run::{Note, RunEnd};
 pub(crate) use task::{TaskRecord, TaskState};

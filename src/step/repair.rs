@@ -192,10 +192,10 @@ async fn has_unused_learner(cluster: &Cluster, node: &Node) -> bool {
     let Ok(via) = voter_to_ask_about(cluster, node).await else {
         return false;
     };
-    let members = list_members(&via).await.unwrap_or_default();
-    let Ok(layout) = node.layout().await else {
-        return false;
-    };
+    let members = list_members(&via).await;
+    let layout = node.layout().await;
+    let Ok(members) = members else { return false };
+    let Ok(layout) = layout else { return false };
 
     // A learner gets its name when it has started. With a manifest, it may be starting right now.
     let residue = find_join_residue(&members, &node.name, Some(node.address));

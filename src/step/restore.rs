@@ -191,11 +191,11 @@ impl RunStep for Restore {
         if restores_all_members {
             // This tells joinder's checks that the writes since the backup are gone on purpose.
             context.events.publish(Event::Restored {});
-            procedure.start_with_restored_data().await?;
+        }
+        procedure.start_with_restored_data().await?;
+
+        if restores_all_members {
             procedure.forget_control_planes(&unselected).await?;
-        } else {
-            // In an `unsafe` restore, the members that are left out still have the old data.
-            procedure.start_with_restored_data().await?;
         }
         procedure.restart_clients().await
     }

@@ -170,8 +170,8 @@ impl Wait {
             return Ok(());
         }
 
-        // `wait` gives up when no time is left for another check. That is just before the task's own timeout, so the
-        // error can show what was seen last.
+        // `wait` gives up when no time is left for another check. That is usually just before the task's own timeout,
+        // so the error can show what was seen last.
         let wait_options = WaitOptions {
             limit: self.within.map_or(task.timeout, DurationSpec::duration),
             interval: POLL_INTERVAL,

@@ -18,6 +18,21 @@ const SHELL_PIPES: [&str; 3] = ["/dev/fd", "/proc/self/fd", "/dev/stdin"];
 const SIGNATURE_LENGTH: u64 = 6;
 const BYTES_PER_MIB: u64 = 1024 * 1024;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ByteOrder {
+    LittleEndian,
+    BigEndian,
+}
+
+impl ByteOrder {
+    fn read_u16(self, bytes: [u8; 2]) -> u16 {
+        match self {
+            Self::LittleEndian => u16::from_le_bytes(bytes),
+            Self::BigEndian => u16::from_be_bytes(bytes),
+        }
+    }
+}
+
 /// What a file's first bytes say about it. `bom_length` is the length of its byte order mark in bytes, 0 if it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
@@ -33,21 +48,6 @@ enum Format {
         description: &'static str,
         advice: &'static str,
     },
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ByteOrder {
-    LittleEndian,
-    BigEndian,
-}
-
-impl ByteOrder {
-    fn read_u16(self, bytes: [u8; 2]) -> u16 {
-        match self {
-            Self::LittleEndian => u16::from_le_bytes(bytes),
-            Self::BigEndian => u16::from_be_bytes(bytes),
-        }
-    }
 }
 
 impl Format {

@@ -27,17 +27,17 @@ impl fmt::Display for FoldedLine {
     }
 }
 
-/// The end of a log, in which each kind of line stands once, where it last occurred.
-#[derive(Clone, Debug, Default)]
-pub struct FoldedLog {
-    entries: VecDeque<Entry>,
-}
-
 #[derive(Clone, Debug)]
 struct Entry {
     /// What the line has in common with its repetitions.
     shape: String,
     line: FoldedLine,
+}
+
+/// The end of a log, in which each kind of line stands once, where it last occurred.
+#[derive(Clone, Debug, Default)]
+pub struct FoldedLog {
+    entries: VecDeque<Entry>,
 }
 
 impl FoldedLog {

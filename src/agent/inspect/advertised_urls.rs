@@ -179,10 +179,7 @@ fn etcd_tls_config(etcd: &EtcdAccess) -> Result<ClientConfig, InspectError> {
 /// Connects to a URL, and for `https` checks that the server's certificate is valid for it. Returns the address that answered.
 async fn handshake(url: &str, tls: Arc<ClientConfig>) -> Result<IpAddr, InspectError> {
     let uri: Uri = url.parse().map_err(io::Error::other)?;
-    let Some(host_in_url) = uri.host() else {
-        return Err(InspectError::missing("its host or port"));
-    };
-    let Some(port) = uri.port_u16() else {
+    let (Some(host_in_url), Some(port)) = (uri.host(), uri.port_u16()) else {
         return Err(InspectError::missing("its host or port"));
     };
     // An IPv6 address stands in brackets.

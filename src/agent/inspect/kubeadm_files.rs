@@ -74,14 +74,8 @@ pub(super) fn read_entry(
     kubeadm_start: Timestamp,
 ) -> Result<Option<InspectedFile>, InspectError> {
     let metadata = match fs::metadata(path) {
-        Ok(metadata) => metadata,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(source) => {
-            return Err(InspectError::Read {
-                path: path.into(),
-                source,
-            });
-        }
+        result => result.map_err(InspectError::reading(path))?,
     };
     let written = written_at(&metadata);
 
@@ -114,14 +108,8 @@ fn read_content(path: &str, written: Timestamp) -> Result<FileContent, InspectEr
 fn list_folder(default_path: &str, layout: &NodeLayout) -> Result<Vec<String>, InspectError> {
     let folder = layout.actual_path(default_path);
     let entries = match fs::read_dir(&folder) {
-        Ok(entries) => entries,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(source) => {
-            return Err(InspectError::Read {
-                path: folder.into(),
-                source,
-            });
-        }
+        result => result.map_err(InspectError::reading(&folder))?,
     };
 
     let mut paths = Vec::new();

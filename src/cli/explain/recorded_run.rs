@@ -44,16 +44,16 @@ pub(super) fn diagnose_run(folder: &Path) -> Result<Vec<Diagnosis>, RecordError>
     Ok(commands.diagnose())
 }
 
+struct KubeadmError {
+    node: String,
+    message: String,
+}
+
 /// How the kubeadm commands of a run have ended.
 #[derive(Default)]
 struct KubeadmResults {
     errors: Vec<KubeadmError>,
     has_any_succeeded: bool,
-}
-
-struct KubeadmError {
-    node: String,
-    message: String,
 }
 
 impl KubeadmResults {

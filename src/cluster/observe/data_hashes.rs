@@ -72,6 +72,7 @@ async fn fetch_and_compare(
 
     for (position, voter) in voters.iter().enumerate() {
         let later_voters = &voters[position + 1..];
+        // A comparison needs at least two hashes.
         if later_voters.is_empty() {
             break;
         }

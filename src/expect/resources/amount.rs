@@ -109,7 +109,7 @@ impl<T: JsonSchema> JsonSchema for Limit<T> {
 }
 
 /// The type of an amount.
-pub(super) trait Unit: Comparable + Display {
+pub trait Unit: Comparable + Display {
     fn from_measurement(value: u64) -> Self;
 }
 
@@ -198,13 +198,10 @@ impl<T: Unit> AnyAmount for Amount<T> {
     }
 }
 
-impl<T: Comparable> Amount<T> {
+impl<T: Unit> Amount<T> {
     /// Compares each node's measured value with the bounds, and combines the results. A node that was not measured
     /// makes the result inconclusive, unless it has already failed.
-    fn judge_measurements(&self, measurements: &Measurements) -> Conclusion
-    where
-        T: Unit,
-    {
+    fn judge_measurements(&self, measurements: &Measurements) -> Conclusion {
         let mut node_conclusions = match self.ratio_to {
             None => self.judge_amounts(measurements),
             Some(RatioTo::Before) => self.judge_percentages(measurements),
@@ -226,10 +223,7 @@ impl<T: Comparable> Amount<T> {
     }
 
     /// Compares each measured value with bounds such as `max: 300MiB`.
-    fn judge_amounts(&self, measurements: &Measurements) -> Vec<Conclusion>
-    where
-        T: Unit,
-    {
+    fn judge_amounts(&self, measurements: &Measurements) -> Vec<Conclusion> {
         let mut conclusions = Vec::new();
         for (node, &value) in &measurements.values {
             let amount = T::from_measurement(value);
@@ -241,10 +235,7 @@ impl<T: Comparable> Amount<T> {
 
     /// Compares each measured value with bounds such as `max: 150%`, which refer to the value before the task. Nodes
     /// without such a value are left out.
-    fn judge_percentages(&self, measurements: &Measurements) -> Vec<Conclusion>
-    where
-        T: Unit,
-    {
+    fn judge_percentages(&self, measurements: &Measurements) -> Vec<Conclusion> {
         let mut conclusions = Vec::new();
         for (node, &value) in &measurements.values {
             let Some(earlier_value) = measurements.base_for_percentage(node) else {

@@ -202,6 +202,9 @@ impl<'a> GapJudge<'a> {
     }
 
     /// Compares the longest of these gaps between acknowledged writes with the bounds.
+    ///
+    /// The length of each gap is only known as a range. So the longest lies between the largest minimum and the
+    /// largest maximum, which may belong to different gaps.
     fn judge_longest_gap(
         &self,
         kind: GapKind,
@@ -209,36 +212,28 @@ impl<'a> GapJudge<'a> {
         bounds: Bounds<DurationSpec>,
         machine: Machine,
     ) -> Conclusion {
-        let duration = self.duration_of_longest_gap(gaps);
+        let Some(longest_certain) = gaps.iter().max_by_key(|gap| gap.min_duration) else {
+            return no_writes_in_range();
+        };
+        let Some(longest_possible) = gaps.iter().max_by_key(|gap| gap.max_duration()) else {
+            return no_writes_in_range();
+        };
+
+        // Old writes are thinned out to save memory, which may hide a gap.
+        let max_duration = longest_possible
+            .max_duration()
+            .max(self.longest_hidden_gap());
+        let duration = DurationRange::new(longest_certain.min_duration, max_duration);
         let verdict = judge_duration(self.state, &bounds, duration, machine);
 
         // The user is shown the gap that proves the failure, or else the one that may have been the longest.
         let shown_gap = if verdict == Verdict::Fail {
-            gaps.iter().max_by_key(|gap| gap.min_duration)
+            longest_certain
         } else {
-            gaps.iter().max_by_key(|gap| gap.max_duration())
+            longest_possible
         };
-        match shown_gap {
-            Some(gap) => Conclusion::new(verdict, self.describe_gap(kind, gap))
-                .with_evidence(gap.evidence.clone()),
-            None => no_writes_in_range(),
-        }
-    }
-
-    /// Returns how long the longest of these gaps between acknowledged writes was.
-    ///
-    /// The length of each gap is only known as a range. So the longest lies between the largest minimum and the
-    /// largest maximum, which may belong to different gaps.
-    fn duration_of_longest_gap(&self, gaps: &[Gap]) -> DurationRange {
-        let mut at_least = Duration::ZERO;
-        // Old writes are thinned out to save memory, which may hide a gap.
-        let mut at_most = self.longest_hidden_gap();
-
-        for gap in gaps {
-            at_least = at_least.max(gap.min_duration);
-            at_most = at_most.max(gap.max_duration());
-        }
-        DurationRange::new(at_least, at_most)
+        Conclusion::new(verdict, self.describe_gap(kind, shown_gap))
+            .with_evidence(shown_gap.evidence.clone())
     }
 
     /// Returns how long a gap can be without showing in the history, because old writes in the time

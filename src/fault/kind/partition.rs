@@ -117,86 +117,6 @@ impl FaultAction for Partition {
     }
 }
 
-fn has_other_node(nodes: &[Arc<Node>], node: &Node) -> bool {
-    nodes.iter().any(|other| other.name != node.name)
-}
-
-/// The addresses of all network interfaces of these nodes.
-fn all_addresses(nodes: &[Arc<Node>], cluster: &Cluster) -> Vec<IpAddr> {
-    nodes
-        .iter()
-        .flat_map(|node| cluster.network.interface_addresses(Host::node(node.index)))
-        .collect()
-}
-
-/// A place in the kernel where `nft` filters packets.
-struct Hook {
-    name: &'static str,
-    /// How a rule refers to the interface that a packet passes.
-    interface_key: &'static str,
-    /// How a rule refers to the address of the other node.
-    address_key: &'static str,
-}
-
-/// Packets that the node sends.
-const OUTPUT: Hook = Hook {
-    name: "output",
-    interface_key: "oifname",
-    address_key: "daddr",
-};
-/// Packets that the node forwards for its pods.
-const FORWARD: Hook = Hook {
-    name: "forward",
-    interface_key: "oifname",
-    address_key: "daddr",
-};
-/// Packets that the node receives.
-const INPUT: Hook = Hook {
-    name: "input",
-    interface_key: "iifname",
-    address_key: "saddr",
-};
-
-impl Hook {
-    /// The conditions that match packets to or from these addresses, one for each IP family among them:
-    /// `oifname != "lo" ip daddr { 10.0.0.3 }`. They spare `lo`, which carries the packets from a node to its own
-    /// address.
-    fn address_conditions(&self, addresses: &[IpAddr]) -> Vec<String> {
-        let Self {
-            interface_key,
-            address_key,
-            ..
-        } = self;
-        let (ipv4, ipv6): (Vec<IpAddr>, Vec<IpAddr>) =
-            addresses.iter().partition(|address| address.is_ipv4());
-
-        let mut conditions = Vec::new();
-        for (family, addresses) in [("ip", ipv4), ("ip6", ipv6)] {
-            if !addresses.is_empty() {
-                let list = join_with_commas(&addresses);
-                conditions.push(format!(
-                    "{interface_key} != \"lo\" {family} {address_key} {{ {list} }}"
-                ));
-            }
-        }
-        conditions
-    }
-}
-
-/// Returns which etcd members count as down during a partition between these two sides: those on the smaller one, because the larger one
-/// keeps any quorum. Of two equal sides, the first counts.
-fn outage_of_smaller_side(first: &[Arc<Node>], second: &[Arc<Node>]) -> Outage {
-    let smaller_side = if first.len() <= second.len() {
-        first
-    } else {
-        second
-    };
-    Outage {
-        nodes: node_names(smaller_side),
-        lasts_until_healed: true,
-    }
-}
-
 impl Partition {
     fn blocks_etcd_peers(&self) -> bool {
         let blocks_all_ports = self.ports.is_empty();
@@ -248,6 +168,88 @@ impl Partition {
             endings.push("counter drop".to_owned());
         }
         endings
+    }
+}
+
+fn has_other_node(nodes: &[Arc<Node>], node: &Node) -> bool {
+    nodes.iter().any(|other| other.name != node.name)
+}
+
+/// The addresses of all network interfaces of these nodes.
+fn all_addresses(nodes: &[Arc<Node>], cluster: &Cluster) -> Vec<IpAddr> {
+    nodes
+        .iter()
+        .flat_map(|node| cluster.network.interface_addresses(Host::node(node.index)))
+        .collect()
+}
+
+/// A place in the kernel where `nft` filters packets.
+struct Hook {
+    name: &'static str,
+    /// How a rule refers to the interface that a packet passes.
+    interface_key: &'static str,
+    /// How a rule refers to the address of the other node.
+    address_key: &'static str,
+}
+
+impl Hook {
+    /// The conditions that match packets to or from these addresses, one for each IP family among them:
+    /// `oifname != "lo" ip daddr { 10.0.0.3 }`. They spare `lo`, which carries the packets from a node to its own
+    /// address.
+    fn address_conditions(&self, addresses: &[IpAddr]) -> Vec<String> {
+        let Self {
+            interface_key,
+            address_key,
+            ..
+        } = self;
+        let (ipv4, ipv6): (Vec<IpAddr>, Vec<IpAddr>) =
+            addresses.iter().partition(|address| address.is_ipv4());
+
+        let mut conditions = Vec::new();
+        for (family, addresses) in [("ip", ipv4), ("ip6", ipv6)] {
+            if !addresses.is_empty() {
+                let list = join_with_commas(&addresses);
+                conditions.push(format!(
+                    "{interface_key} != \"lo\" {family} {address_key} {{ {list} }}"
+                ));
+            }
+        }
+        conditions
+    }
+}
+
+/// Packets that the node sends.
+const OUTPUT: Hook = Hook {
+    name: "output",
+    interface_key: "oifname",
+    address_key: "daddr",
+};
+
+/// Packets that the node forwards for its pods.
+const FORWARD: Hook = Hook {
+    name: "forward",
+    interface_key: "oifname",
+    address_key: "daddr",
+};
+
+/// Packets that the node receives.
+const INPUT: Hook = Hook {
+    name: "input",
+    interface_key: "iifname",
+    address_key: "saddr",
+};
+
+/// Returns which etcd members count as down during a partition between these two sides: those on the smaller one, because the larger one
+/// keeps any quorum. Of two equal sides, the first counts.
+fn outage_of_smaller_side(first: &[Arc<Node>], second: &[Arc<Node>]) -> Outage {
+    let smaller_side = if first.len() <= second.len() {
+        first
+    } else {
+        second
+    };
+    Outage {
+        nodes: node_names(smaller_side),
+        lasts_until_healed: true,
     }
 }
 

@@ -133,24 +133,31 @@ impl FileStore<'_> {
         url: &str,
         destination: &Path,
     ) -> Result<Verification, ReleaseError> {
-        let Some(checksum) = self.download_checksum(url).await? else {
-            let unused_algorithm = Algorithm::Sha256;
-            let download = self
-                .download_with_retries(url, unused_algorithm, destination)
-                .await?;
-            move_into_place(download.file, destination).map_err(file_error(destination))?;
-            return Ok(Verification::NoChecksum);
-        };
-        if has_checksum(destination, &checksum).await? {
+        let checksum = self.download_checksum(url).await?;
+        if let Some(checksum) = &checksum
+            && has_checksum(destination, checksum).await?
+        {
             return Ok(Verification::AlreadyPresent(checksum.algorithm));
         }
 
+        let algorithm = match &checksum {
+            Some(checksum) => checksum.algorithm,
+            // Without a checksum, the digest is never compared, so any algorithm will do.
+            None => Algorithm::Sha256,
+        };
         let download = self
-            .download_with_retries(url, checksum.algorithm, destination)
+            .download_with_retries(url, algorithm, destination)
             .await?;
-        checksum.verify(&without_credentials(url), &download.digest)?;
+
+        let verification = match checksum {
+            Some(checksum) => {
+                checksum.verify(&without_credentials(url), &download.digest)?;
+                Verification::Verified(algorithm)
+            }
+            None => Verification::NoChecksum,
+        };
         move_into_place(download.file, destination).map_err(file_error(destination))?;
-        Ok(Verification::Verified(checksum.algorithm))
+        Ok(verification)
     }
 
     /// Downloads a URL into a temporary file next to `destination`, and hashes it with `algorithm`. Starts over after

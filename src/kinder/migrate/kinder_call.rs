@@ -16,6 +16,22 @@ const SWITCHES: [&str; 8] = [
     "single-node",
 ];
 
+/// What a call of kinder does, as its first two words say.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Subcommand<'a> {
+    CreateCluster,
+    KubeadmInit,
+    KubeadmJoin,
+    KubeadmReset,
+    /// Any other action of `kinder do`.
+    OtherAction(&'a str),
+    Exec,
+    Copy,
+    ExportLogs,
+    DeleteCluster,
+    Other,
+}
+
 /// `kinder POSITIONAL… --FLAG=VALUE… -- REST…`.
 #[derive(Debug, Default)]
 pub(super) struct KinderCall {
@@ -32,22 +48,6 @@ pub(super) struct KinderCall {
 pub(super) enum DroppedFlag {
     KubeadmVerbosity,
     Wait,
-}
-
-/// What a call of kinder does, as its first two words say.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Subcommand<'a> {
-    CreateCluster,
-    KubeadmInit,
-    KubeadmJoin,
-    KubeadmReset,
-    /// Any other action of `kinder do`.
-    OtherAction(&'a str),
-    Exec,
-    Copy,
-    ExportLogs,
-    DeleteCluster,
-    Other,
 }
 
 impl DroppedFlag {

@@ -19,7 +19,7 @@ use crate::report::case_queries::{
 };
 use crate::report::causes::rows_by_failure;
 use crate::report::node_times::NodeTimes;
-use crate::state::{Case, ClusterState, ProxiedCallStats, RunState, TaskRecord, TaskState};
+use crate::state::{Case, ClusterState, Note, ProxiedCallStats, RunState, TaskRecord, TaskState};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::text::style::join_counts;
 
@@ -126,8 +126,8 @@ impl<'a> PageView<'a> {
             tasks: case.tasks.iter().map(TaskRow::new).collect(),
 
             // The messages of the run.
-            warnings: warning_rows(run, scale),
-            notes: note_rows(run, scale),
+            warnings: note_rows(run.notes.iter().filter(|note| note.is_warning), scale),
+            notes: note_rows(run.notes.iter().filter(|note| !note.is_warning), scale),
             omitted_notes: run.dropped_notes,
         }
     }
@@ -140,20 +140,9 @@ impl<'a> PageView<'a> {
     }
 }
 
-/// The time and the text of each of the run's warnings.
-fn warning_rows(run: &RunState, scale: Scale) -> Vec<(String, &str)> {
-    run.notes
-        .iter()
-        .filter(|note| note.is_warning)
-        .map(|note| (scale.format_time(note.time), note.text.as_str()))
-        .collect()
-}
-
-/// The time and the text of each of the run's notes, without its warnings.
-fn note_rows(run: &RunState, scale: Scale) -> Vec<(String, &str)> {
-    run.notes
-        .iter()
-        .filter(|note| !note.is_warning)
+/// The time and the text of each note.
+fn note_rows<'a>(notes: impl Iterator<Item = &'a Note>, scale: Scale) -> Vec<(String, &'a str)> {
+    notes
         .map(|note| (scale.format_time(note.time), note.text.as_str()))
         .collect()
 }

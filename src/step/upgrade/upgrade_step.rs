@@ -184,13 +184,6 @@ impl RunStep for Upgrade {
     }
 }
 
-/// The node image of an upgrade, and its versions.
-struct Release {
-    node_image: String,
-    kubernetes: String,
-    etcd: Option<String>,
-}
-
 /// Which etcd the cluster has after an upgrade.
 enum EtcdChange {
     ToRelease,
@@ -198,6 +191,13 @@ enum EtcdChange {
     KeepNewer {
         running: String,
     },
+}
+
+/// The node image of an upgrade, and its versions.
+struct Release {
+    node_image: String,
+    kubernetes: String,
+    etcd: Option<String>,
 }
 
 impl Release {

@@ -136,7 +136,6 @@ impl ProcessTree {
     /// SIGTERM would end the clean-up that a shell's `trap` has begun at the first.
     fn send_signal(&self, signal: Signal) {
         let Some(group) = self.group_id_unless_reaped() else {
-            // Once the program is reaped, its group id may be given to another process.
             signal_each(&self.descendants.find(), signal);
             return;
         };

@@ -12,18 +12,18 @@ use crate::workflow::{OrderedMap, Scalar};
 /// What may stand between two pairs of a [`CaseFilter`].
 const SEPARATORS: [char; 2] = [',', ' '];
 
-/// Values of some axes that select cases, such as `order=parallel,n=3`; the argument of `--case`.
-///
-/// A value may itself contain separators, so the text can only be split by someone who knows the values.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CaseFilter(String);
-
 /// An axis of a matrix with one value, such as `order=parallel`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AxisValue<'a> {
     pub axis: &'a str,
     pub value: &'a str,
 }
+
+/// Values of some axes that select cases, such as `order=parallel,n=3`; the argument of `--case`.
+///
+/// A value may itself contain separators, so the text can only be split by someone who knows the values.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CaseFilter(String);
 
 impl CaseFilter {
     /// The filter that selects exactly these values of the axes.
@@ -67,17 +67,12 @@ impl CaseFilter {
 /// Returns the length of the value of `axis` at the start of `text`. This is the longest value of that axis among the
 /// `known` pairs that `text` begins with. If no known value matches, the value extends to the next separator.
 fn value_length(text: &str, axis: &str, known: &[AxisValue<'_>]) -> usize {
-    let mut matching_lengths = Vec::new();
-    for pair in known {
-        if pair.axis == axis && begins_with_value(text, pair.value) {
-            matching_lengths.push(pair.value.len());
-        }
-    }
-
-    match matching_lengths.into_iter().max() {
-        Some(length) => length,
-        None => text.find(SEPARATORS).unwrap_or(text.len()),
-    }
+    let longest_known = known
+        .iter()
+        .filter(|pair| pair.axis == axis && begins_with_value(text, pair.value))
+        .map(|pair| pair.value.len())
+        .max();
+    longest_known.unwrap_or_else(|| text.find(SEPARATORS).unwrap_or(text.len()))
 }
 
 fn begins_with_value(text: &str, value: &str) -> bool {

@@ -234,7 +234,8 @@ impl DoArgs {
     }
 }
 
-/// Checks that kubeadm knows the algorithm of `--kubeadm-encryption-algorithm`, and that its configuration can name it.
+/// Checks that joinder can read keys of the algorithm in `--kubeadm-encryption-algorithm`, and that kubeadm's
+/// configuration can name that algorithm.
 fn check_encryption_algorithm(overrides: &KubeadmOverrides) -> anyhow::Result<()> {
     let Some(algorithm) = &overrides.encryption_algorithm else {
         return Ok(());
