@@ -1,6 +1,5 @@
 //! `members`: etcd's member list once it has settled.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -99,8 +98,11 @@ impl Members {
             return true;
         };
 
-        let expected: BTreeSet<&String> = names.iter().collect();
-        let actual: BTreeSet<&String> = members.iter().map(|member| &member.name).collect();
+        // Not sets: all members that have not started have the same name, `""`.
+        let mut expected: Vec<&String> = names.iter().collect();
+        let mut actual: Vec<&String> = members.iter().map(|member| &member.name).collect();
+        expected.sort();
+        actual.sort();
         expected == actual
     }
 
@@ -322,5 +324,23 @@ mod tests {
             Members::default().conclude(&[no_answer]).verdict,
             Verdict::Inconclusive
         );
+    }
+
+    #[test]
+    fn a_name_must_be_listed_once_for_each_member_that_has_it() {
+        let unstarted = |id| Member {
+            id: MemberId(id),
+            ..Member::default()
+        };
+        let members = [voter(1), unstarted(2), unstarted(3)];
+
+        for (names, verdict) in [
+            (&["", "cp-1", ""][..], Verdict::Pass),
+            (&["cp-1", ""], Verdict::Fail),
+            (&["cp-1", "cp-1", ""], Verdict::Fail),
+        ] {
+            let conclusion = expect_names(names).judge_list(&members);
+            assert_eq!(conclusion.verdict, verdict, "{names:?}");
+        }
     }
 }
