@@ -39,6 +39,8 @@ pub(super) struct DataEqual {
     reports: BTreeMap<DataVersion, Vec<HashReport>>,
     /// The pairs of nodes whose hashes differed last time. One difference may be caused by a running compaction.
     differing_pairs: BTreeSet<[String; 2]>,
+    /// The pairs that still differed when a new cluster began, and so can never be checked again.
+    differing_pairs_of_earlier_clusters: BTreeSet<[String; 2]>,
     equal_count: u64,
     last_equal_revision: u64,
     last_equal_evidence: Vec<u64>,
@@ -54,9 +56,11 @@ impl Rule for DataEqual {
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
-        // A new cluster counts its revisions from the start.
+        // A new cluster has other data, and counts its revisions from the start.
         if record.event.begins_cluster() {
             self.reports.clear();
+            self.differing_pairs_of_earlier_clusters
+                .append(&mut self.differing_pairs);
         }
         let Event::Noticed { node, notice, .. } = &record.event else {
             return Ok(());
@@ -91,6 +95,11 @@ impl Rule for DataEqual {
     /// The invariant has held if voters reported equal hashes at least once, and no difference is
     /// left that was not checked a second time.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
+        if let Some([first, second]) = self.differing_pairs_of_earlier_clusters.first() {
+            return RuleResult::Inconclusive(format!(
+                "{first} and {second} differed in the last round of an earlier cluster and were not checked again"
+            ));
+        }
         if let Some([first, second]) = self.differing_pairs.first() {
             return RuleResult::Inconclusive(format!(
                 "{first} and {second} differed in the last round and were not checked again"
@@ -265,5 +274,29 @@ mod tests {
             .reports_hash(2, 101, 10, 8)
             .reports_hash(3, 100, 50, 9);
         assert_eq!(events.verdict(INVARIANT), Verdict::NotApplicable);
+    }
+
+    #[test]
+    fn a_new_cluster_neither_confirms_nor_clears_a_difference() {
+        let new_cluster = EventFixture::three_voters()
+            .reports_hash(1, 100, 10, 7)
+            .reports_hash(2, 100, 10, 8)
+            .starts_kubeadm(1, "init");
+
+        let differed = new_cluster
+            .clone()
+            .reports_hash(1, 50, 10, 3)
+            .reports_hash(2, 50, 10, 4);
+        assert_eq!(differed.clone().verdict(INVARIANT), Verdict::Inconclusive);
+
+        let differed_twice = differed
+            .reports_hash(1, 60, 10, 5)
+            .reports_hash(2, 60, 10, 6);
+        assert_eq!(differed_twice.verdict(INVARIANT), Verdict::Fail);
+
+        let equal = new_cluster
+            .reports_hash(1, 50, 10, 3)
+            .reports_hash(2, 50, 10, 3);
+        assert_eq!(equal.verdict(INVARIANT), Verdict::Inconclusive);
     }
 }
