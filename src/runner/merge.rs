@@ -124,13 +124,30 @@ impl RecordedCase {
         let start = events
             .iter()
             .position(|entry| matches!(entry.event, Event::CaseStarted { .. }))?;
+        events.drain(..start);
+
         let end = events
             .iter()
             .position(|entry| matches!(entry.event, Event::CaseFinished { .. }))?;
-        let result = recorded_result(&events[end].event)?;
-
         events.truncate(end + 1);
-        events.drain(..start);
+
+        let result = recorded_result(&events[end].event)?;
         Some(Self { events, result })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::fixture::RunFixture;
+
+    #[test]
+    fn a_case_that_ends_before_it_starts_is_incomplete() {
+        let mut fixture = RunFixture::new();
+        fixture.finish_case(1, None);
+        fixture.start_task(1, "init");
+        fixture.start_case(&[]);
+
+        assert!(RecordedCase::cut_from(fixture.entries).is_none());
     }
 }
