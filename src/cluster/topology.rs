@@ -430,7 +430,7 @@ impl Topology {
 }
 
 /// The numbers of the nodes that must be added to have `wanted_count` of this role. They follow the highest number of a
-/// kept node: with workers 1 and 3 kept and four wanted, they are 4 and 5.
+/// kept node: with workers 1 and 3 kept and four wanted, they are 4 and 5. After 255 come the lowest free numbers.
 fn numbers_for_new_nodes(
     kept_nodes: &[PlannedNode],
     role: Role,
@@ -444,9 +444,11 @@ fn numbers_for_new_nodes(
     let highest_number = kept_numbers.iter().copied().max().unwrap_or(0);
     let missing_count = usize::from(wanted_count) - kept_numbers.len();
 
-    (1..=u8::MAX)
+    let above_highest = highest_number.saturating_add(1)..=u8::MAX;
+    above_highest
+        .chain(1..highest_number)
+        .filter(move |number| !kept_numbers.contains(number))
         .take(missing_count)
-        .map(move |offset| highest_number + offset)
 }
 
 /// How many nodes of each role were asked for.
@@ -841,6 +843,21 @@ mod tests {
 
         let full = plan(&spec(240, 0), "x").resized(239, 1).expect("valid");
         assert_eq!(names_and_indexes(&full.new_nodes), "x-worker-1=240");
+    }
+
+    #[test]
+    fn after_the_highest_possible_number_the_lowest_free_ones_are_given() {
+        let mut topology = plan(&spec(1, 1), "x");
+        topology
+            .nodes
+            .push(PlannedNode::new("x", Role::Worker, 254, 3));
+
+        let grown = topology.resized(1, 5).expect("valid");
+
+        assert_eq!(
+            names_and_indexes(&grown.new_nodes),
+            "x-worker-255=4 x-worker-2=5 x-worker-3=6"
+        );
     }
 
     #[test]
