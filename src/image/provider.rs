@@ -422,14 +422,13 @@ impl<'a> ImageProvider<'a> {
             return self.nearest_present_or_default_image(kubernetes).await;
         };
 
-        let result = self.get_chosen_image(choice, &same_minor).await;
-        let Some(fallback_name) = self.name_of_nearest_present_image(kubernetes).await? else {
-            return result;
+        let pull_error = match self.get_chosen_image(choice, &same_minor).await {
+            Err(error @ ImageError::Missing { .. }) => error,
+            result => return result,
         };
-        match result {
-            // The pull has failed.
-            Err(ImageError::Missing { .. }) => self.named_image(&fallback_name).await,
-            result => result,
+        match self.name_of_nearest_present_image(kubernetes).await {
+            Ok(Some(fallback_name)) => self.named_image(&fallback_name).await,
+            Ok(None) | Err(_) => Err(pull_error),
         }
     }
 

@@ -3,8 +3,8 @@ use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
 
 use super::*;
-use crate::engine::fake::{FakeEngine, FixedOutput};
-use crate::engine::label;
+use crate::engine::fake::{FailingCalls, FailureMode, FakeEngine, FixedOutput};
+use crate::engine::{EngineErrorKind, label};
 
 const LIST: &str = "kindest/node:v1.36.4@sha256:00\nmirror/etcd";
 const NODE_IMAGE: &str = "kindest/node:v1.36.4@sha256:00";
@@ -185,4 +185,36 @@ async fn an_image_that_cannot_be_unpacked_is_used_as_it_is_after_a_warning() {
         "{messages}"
     );
     assert_eq!(machine.engine.list_containers(&[]).await.unwrap().len(), 0);
+}
+
+/// Gets a base image for Kubernetes 1.36 from an engine that cannot be reached after it has pulled, or failed to pull.
+async fn base_image_if_engine_fails_after_pull(registry: &[&str]) -> Result<Image, ImageError> {
+    let kubernetes = Version::parse_kubernetes("v1.36.9").unwrap();
+
+    // A healthy engine shows how many calls it takes to get that far.
+    let healthy = NewMachine::with_registry(registry);
+    let _ = healthy.provider().default_node_image().await;
+    let call_count = healthy.engine.calls().len();
+
+    let machine = NewMachine::with_registry(registry);
+    machine.engine.fail_calls(
+        FailingCalls::FromNth(call_count + 1),
+        FailureMode::Refuse(EngineErrorKind::Unreachable),
+    );
+    machine.provider().nearest_node_image(&kubernetes).await
+}
+
+#[tokio::test]
+async fn a_base_image_that_was_pulled_needs_no_fallback() {
+    let result = base_image_if_engine_fails_after_pull(&[NODE_IMAGE]).await;
+
+    assert_eq!(image_reference(&result.unwrap()), NODE_IMAGE);
+}
+
+#[tokio::test]
+async fn a_failed_search_for_a_fallback_does_not_hide_the_failed_pull() {
+    let result = base_image_if_engine_fails_after_pull(&[]).await;
+
+    let error = result.unwrap_err().to_string();
+    assert!(error.contains("it cannot pull"), "{error}");
 }
