@@ -195,6 +195,9 @@ pub(in crate::report) fn render_step_summary(run: &RunState) -> String {
     let counts = escape_markdown(&describe_case_counts(run));
     let mut text = format!("### joinder: {counts}\n\n");
     write_case_table(&mut text, &run.finished_cases);
+    if text.len() > MAX_SUMMARY_BYTES {
+        return end_as_shortened(text);
+    }
 
     for case in &run.finished_cases {
         if case.status() == CaseStatus::Passed {
@@ -333,6 +336,18 @@ mod tests {
             "github_summary_hostile",
             render_step_summary(&final_state(&RunFixture::hostile()))
         );
+    }
+
+    #[test]
+    fn a_table_of_passed_cases_is_cut_at_the_limit() {
+        const GITHUB_LIMIT: usize = 1024 * 1024;
+        let mut run = final_state(&RunFixture::passing());
+        run.finished_cases[0].name = "x".repeat(GITHUB_LIMIT);
+
+        let summary = render_step_summary(&run);
+
+        assert!(summary.len() <= GITHUB_LIMIT, "{} bytes", summary.len());
+        assert!(summary.ends_with("see the artifacts for the full list.\n"));
     }
 
     #[test]
