@@ -6,7 +6,7 @@ use super::badge::{Badge, StatusClass};
 use super::findings::has_failed_subtask;
 use crate::event::Verdict;
 use crate::report::case_queries::{
-    invariant_names, join_task_names, task_verdicts, was_interrupted,
+    invariant_names, is_ignored_failure, join_task_names, task_verdicts, was_interrupted,
 };
 use crate::state::{Case, CaseStatus, TaskRecord};
 
@@ -21,7 +21,7 @@ pub(super) struct CaseOutcome {
 
 impl CaseOutcome {
     /// The badge and the sentence that sum up a case's result. The sentence also counts the expectations that have
-    /// failed because of a known bug.
+    /// failed because of a known bug, and those whose failure is ignored.
     pub(super) fn new(case: &Case) -> Self {
         let badge = match case.status() {
             CaseStatus::Failed => Badge::new(StatusClass::Fail, "Failed"),
@@ -33,10 +33,17 @@ impl CaseOutcome {
             CaseStatus::Passed => Badge::new(StatusClass::Pass, "Passed"),
         };
 
-        let sentence = match case.count_verdicts(Verdict::KnownFailure) {
-            0 => describe_result(case),
-            known => format!("{} {known} failed as known.", describe_result(case)),
-        };
+        let mut parts = vec![describe_result(case)];
+        let known = case.count_verdicts(Verdict::KnownFailure);
+        if known > 0 {
+            parts.push(format!("{known} failed as known."));
+        }
+        let ignored = count_ignored_failures(case);
+        if ignored > 0 {
+            parts.push(format!("{ignored} failed but ignored."));
+        }
+
+        let sentence = parts.join(" ");
         Self { badge, sentence }
     }
 }
@@ -58,7 +65,8 @@ fn describe_result(case: &Case) -> String {
             "All steps succeeded; there were no expectations.".into()
         }
         CaseStatus::Passed => {
-            let passed = total - case.count_verdicts(Verdict::KnownFailure);
+            let known = case.count_verdicts(Verdict::KnownFailure);
+            let passed = total - known - count_ignored_failures(case);
             format!("{passed} of {total} expectations passed.")
         }
     }
@@ -69,7 +77,7 @@ fn describe_failure(case: &Case) -> String {
     let steps = describe_steps(case);
 
     let total = count_applicable_expectations(case);
-    let failed = case.count_verdicts(Verdict::Fail);
+    let failed = case.count_verdicts(Verdict::Fail) - count_ignored_failures(case);
     let expectations = if total == 0 {
         String::new()
     } else if failed == 0 {
@@ -126,11 +134,11 @@ fn describe_inconclusive(case: &Case) -> String {
     )
 }
 
-/// Names the first few failed expectations as `TASK / CHECK`, and counts the others.
+/// Names the first few failed expectations as `TASK / CHECK`, and counts the others. Ignored failures are left out.
 fn name_failed_expectations(case: &Case) -> String {
     let mut names = Vec::new();
     for (task, check) in task_verdicts(case) {
-        if check.judgement.verdict == Verdict::Fail {
+        if check.judgement.verdict == Verdict::Fail && !task.ignores_failures() {
             names.push(format!("{} / {}", task.plan.name, check.judgement.name));
         }
     }
@@ -143,8 +151,55 @@ fn name_failed_expectations(case: &Case) -> String {
     names.join(", ")
 }
 
+fn count_ignored_failures(case: &Case) -> usize {
+    task_verdicts(case)
+        .filter(|(task, check)| is_ignored_failure(task, check))
+        .count()
+}
+
 fn count_applicable_expectations(case: &Case) -> usize {
     task_verdicts(case)
         .filter(|(_, check)| check.judgement.verdict != Verdict::NotApplicable)
         .count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::event::Outcome;
+    use crate::state::fixture::{RunFixture, final_state, make_judgement};
+
+    /// The sentence about a case in which each task fails one expectation. The task `ignoring` ignores that.
+    fn sentence_for(task_names: &[&str]) -> String {
+        let tasks: Vec<(&str, u64)> = task_names.iter().map(|name| (*name, 60)).collect();
+        let mut fixture = RunFixture::new();
+        fixture.start_case(&tasks);
+
+        let mut failed_task = None;
+        for (index, &name) in (1..).zip(task_names) {
+            let counts_as_failure = name != "ignoring";
+            let judgement = make_judgement("members", Verdict::Fail, "voters 1", &[]);
+            fixture.start_task(index, name);
+            fixture.publish_judgement(index, name, judgement);
+            fixture.finish_task(index, name, Outcome::Passed, counts_as_failure);
+            if counts_as_failure {
+                failed_task = Some(name);
+            }
+        }
+        fixture.finish_case(1, failed_task);
+
+        CaseOutcome::new(&final_state(&fixture).finished_cases[0]).sentence
+    }
+
+    #[test]
+    fn ignored_failures_are_counted_separately() {
+        assert_eq!(
+            sentence_for(&["ignoring", "join"]),
+            "All steps succeeded; 1 of 2 expectations failed: join / members. 1 failed but ignored."
+        );
+        assert_eq!(
+            sentence_for(&["ignoring"]),
+            "0 of 1 expectations passed. 1 failed but ignored."
+        );
+    }
 }
