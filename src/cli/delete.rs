@@ -6,7 +6,7 @@ use anyhow::Context;
 
 use super::connect::connect_runtime;
 use super::{CommandResult, Exit, InvokedAs, Signals, kubeconfig, stderr};
-use crate::cluster;
+use crate::cluster::{self, RemovalReport};
 use crate::engine::label;
 use crate::runner::REMOVAL_TIMEOUT;
 
@@ -37,12 +37,7 @@ async fn remove_cluster(
         &signals.stop.hard,
     )
     .await;
-    let has_found_nothing = removal.removed.is_empty() && removal.left.is_empty();
-    if has_found_nothing {
-        stderr::print(&format!("no cluster {name:?}"));
-    } else {
-        stderr::print(&format!("removed {}", removal.removed.join(", ")));
-    }
+    stderr::print(&describe_removal(name, &removal));
     if !removal.left.is_empty() {
         let exit = stderr::report_leftovers(&removal.left);
         stderr::print("hint: try again, or remove it by hand with the engine's own command");
@@ -55,6 +50,16 @@ async fn remove_cluster(
         .map_err(|error| Exit::Leftovers.because(error));
     signals.override_error_if_stopped(result)?;
     Ok(signals.override_exit_if_stopped(Exit::Passed))
+}
+
+fn describe_removal(cluster_name: &str, removal: &RemovalReport) -> String {
+    if !removal.removed.is_empty() {
+        format!("removed {}", removal.removed.join(", "))
+    } else if removal.left.is_empty() {
+        format!("no cluster {cluster_name:?}")
+    } else {
+        "nothing was removed".to_owned()
+    }
 }
 
 /// Deletes one cluster after the other, also after a failure. The exit code is that of the first failure. After a signal, no
@@ -87,4 +92,23 @@ pub(super) async fn all_cluster_names() -> anyhow::Result<Vec<String>> {
     let runtime = connect_runtime().await?;
     let clusters = cluster::list_clusters(runtime.as_ref()).await?;
     Ok(clusters.into_iter().map(|cluster| cluster.name).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn says_what_was_removed_if_anything() {
+        let network = || vec!["network one".to_owned()];
+
+        for (removed, left, expected) in [
+            (network(), vec![], "removed network one"),
+            (vec![], network(), "nothing was removed"),
+            (vec![], vec![], "no cluster \"one\""),
+        ] {
+            let removal = RemovalReport { removed, left };
+            assert_eq!(describe_removal("one", &removal), expected);
+        }
+    }
 }

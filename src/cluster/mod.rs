@@ -66,7 +66,7 @@ pub(crate) use network::{
     NETWORK_RANGE, count_free_subnets, is_free, parse_address_range, preferred_subnet,
 };
 pub(crate) use pod_subnet::{PodRanges, PodSubnet, PodSubnetError, PodSubnets};
-pub(crate) use remove::{remove_by_labels, remove_node};
+pub(crate) use remove::{RemovalReport, remove_by_labels, remove_node};
 pub(crate) use running_cluster::{AbsentNode, Cluster, InitialClusterState, Secrets, etcd_tag};
 pub use save_and_fork::SavedCluster;
 pub(crate) use save_and_fork::{ForkError, ForkPlan};
