@@ -65,13 +65,17 @@ enum PredictionError {
 /// Reports before the run what keeps `joins: oracle` from predicting how the task's joins end:
 /// settings of the join that its rules do not cover, faults, or only workers joining.
 pub(super) fn check(context: &mut CheckContext<'_, '_>) {
-    // The only other step that may have `joins` is `scale`.
-    let StepKind::Join(join) = context.step else {
-        context.report_with_help(
-            "the oracle cannot predict joins of nodes that `scale` creates",
-            "create them with the cluster, and `join` them",
-        );
-        return;
+    let join = match context.step {
+        StepKind::Join(join) => join,
+        StepKind::Scale => {
+            context.report_with_help(
+                "the oracle cannot predict joins of nodes that `scale` creates",
+                "create them with the cluster, and `join` them",
+            );
+            return;
+        }
+        // The caller has already reported that no other step may have `joins`.
+        _ => return,
     };
 
     check_join_settings(join, context);
