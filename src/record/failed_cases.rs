@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::EVENTS_FILE;
 use super::error::RecordError;
-use super::read::read_unmasked_events;
+use super::read::{events_file, read_unmasked_events};
 use super::warnings::EndEvent;
 use crate::event::Event;
 
@@ -60,7 +59,7 @@ fn confirm_nothing_failed(
     exit_code: Option<u8>,
     warnings: &[String],
 ) -> Result<(), RecordError> {
-    let path = dir.join(EVENTS_FILE);
+    let path = events_file(dir);
 
     if let Some(exit_code) = exit_code
         && FAILURE_EXIT_CODES.contains(&exit_code)
@@ -141,7 +140,7 @@ impl RunProgress {
 mod tests {
     use super::*;
     use crate::event::EventRecord;
-    use crate::record::fixture::{record_text, run_folder};
+    use crate::record::fixture::{compressed_run_folder, record_text, run_folder};
     use crate::state::fixture::RunFixture;
 
     fn error_for(entries: &[EventRecord]) -> String {
@@ -192,5 +191,16 @@ mod tests {
             error.contains("the run has no end") && error.contains("never started"),
             "{error}"
         );
+    }
+
+    #[test]
+    fn an_error_names_the_file_that_was_read() {
+        let mut entries = RunFixture::failing().entries;
+        entries.retain(|entry| !matches!(entry.event, Event::CaseStarted { .. }));
+        let dir = compressed_run_folder(&record_text(&entries));
+
+        let error = read_failed_cases(dir.path()).expect_err("refused");
+
+        assert!(error.to_string().contains("events.jsonl.gz"), "{error}");
     }
 }

@@ -1,5 +1,10 @@
 //! Records for tests.
 
+use std::fs::File;
+use std::io::Write;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use tempfile::TempDir;
 
 use super::EVENTS_FILE;
@@ -21,5 +26,16 @@ pub(crate) fn record_text(entries: &[EventRecord]) -> String {
 pub(crate) fn run_folder(record: &str) -> TempDir {
     let dir = tempfile::tempdir().expect("a folder");
     std::fs::write(dir.path().join(EVENTS_FILE), record).expect("written");
+    dir
+}
+
+/// The folder of a run that has this record only as `events.jsonl.gz`.
+pub(crate) fn compressed_run_folder(record: &str) -> TempDir {
+    let dir = tempfile::tempdir().expect("a folder");
+    let file = File::create(dir.path().join("events.jsonl.gz")).expect("created");
+
+    let mut encoder = GzEncoder::new(file, Compression::fast());
+    encoder.write_all(record.as_bytes()).expect("written");
+    encoder.finish().expect("written");
     dir
 }

@@ -14,7 +14,7 @@ use crate::event::{
     Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement,
     MemberMilestone, Verdict,
 };
-use crate::record::{EVENTS_FILE, EndEvent, RecordError, read_events};
+use crate::record::{EndEvent, RecordError, events_file, read_events};
 use crate::state::{Case, CaseStatus, RunState};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::repeated_lines::FoldedLog;
@@ -52,7 +52,7 @@ pub(crate) fn render_issue(dir: &Path) -> Result<Issue, RecordError> {
         });
     }
 
-    let path = dir.join(EVENTS_FILE);
+    let path = events_file(dir);
     if warnings.is_empty() {
         Err(RecordError::NothingFailed { path })
     } else {
@@ -532,7 +532,7 @@ fn without_name_characters(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::fixture::{record_text, run_folder};
+    use crate::record::fixture::{compressed_run_folder, record_text, run_folder};
     use crate::state::fixture::RunFixture;
 
     fn issue_of(events: &[EventRecord]) -> Result<Issue, RecordError> {
@@ -641,5 +641,14 @@ mod tests {
             text.contains(r"| ``kubeadm init --config /kind/kubeadm.conf 'a\|`b'`` |"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn an_error_names_the_file_that_was_read() {
+        let dir = compressed_run_folder(&record_text(&RunFixture::passing().entries));
+
+        let error = render_issue(dir.path()).expect_err("nothing failed");
+
+        assert!(error.to_string().contains("events.jsonl.gz"), "{error}");
     }
 }
