@@ -168,12 +168,16 @@ fn describe_slot_wait(wait: &SlotWait<'_>, holders: &[SlotHolder<'_>]) -> String
         ));
     }
 
-    format!(
-        "{} waited {} for the learner slot: {}",
+    let sentence = format!(
+        "{} waited {} for the learner slot",
         wait.node,
-        human_duration(wait.span.duration),
-        reasons.join(", ")
-    )
+        human_duration(wait.span.duration)
+    );
+    if reasons.is_empty() {
+        sentence
+    } else {
+        format!("{sentence}: {}", reasons.join(", "))
+    }
 }
 
 fn overlap(first: TimeRange, second: TimeRange) -> Duration {
@@ -376,6 +380,23 @@ mod tests {
             describe(&cluster),
             ["cp-3 waited 7.0s for the learner slot: cp-2 held it for 7.0s."],
             "it was never free"
+        );
+    }
+
+    #[test]
+    fn a_short_wait_for_a_free_slot_is_given_no_reason() {
+        let mut cluster = ClusterState::default();
+        let wait = Event::JoinSpan {
+            node: "cp-3".into(),
+            kind: SpanKind::SlotWait,
+            began: fixture_time(1_500),
+            duration: Duration::from_millis(50),
+        };
+        apply(&mut cluster, wait);
+
+        assert_eq!(
+            describe(&cluster),
+            ["cp-3 waited 50ms for the learner slot."]
         );
     }
 
