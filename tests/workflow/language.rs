@@ -80,6 +80,15 @@ fn the_command_line_wins_over_the_matrix_over_the_file_over_what_it_imports() {
 }
 
 #[test]
+fn an_import_of_null_is_one_error() {
+    for null in ["", "~", "null"] {
+        let problems = problems_of(&format!("version: 2\ntasks:\n- import: {null}\n"));
+
+        assert_eq!(problems.matches("error:").count(), 1, "{problems}");
+    }
+}
+
+#[test]
 fn what_a_template_writes_is_typed_by_where_it_stands() {
     let text = "version: 2\nvars: {n: 3, yes: true, order: serial, limit: 90s, who: cp2}\ncluster: {controlPlanes: '{{ .vars.n }}', workers: \"{{ len .vars.who }}\"}\ntasks:\n- {name: init, init: {}}\n- name: join\n  timeout: '{{ .vars.limit }}'\n  force: '{{ .vars.yes }}'\n  join: {nodes: '{{ .vars.who }}', order: '{{ .vars.order }}'}\n  expect: {members: {voters: '{{ .vars.n }}'}}\n";
 

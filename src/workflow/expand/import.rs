@@ -154,9 +154,9 @@ impl Importer<'_> {
         target: &YamlNode,
         importing_file: &Path,
     ) -> Option<FlattenedFile> {
-        // The caller has already reported a list, a map, and an `import:` without a value.
+        // The caller has already reported a list, a map, and null, such as `import:` or `import: ~`.
         let name = target.as_scalar()?;
-        if name.text.is_empty() && name.is_null() {
+        if name.is_null() {
             return None;
         }
         if name.text.is_empty() {
