@@ -14,7 +14,7 @@ use crate::event::{
 use crate::sys::clock::Stamp;
 use crate::sys::time_range::TimeRange;
 
-/// Maximum number of etcd processes that are kept of each node.
+/// Maximum number of etcd processes that are kept of each node; the oldest are dropped.
 const MAX_ETCD_PROCESSES: usize = 100;
 /// Lines of kubeadm that are kept of each node; a join writes about 500.
 const MAX_KUBEADM_LINES: usize = 4_000;
@@ -142,7 +142,7 @@ pub struct NodeState {
     /// When its etcd process last started.
     pub etcd_started: Option<Stamp>,
     /// According to etcd's log.
-    etcd_processes: Vec<EtcdProcess>,
+    etcd_processes: VecDeque<EtcdProcess>,
 
     pub kubeadm_runs: Vec<KubeadmRun>,
     /// Whether a `kubeadm join` is running on it.
@@ -369,21 +369,22 @@ impl NodeState {
     /// Follows the node's etcd processes through their log, from each start until it serves clients.
     pub(super) fn record_etcd_log(&mut self, message: EtcdLogMessage, time: Stamp) {
         match message {
-            EtcdLogMessage::Starting if self.etcd_processes.len() < MAX_ETCD_PROCESSES => {
-                self.etcd_processes.push(EtcdProcess {
+            EtcdLogMessage::Starting => {
+                let process = EtcdProcess {
                     began: time,
                     had_publish_timeout: false,
                     serving_since: None,
-                });
+                };
+                push_bounded(&mut self.etcd_processes, process, MAX_ETCD_PROCESSES);
             }
             // before it serves, a member must publish its name and URLs to the cluster
             EtcdLogMessage::PublishFailed => {
-                if let Some(process) = self.etcd_processes.last_mut() {
+                if let Some(process) = self.etcd_processes.back_mut() {
                     process.had_publish_timeout = true;
                 }
             }
             EtcdLogMessage::Serving => {
-                if let Some(process) = self.etcd_processes.last_mut() {
+                if let Some(process) = self.etcd_processes.back_mut() {
                     process.serving_since.get_or_insert(time);
                 }
             }
@@ -454,4 +455,26 @@ impl NodeState {
 /// Ignores indexes and sizes, which grow all the time.
 fn is_same_status(old: &MemberStatus, new: &MemberStatus) -> bool {
     old.cluster_id == new.cluster_id && old.has_same_raft_role(new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::fixture::{at_seconds, between_seconds};
+
+    #[test]
+    fn after_many_starts_a_line_of_etcd_still_belongs_to_its_own_process() {
+        let mut node = NodeState::default();
+        for _ in 0..MAX_ETCD_PROCESSES {
+            node.record_etcd_log(EtcdLogMessage::Starting, at_seconds(1));
+        }
+
+        node.record_etcd_log(EtcdLogMessage::Starting, at_seconds(100));
+        node.record_etcd_log(EtcdLogMessage::PublishFailed, at_seconds(107));
+        node.record_etcd_log(EtcdLogMessage::Serving, at_seconds(108));
+
+        let delays: Vec<TimeRange> = node.publish_delays(at_seconds(200)).collect();
+        assert_eq!(delays, [between_seconds(100, 108)]);
+        assert_eq!(node.etcd_processes.len(), MAX_ETCD_PROCESSES);
+    }
 }
