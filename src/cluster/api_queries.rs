@@ -131,18 +131,18 @@ impl Cluster {
         Ok(readiness)
     }
 
-    /// The node container that a Node object belongs to. All objects are needed to decide that, because an object from an earlier
-    /// join may have the same address as the current one.
+    /// Finds the container that a Node object of Kubernetes stands for.
     fn find_node_of_object(
         &self,
         object: &NodeObject,
         all_objects: &[NodeObject],
     ) -> Option<&Arc<Node>> {
-        for node in &self.nodes {
-            let object_of_node =
-                NodeObject::find_for_container(all_objects, &node.name, node.address);
-            if object_of_node.is_some_and(|found| found.name == object.name) {
-                return Some(node);
+        // Comparing addresses is not enough: an outdated object from an earlier join may have the same address.
+        for container in &self.nodes {
+            let current_object =
+                NodeObject::find_for_container(all_objects, &container.name, container.address);
+            if current_object.is_some_and(|current| current.name == object.name) {
+                return Some(container);
             }
         }
         None

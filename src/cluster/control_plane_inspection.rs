@@ -54,7 +54,7 @@ impl NewControlPlane<'_> {
     /// Asks joinder's agent in the node what kubeadm has set up there. After a join, the other control planes also try
     /// to connect to the URLs that the node advertises.
     async fn collect(&self, events: &Bus) -> Collected<Box<Inspection>> {
-        let retry_for = choose_retry_time(events);
+        let retry_for = retry_time_unless_fault_active(events);
         let options = self.inspect_options(retry_for);
 
         let reply = call_agent(self.node, Call::Inspect { options }).await?;
@@ -62,16 +62,19 @@ impl NewControlPlane<'_> {
             return Err(unexpected_reply(self.node));
         };
 
-        // only the inspection after a join has probes, which test whether the node works
+        // `probes` has the results of connection tests, which the agent only makes after a join.
         if let Some(probes) = &mut inspection.probes {
-            let urls = probes.advertised.clone().unwrap_or_default();
-            probes.neighbours = self.probe_from_neighbours(&urls, retry_for, events).await;
+            let advertised_urls = probes.advertised.clone().unwrap_or_default();
+            probes.neighbours = self
+                .probe_from_neighbours(&advertised_urls, retry_for, events)
+                .await;
         }
         Ok(inspection)
     }
 
     fn inspect_options(&self, retry_for: Duration) -> InspectOptions {
         let host_name = match self.cluster.settings_of(self.node).hostname {
+            // kubeadm and the kubelet use the host name in lower case
             Some(name_in_workflow) => name_in_workflow.to_lowercase(),
             None => self.node.name.clone(),
         };
@@ -87,6 +90,7 @@ impl NewControlPlane<'_> {
             config: path::KUBEADM_CONFIG.to_owned(),
             kubeadm_start: self.began.wall,
             etcd: etcd_access,
+            // whether to also test that the newly joined node works
             probes: self.operation == Operation::Join,
             retry_for,
         }
@@ -110,7 +114,8 @@ impl NewControlPlane<'_> {
         join_all(probes).await.into_iter().collect()
     }
 
-    /// The other control planes that work.
+    /// The other control planes whose etcd member answers as a voter or, with an external etcd, whose API server is
+    /// ready.
     async fn working_neighbours(&self, events: &Bus) -> Vec<&Node> {
         let answering_voters = events.read_state(|state| state.cluster.answering_voter_nodes());
 
@@ -138,7 +143,7 @@ impl NewControlPlane<'_> {
 /// Returns how long an agent should retry requests that get no answer.
 ///
 /// While the workflow keeps something broken on purpose, there are no retries, because the fault may last until its step ends.
-fn choose_retry_time(events: &Bus) -> Duration {
+fn retry_time_unless_fault_active(events: &Bus) -> Duration {
     let is_fault_active =
         events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()));
     if is_fault_active {

@@ -110,9 +110,10 @@ fn assemble_cluster(
     pod_ranges: PodRanges,
 ) -> Cluster {
     let topology = options.topology;
+    let first_control_plane = &containers.nodes[0];
     Cluster {
         name: topology.name.clone(),
-        endpoint: network.endpoint(containers.nodes[0].index),
+        endpoint: network.endpoint(first_control_plane.index),
         host_port: containers.host_port,
         network,
         nodes: containers.nodes,
@@ -132,10 +133,10 @@ fn assemble_cluster(
     }
 }
 
-/// Checks that this program can start in the node image, where a copy of it runs as each node's agent.
-///
-/// Only a dynamically linked program can fail in this way, so nothing is tried for a static one, or if the user gives another program.
+/// Checks that the node image has the shared libraries that this program needs, because a copy of the program runs in
+/// each node as its agent.
 async fn check_agent_can_run(options: &CreateOptions<'_>) -> Result<(), NodeError> {
+    // A static program needs no libraries, and an agent that the user supplies is not checked.
     let is_agent_replaced = options.overrides.joinder.is_some();
     if node::IS_STATIC || is_agent_replaced {
         return Ok(());
@@ -150,7 +151,7 @@ async fn check_agent_can_run(options: &CreateOptions<'_>) -> Result<(), NodeErro
     )
     .await;
 
-    // any further cluster would fail in the same way, so the whole command is aborted
+    // Any further cluster would lack the libraries too, so the whole command is aborted.
     if let Err(NodeError::Linking(error)) = &result {
         options.stop.abort.request(error);
     }
@@ -215,6 +216,7 @@ async fn create_containers(
     let load_balancer = load_balancer_result?;
     let external_etcd_url = external_etcd_result?;
 
+    // A valid topology has at least one node, so this error is not expected.
     let first_node = nodes.first().ok_or(CreateError::Stopped)?;
     // the host reaches the API servers through the load balancer, or else through the first node
     let host_port = match &load_balancer {

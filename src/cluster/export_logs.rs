@@ -101,10 +101,8 @@ impl Cluster {
         let failures_by_node = join_all(exports).await;
 
         let mut failures = failures_by_node.concat();
-        for stopped_node in &self.absent {
-            // its text says that the node does not run
-            failures.push(stopped_node.to_string());
-        }
+        let not_running_messages = self.absent.iter().map(ToString::to_string);
+        failures.extend(not_running_messages);
         failures
     }
 }
@@ -218,6 +216,7 @@ fn path_inside_folder(entry_path: &Path) -> Option<PathBuf> {
 
 /// Writes the text from `source` to `file` without secrets, and creates the file's folder if it is missing.
 fn write_redacted(source: &mut impl Read, file: &Path, redactor: &Redactor) -> io::Result<()> {
+    // Only the root folder and the empty path have no parent, and neither is a file.
     let Some(parent) = file.parent() else {
         return Ok(());
     };

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::etcd_queries::{member_list, own_member_list};
 use super::node::Node;
 use super::running_cluster::Cluster;
-use crate::event::cluster_facts::{API_SERVER, ETCD, HAS_QUORUM, RUNS};
+use crate::event::cluster_facts::{API_SERVER, ETCD, HAS_QUORUM, RUNS as NODE_IS_RUNNING};
 use crate::event::{ClusterFacts, Collected, Member, NotCollected};
 
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
@@ -175,7 +175,7 @@ fn kubeadm_annotations(node_object: &Value) -> impl Iterator<Item = &String> {
         .filter(|annotation| annotation.starts_with(KUBEADM_ANNOTATION_PREFIX))
 }
 
-/// The keys of a Node's taints. Those that follow the node's conditions are left out, because they come and go.
+/// The keys of a Node's taints, without those that come and go by themselves, such as `node.kubernetes.io/not-ready`.
 fn lasting_taints(node_object: &Value) -> Vec<&str> {
     let Some(taints) = node_object["spec"]["taints"].as_array() else {
         return Vec::new();
@@ -194,12 +194,16 @@ fn keys(map: &Value) -> impl Iterator<Item = &String> {
 /// Runs a script in the node that describes the files that kubeadm has written there, one fact per line.
 async fn file_facts(node: &Node, etcd_data_dir: &str) -> Collected<Facts> {
     let output = node
-        .run_script(LIST_FILES, &[etcd_data_dir, RUNS], SCRIPT_TIMEOUT)
+        .run_script(
+            LIST_FILES,
+            &[etcd_data_dir, NODE_IS_RUNNING],
+            SCRIPT_TIMEOUT,
+        )
         .await
         .map_err(NotCollected::from_error)?;
 
-    // The script ends with the fact that the node runs (`RUNS`). Without that line, its output was cut off.
-    if output.lines().last() != Some(RUNS) {
+    // The script prints its second argument last. Without that line, its output was cut off.
+    if output.lines().last() != Some(NODE_IS_RUNNING) {
         return Err(NotCollected::from_error("its list of files is incomplete"));
     }
     Ok(output.lines().map(str::to_owned).collect())

@@ -60,15 +60,16 @@ impl RestartedCluster<'_> {
         };
 
         let control_plane = wait("an API server", &wait_options, || async {
-            retry_on_error(self.cluster.first_ready_control_plane().await)
+            not_yet_on_error(self.cluster.first_ready_control_plane().await)
         })
         .await?;
         let api_ready_at = Stamp::now();
 
-        // without the leases from before the restart, the controllers elect their leaders at once
+        // The controller manager and the scheduler would otherwise wait for their locks from before the restart to
+        // expire.
         delete_leader_leases(control_plane).await;
         wait(format!("cluster {}", self.name), &wait_options, || async {
-            retry_on_error(self.check_ready().await)
+            not_yet_on_error(self.check_ready().await)
         })
         .await?;
         Ok(api_ready_at)
@@ -167,7 +168,7 @@ impl RestartedCluster<'_> {
     }
 }
 
-fn retry_on_error<T>(result: Result<T, impl std::error::Error>) -> Attempt<T> {
+fn not_yet_on_error<T>(result: Result<T, impl std::error::Error>) -> Attempt<T> {
     match result {
         Ok(value) => Attempt::Done(value),
         Err(error) => Attempt::NotYet(error.to_string()),

@@ -112,10 +112,9 @@ impl OwnedRun<'_> {
     }
 }
 
-/// Finds the runs of joinder that have created the containers, volumes and networks with these labels. A run is identified by two labels:
-/// its id, and the process that owns it.
+/// Finds the runs of joinder that have created the containers, volumes and networks with these labels.
 ///
-/// Each run comes with all labels of one of its objects, any of which can tell whether that process is still alive.
+/// Each run is mapped to the labels of one of its objects. They tell whether the run's process is still alive.
 fn find_distinct_runs(object_labels: Vec<&Labels>) -> BTreeMap<OwnedRun<'_>, &Labels> {
     let mut runs = BTreeMap::new();
     for labels in object_labels {

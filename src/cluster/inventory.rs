@@ -117,6 +117,7 @@ impl ExistingCluster {
         }
         let network = ClusterNetwork {
             name: self.name.clone(),
+            // a node that has just stopped has no address, so the subnet is unknown then
             subnet: Subnet::containing(node.address.unwrap_or(Ipv4Addr::UNSPECIFIED)),
             options,
         };
@@ -150,6 +151,7 @@ impl ExistingCluster {
         &self,
         engine: &dyn ContainerEngine,
     ) -> Result<Option<String>, EngineError> {
+        // All nodes of a cluster are created from the same image, so any of them will do.
         let Some(node_image) = engine.inspect_image(&self.nodes[0].image).await? else {
             return Ok(None);
         };
@@ -251,18 +253,19 @@ pub async fn find_cluster(
 }
 
 /// Connects to the running nodes of an existing cluster, which another process may have created. The other nodes are listed in
-/// [`Cluster::absent`]. What the containers do not show, such as the cluster's secrets, stays empty. `limit` applies to each node.
+/// [`Cluster::absent`]. What the containers do not show, such as the cluster's secrets, stays empty.
 ///
 /// # Errors
 /// [`InventoryError::Down`] if no control plane or etcd node runs.
 pub async fn attach(
     engine: &Arc<dyn ContainerEngine>,
     name: &str,
-    limit: Duration,
+    timeout_per_node: Duration,
 ) -> Result<Cluster, InventoryError> {
     let existing = find_cluster(engine.as_ref(), name).await?;
 
-    let NodesByState { running, absent } = attach_nodes(engine, &existing.nodes, limit).await?;
+    let NodesByState { running, absent } =
+        attach_nodes(engine, &existing.nodes, timeout_per_node).await?;
     // workers are sorted last, so the first running node is only a worker if no other kind of node runs
     let Some(first_node) = running.first().filter(|node| node.role != Role::Worker) else {
         return Err(InventoryError::Down {
@@ -342,7 +345,7 @@ async fn attach_nodes(
 pub(super) async fn attach_node(
     engine: &Arc<dyn ContainerEngine>,
     listed: &Container,
-    limit: Duration,
+    connect_timeout: Duration,
 ) -> Result<Option<Node>, InventoryError> {
     let inspected = engine.inspect_container(&listed.name).await?;
     let Some(address) = advertised_address(&inspected) else {
@@ -353,12 +356,13 @@ pub(super) async fn attach_node(
     let cluster_has_disks = stored_spec(&inspected).is_some_and(|spec| spec.disks);
     let identity = NodeIdentity {
         role,
+        // With `disks: true`, only control planes mount separate disks for etcd's data and `/etc/kubernetes`.
         has_disks: cluster_has_disks && role == Role::ControlPlane,
         index: node_index(&inspected),
         name: inspected.name,
         address,
     };
-    let node = Node::attach(identity, engine, limit).await?;
+    let node = Node::attach(identity, engine, connect_timeout).await?;
     Ok(Some(node))
 }
 

@@ -48,8 +48,8 @@ pub(super) fn overlaps(network: &Network, subnet: Subnet) -> bool {
         return false;
     };
     let (network_start, network_end) = network_range.into_inner();
-    let subnet_start = u32::from(subnet.address(0));
-    let subnet_end = u32::from(subnet.address(u8::MAX));
+    let subnet_start = u32::from(subnet.ipv4_range().network());
+    let subnet_end = u32::from(subnet.ipv4_range().broadcast());
 
     network_start <= subnet_end && subnet_start <= network_end
 }
@@ -81,7 +81,8 @@ pub(crate) fn preferred_subnet(name: &str, networks: &[Network]) -> Subnet {
         .unwrap_or(nth_subnet(first_number))
 }
 
-/// Creates the cluster's network, in the requested subnet or else in the next free one, and its second network if it has one.
+/// Creates the cluster's network, in the requested subnet or else in the next free one. If the nodes have a second
+/// interface, another network is created for it.
 ///
 /// # Errors
 /// [`EngineErrorKind::SubnetTaken`] if the requested subnet is taken, naming the network that has it, or if no subnet is free.
@@ -92,7 +93,7 @@ pub(super) async fn create(
 ) -> Result<ClusterNetwork, EngineError> {
     let spec = NetworkSpec {
         name: topology.name.clone(),
-        // each attempt to create the network replaces this with the subnet that it tries
+        // only a placeholder: the functions below put in the subnet that they try
         subnet: topology.subnet.unwrap_or(nth_subnet(0)),
         has_ipv6: topology.network.ip_family.has_ipv6(),
         labels,

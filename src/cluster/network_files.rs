@@ -4,8 +4,8 @@ use super::addresses::{ClusterNetwork, Host};
 use super::node::{NodeFile, path};
 use crate::workflow::{Endpoint, IpVersion};
 
-const VIRTUAL_ADDRESS_UNIT: &str = "/etc/systemd/system/joinder-virtual-address.service";
-const VIRTUAL_ADDRESS_START: &str =
+const VIRTUAL_ADDRESS_UNIT_PATH: &str = "/etc/systemd/system/joinder-virtual-address.service";
+const VIRTUAL_ADDRESS_DROP_IN_PATH: &str =
     "/etc/systemd/system/multi-user.target.d/joinder-virtual-address.conf";
 
 /// Returns the files with which a node sets up its default route and the virtual address, if its network needs them.
@@ -39,6 +39,7 @@ fn default_gateways_file(network: &ClusterNetwork) -> Option<NodeFile> {
 /// Builds the systemd service with which a node takes part in serving the cluster's virtual address, and the drop-in
 /// that starts the service at boot.
 fn virtual_address_files(network: &ClusterNetwork, node: Host) -> [NodeFile; 2] {
+    // The virtual address is the control plane's endpoint, at which clients reach an API server.
     let virtual_address = network.address(Host::ENDPOINT);
     let node_address = node.address(network.subnet, IpVersion::V4);
     let unit = include_str!("../../images/node/joinder-virtual-address.service")
@@ -47,7 +48,7 @@ fn virtual_address_files(network: &ClusterNetwork, node: Host) -> [NodeFile; 2] 
     let drop_in = "[Unit]\nWants=joinder-virtual-address.service\n";
 
     [
-        NodeFile::new(VIRTUAL_ADDRESS_UNIT, 0o644, unit),
-        NodeFile::new(VIRTUAL_ADDRESS_START, 0o644, drop_in),
+        NodeFile::new(VIRTUAL_ADDRESS_UNIT_PATH, 0o644, unit),
+        NodeFile::new(VIRTUAL_ADDRESS_DROP_IN_PATH, 0o644, drop_in),
     ]
 }

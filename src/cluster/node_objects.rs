@@ -43,7 +43,8 @@ impl NodeObject {
             .collect()
     }
 
-    /// Finds the Node object of a container by its address, or by its name as long as the kubelet has not reported an address.
+    /// Finds the Node object that has a container's address, or else the one that has its name. The name is needed
+    /// until the kubelet has reported an address.
     pub(super) fn find_for_container<'a>(
         objects: &'a [Self],
         container_name: &str,
@@ -53,7 +54,10 @@ impl NodeObject {
         let by_address = objects
             .iter()
             .filter(|object| object.addresses.contains(&address))
-            .max_by_key(|object| (object.is_ready, object.name == container_name));
+            .max_by_key(|object| {
+                let has_same_name = object.name == container_name;
+                (object.is_ready, has_same_name)
+            });
         let by_name = objects.iter().find(|object| object.name == container_name);
 
         by_address.or(by_name)

@@ -34,7 +34,7 @@ const fn ipv6_net(address: Ipv6Addr, prefix_len: u8) -> IpNet {
 
 /// The ranges of each node's pods, by the node's index: one for each of the cluster's versions of IP, in their order.
 pub(crate) type PodRanges = BTreeMap<u8, Vec<IpNet>>;
-type RangesOfVersion = BTreeMap<u8, IpNet>;
+type RangeByNodeIndex = BTreeMap<u8, IpNet>;
 
 /// The subnets for each of a cluster's versions of IP, in their order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,8 +62,8 @@ impl PodSubnets {
         join_ranges(self.0.iter().map(|subnet| subnet.services))
     }
 
-    /// Gives each node one address range for its pods from the subnet of each version of IP. Nodes in `existing` keep
-    /// their ranges, and no new range overlaps with `node_network`, the subnet of the node containers.
+    /// Gives each node its address ranges for pods: one for IPv4, one for IPv6, or both. Nodes in `existing` keep their
+    /// ranges, and no new range overlaps with `node_network`, the subnet of the node containers.
     pub fn assign(
         &self,
         node_indexes: &[u8],
@@ -87,8 +87,8 @@ impl PodSubnets {
 
 /// Each node's range of one version of IP. `version_position` is 0 for the cluster's first version, and 1 for its
 /// second.
-fn ranges_of_version(all_ranges: &PodRanges, version_position: usize) -> RangesOfVersion {
-    let mut ranges = RangesOfVersion::new();
+fn ranges_of_version(all_ranges: &PodRanges, version_position: usize) -> RangeByNodeIndex {
+    let mut ranges = RangeByNodeIndex::new();
     for (node_index, ranges_of_node) in all_ranges {
         if let Some(range) = ranges_of_node.get(version_position) {
             ranges.insert(*node_index, *range);
@@ -177,6 +177,8 @@ pub enum PodSubnetError {
 }
 
 impl PodSubnet {
+    /// The subnets of a cluster whose configuration sets no others. `node_prefix` is the prefix length of each node's
+    /// share of `pods`.
     pub(crate) fn default_for(version: IpVersion) -> Self {
         match version {
             IpVersion::V4 => Self {
@@ -184,6 +186,7 @@ impl PodSubnet {
                 services: ipv4_net(Ipv4Addr::new(10, 96, 0, 0), 12),
                 node_prefix: 24,
             },
+            // fd00:10:244::/56 and fd00:10:96::/112, which repeat the digits of the IPv4 subnets
             IpVersion::V6 => Self {
                 pods: ipv6_net(Ipv6Addr::new(0xfd00, 0x10, 0x244, 0, 0, 0, 0, 0), 56),
                 services: ipv6_net(Ipv6Addr::new(0xfd00, 0x10, 0x96, 0, 0, 0, 0, 0), 112),
@@ -196,10 +199,9 @@ impl PodSubnet {
         self.pods.max_prefix_len() - MIN_HOST_BITS
     }
 
-    /// Divides the pod subnet into ranges, and gives one to each node with one of these indexes. Nodes in `existing` keep their ranges.
-    ///
-    /// Node N gets range N, so that a pod's address shows its node, or else the next free range. A range is not free if it overlaps with
-    /// the Services or with `node_network`, the subnet of the node containers.
+    /// Divides the pod subnet into ranges, and gives one to each node with one of these indexes. Nodes in `existing`
+    /// keep their ranges. No new range overlaps with the Services or with `node_network`, the subnet of the node
+    /// containers.
     ///
     /// # Errors
     /// If the subnet is unusable, or has too few ranges.
@@ -207,8 +209,8 @@ impl PodSubnet {
         &self,
         node_indexes: &[u8],
         node_network: Option<Subnet>,
-        existing: &RangesOfVersion,
-    ) -> Result<RangesOfVersion, PodSubnetError> {
+        existing: &RangeByNodeIndex,
+    ) -> Result<RangeByNodeIndex, PodSubnetError> {
         self.validate()?;
         let all_ranges = self.split_for_nodes(node_indexes.len())?;
 
@@ -220,6 +222,7 @@ impl PodSubnet {
                 continue;
             }
 
+            // Node N gets range N if that is free, so that a pod's address shows its node.
             let first_free_range = wrapping_around_from(&all_ranges, usize::from(index))
                 .find(|range| self.is_free(*range, node_network, &assigned));
             let Some(range) = first_free_range else {
@@ -266,15 +269,15 @@ impl PodSubnet {
             return Err(PodSubnetError::BadNodePrefix { given, max });
         }
 
-        // kubeadm refuses a subnet that would be divided into too many ranges
-        let longest_accepted_prefix = self.pods.prefix_len() + MAX_PREFIX_DIFFERENCE;
-        if self.node_prefix > longest_accepted_prefix {
+        // kubeadm refuses a subnet that is too large compared with a node's range
+        let has_too_many_ranges = self.node_prefix > self.pods.prefix_len() + MAX_PREFIX_DIFFERENCE;
+        if has_too_many_ranges {
             return Err(PodSubnetError::TooLarge(*self));
         }
         Ok(())
     }
 
-    fn is_free(&self, range: IpNet, network: Option<Subnet>, assigned: &RangesOfVersion) -> bool {
+    fn is_free(&self, range: IpNet, network: Option<Subnet>, assigned: &RangeByNodeIndex) -> bool {
         !overlaps(self.services, range)
             && overlapping_network(network, range).is_none()
             && !assigned.values().any(|used| *used == range)
@@ -283,18 +286,22 @@ impl PodSubnet {
     /// The error for a pod subnet that has no range left for a node. It names what is in the way: the subnet of the
     /// Services, or else the network of the node containers.
     fn overlap_error(&self, node_network: Option<Subnet>) -> PodSubnetError {
-        let overlaps_services = overlaps(self.services, self.pods);
+        let services_error = PodSubnetError::Overlap {
+            pods: self.pods,
+            purpose: "serviceSubnet",
+            other: self.services,
+        };
+        if overlaps(self.services, self.pods) {
+            return services_error;
+        }
+
         match overlapping_network(node_network, self.pods) {
-            Some(node_addresses) if !overlaps_services => PodSubnetError::Overlap {
+            Some(node_addresses) => PodSubnetError::Overlap {
                 pods: self.pods,
                 purpose: "the nodes' network",
                 other: node_addresses,
             },
-            _ => PodSubnetError::Overlap {
-                pods: self.pods,
-                purpose: "serviceSubnet",
-                other: self.services,
-            },
+            None => services_error,
         }
     }
 }
@@ -333,7 +340,7 @@ mod tests {
         }
     }
 
-    fn describe(ranges: &RangesOfVersion) -> String {
+    fn describe(ranges: &RangeByNodeIndex) -> String {
         ranges
             .values()
             .map(ToString::to_string)
@@ -376,7 +383,7 @@ mod tests {
             ),
         ] {
             let ranges = subnet(pods, node_prefix)
-                .assign(&[1, 2, 3, 4], NETWORK, &RangesOfVersion::new())
+                .assign(&[1, 2, 3, 4], NETWORK, &RangeByNodeIndex::new())
                 .expect(pods);
             assert_eq!(describe(&ranges), expected);
         }
@@ -398,7 +405,7 @@ mod tests {
     fn nodes_keep_their_ranges_and_a_new_one_gets_that_of_a_removed_one() {
         let subnet = subnet("172.29.0.0/23", 24);
         let before = subnet
-            .assign(&[1, 2], NETWORK, &RangesOfVersion::new())
+            .assign(&[1, 2], NETWORK, &RangeByNodeIndex::new())
             .expect("two fit");
 
         let after = subnet.assign(&[1, 3], NETWORK, &before).expect("two fit");
@@ -435,7 +442,7 @@ mod tests {
             ),
         ] {
             let error = subnet(pods, node_prefix)
-                .assign(&[1, 2, 3], NETWORK, &RangesOfVersion::new())
+                .assign(&[1, 2, 3], NETWORK, &RangeByNodeIndex::new())
                 .expect_err(pods)
                 .to_string();
             assert!(error.contains(expected), "{error}");

@@ -119,7 +119,7 @@ impl<'a> Provisioner<'a> {
             plan: self.plan_node(node)?,
             api_port: self.network.options.api_port,
             host_port: HostPort::new(host_port),
-            skewed_image: SkewedImage::for_node(node, self.options.images),
+            other_version_image: SkewedImage::for_node(node, self.options.images),
             cluster_labels: self.labels.clone(),
             engine: self.options.engine.clone(),
             events: self.options.events.clone(),
@@ -130,8 +130,8 @@ impl<'a> Provisioner<'a> {
     /// Works out all that is needed to create one node of the topology: its address, the network of its pods, its container, and its files.
     fn plan_node(&self, node: &PlannedNode) -> Result<NodePlan, CreateError> {
         let address = self.network.address(node.host());
-        let entries = &self.options.topology.spec.nodes;
-        let settings = MergedNodeSettings::for_node(entries, &node.name, node.role);
+        let settings_in_workflow = &self.options.topology.spec.nodes;
+        let settings = MergedNodeSettings::for_node(settings_in_workflow, &node.name, node.role);
         let files = self.node_files(node, &settings)?;
 
         Ok(NodePlan {
@@ -155,11 +155,13 @@ impl<'a> Provisioner<'a> {
     ) -> Result<Vec<NodeFile>, CreateError> {
         let mut files = settings.node_files();
         files.extend(network_files(self.network, node.host()));
-        if self.options.topology.spec.disks && node.role == Role::ControlPlane {
+        let has_separate_disks =
+            self.options.topology.spec.disks && node.role == Role::ControlPlane;
+        if has_separate_disks {
             files.extend(disk_files());
         }
 
-        // only a cluster without Kubernetes has this CA, because no kubeadm makes etcd's certificates there
+        // In a cluster without Kubernetes there is no kubeadm, so joinder issues etcd's certificates itself.
         if let Some(authority) = &self.etcd_authority {
             let address = self.network.address(node.host());
             let certificates = etcd_only::issue_certificates(authority, &node.name, address)?;
@@ -169,7 +171,7 @@ impl<'a> Provisioner<'a> {
     }
 
     /// Returns the settings that connect a container to the cluster's own network, with the fixed addresses of `host`.
-    fn first_attachment(&self, host: Host) -> Option<NetworkAttachment> {
+    fn main_network_attachment(&self, host: Host) -> Option<NetworkAttachment> {
         self.network.attachments(host).into_iter().next()
     }
 
@@ -181,6 +183,7 @@ impl<'a> Provisioner<'a> {
             env.push(format!("{name}={value}"));
         }
 
+        // The cluster's main network comes first. Another one only follows if the nodes have a second interface.
         let mut attachments = self.network.attachments(node.host()).into_iter();
         let network = attachments.next();
         let second_network = attachments.next();
@@ -249,7 +252,7 @@ impl<'a> Provisioner<'a> {
             ],
             labels: self.container_labels(EXTERNAL_ETCD_ROLE),
             volumes: vec![path::ETCD_DATA.into()],
-            network: self.first_attachment(Host::EXTERNAL_ETCD),
+            network: self.main_network_attachment(Host::EXTERNAL_ETCD),
             stop_signal: Some("SIGTERM".into()),
             ..ContainerSpec::default()
         };
@@ -307,7 +310,8 @@ impl<'a> Provisioner<'a> {
             name: self.options.topology.load_balancer_name(),
             image: self.options.images.node.clone(),
             labels: self.container_labels(LOAD_BALANCER_ROLE),
-            network: self.first_attachment(Host::ENDPOINT),
+            network: self.main_network_attachment(Host::ENDPOINT),
+            // maps the port in the container to the port on the host
             ports: [(self.network.options.endpoint_port, host_port)].into(),
             ..ContainerSpec::default()
         }
@@ -328,7 +332,7 @@ struct NodeJob {
     plan: NodePlan,
     api_port: u16,
     host_port: HostPort,
-    skewed_image: Option<SkewedImage>,
+    other_version_image: Option<SkewedImage>,
     cluster_labels: Labels,
     engine: Arc<dyn ContainerEngine>,
     events: Bus,
@@ -340,10 +344,10 @@ impl NodeJob {
     async fn run(mut self) -> Result<StartedNode, CreateError> {
         let creation_began = Stamp::now();
         // this temporary folder must exist until its programs are copied into the container
-        let _programs_dir = self.add_programs_of_other_version().await?;
+        let _programs_dir = self.add_kubeadm_and_kubelet_of_own_version().await?;
         self.start_container().await?;
 
-        // the creation ends where the boot begins
+        // `publish_operation` publishes the time from the given start until now.
         let boot_began = Stamp::now();
         self.events
             .publish_operation(Operation::CreateNode, &self.plan.name, creation_began);
@@ -378,8 +382,10 @@ impl NodeJob {
 
     /// If the node is to have another Kubernetes version than the cluster, adds kubeadm and the kubelet from that version's image to its
     /// plan, and returns the temporary folder that holds them.
-    async fn add_programs_of_other_version(&mut self) -> Result<Option<TempDir>, CreateError> {
-        let Some(image) = &self.skewed_image else {
+    async fn add_kubeadm_and_kubelet_of_own_version(
+        &mut self,
+    ) -> Result<Option<TempDir>, CreateError> {
+        let Some(image) = &self.other_version_image else {
             return Ok(None);
         };
 
@@ -389,8 +395,8 @@ impl NodeJob {
         Ok(Some(programs_dir))
     }
 
-    /// Creates and starts the container. If another program has taken its port on the host in the meantime, other ports are tried; any
-    /// other error is returned.
+    /// Creates and starts the container. If another program has taken its port on the host in the meantime, other ports
+    /// are tried.
     async fn start_container(&mut self) -> Result<(), CreateError> {
         loop {
             // Ctrl-C is only checked between attempts: the engine would finish an abandoned call, and create the container after all.
@@ -398,10 +404,11 @@ impl NodeJob {
                 return Err(CreateError::Stopped);
             }
 
-            self.plan_published_port();
+            self.copy_host_port_into_plan();
             let Err(error) = Node::create(&self.plan, &self.engine).await else {
                 return Ok(());
             };
+            // only a taken port leads to another attempt
             self.host_port
                 .switch_if_taken_or_fail(error.into(), &self.plan.name, self.engine.as_ref())
                 .await?;
@@ -409,7 +416,7 @@ impl NodeJob {
     }
 
     /// Makes the current port on the host lead to the node's API server. A node without Kubernetes has no API server.
-    fn plan_published_port(&mut self) {
+    fn copy_host_port_into_plan(&mut self) {
         if self.plan.role != Role::Etcd {
             self.plan.container.ports = [(self.api_port, self.host_port.number)].into();
         }

@@ -69,9 +69,6 @@ pub(crate) async fn remove_by_labels(
 
 /// Removes the container of one running node, in several attempts.
 ///
-/// A frozen process does not end when it is killed, which makes the engine give up. So the cgroups in the container are unfrozen before
-/// each attempt but the last.
-///
 /// # Errors
 /// The error of the last attempt.
 pub(crate) async fn remove_node(
@@ -79,6 +76,7 @@ pub(crate) async fn remove_node(
     name: &str,
 ) -> Result<(), EngineError> {
     for _ in 1..NODE_REMOVAL_ATTEMPTS {
+        // A frozen process does not end when it is killed, which makes the engine give up.
         if let Ok(container) = engine.inspect_container(name).await {
             unfreeze(Path::new(CGROUP_ROOT), &container.id);
         }
@@ -86,6 +84,7 @@ pub(crate) async fn remove_node(
             return Ok(());
         }
     }
+    // the last attempt, whose error is returned
     engine.remove_container(name).await
 }
 
@@ -143,6 +142,7 @@ impl Removal<'_> {
         limit: Duration,
         hard_stop: &CancellationToken,
     ) -> Leftovers {
+        // `--patience` lengthens time limits on slow machines
         let deadline = Instant::now() + extend_by_patience(limit);
         let mut empty_rounds = RoundsWithoutObjects::default();
 
@@ -152,7 +152,7 @@ impl Removal<'_> {
             };
             let now = Instant::now();
             empty_rounds.record_round(&outcomes, now);
-            let leftovers = self.record_outcomes(outcomes);
+            let leftovers = self.record_removed_and_return_rest(outcomes);
 
             let is_all_gone = empty_rounds.have_lasted(self.required_time_without_objects(), now);
             if is_all_gone || now >= deadline {
@@ -211,9 +211,9 @@ impl Removal<'_> {
 
         let mut removals = Vec::new();
         for container in &containers {
-            self.remember_kubeconfig(&container.labels);
+            self.queue_kubeconfig_for_removal(&container.labels);
             unfreeze(Path::new(CGROUP_ROOT), &container.id);
-            removals.push(Outcome::of_call(
+            removals.push(Outcome::await_call(
                 describe_container(container),
                 self.engine.remove_container(&container.name),
             ));
@@ -230,7 +230,7 @@ impl Removal<'_> {
 
         let mut removals = Vec::new();
         for volume in &volumes {
-            removals.push(Outcome::of_call(
+            removals.push(Outcome::await_call(
                 describe_volume(volume),
                 self.engine.remove_volume(&volume.name),
             ));
@@ -247,8 +247,8 @@ impl Removal<'_> {
 
         let mut removals = Vec::new();
         for network in &networks {
-            self.remember_kubeconfig(&network.labels);
-            removals.push(Outcome::of_call(
+            self.queue_kubeconfig_for_removal(&network.labels);
+            removals.push(Outcome::await_call(
                 describe_network(network),
                 self.engine.remove_network(&network.name),
             ));
@@ -256,14 +256,14 @@ impl Removal<'_> {
         join_all(removals).await
     }
 
-    fn remember_kubeconfig(&mut self, labels: &Labels) {
+    fn queue_kubeconfig_for_removal(&mut self, labels: &Labels) {
         if let Some(file) = KubeconfigFile::from_labels(labels) {
             self.kubeconfigs.insert(file);
         }
     }
 
     /// Adds the objects that were removed to `self.removed`, and returns the others with their errors.
-    fn record_outcomes(&mut self, outcomes: Vec<Outcome>) -> Leftovers {
+    fn record_removed_and_return_rest(&mut self, outcomes: Vec<Outcome>) -> Leftovers {
         let mut leftovers = Leftovers::new();
         for Outcome { subject, result } in outcomes {
             if let Err(error) = result {
@@ -281,11 +281,12 @@ impl Removal<'_> {
         let mut leftovers = Leftovers::new();
         for file in &self.kubeconfigs {
             match file.remove() {
-                Ok(true) => {
-                    self.removed.insert(file.describe());
+                Ok(was_removed) => {
+                    // a file that is missing, or that someone else has replaced, is left alone
+                    if was_removed {
+                        self.removed.insert(file.describe());
+                    }
                 }
-                // the file is missing, or was replaced by someone else
-                Ok(false) => {}
                 Err(error) => {
                     leftovers.insert(file.describe(), error.to_string());
                 }
@@ -333,7 +334,10 @@ impl Removal<'_> {
 }
 
 impl Outcome {
-    async fn of_call(subject: String, call: impl Future<Output = Result<(), EngineError>>) -> Self {
+    async fn await_call(
+        subject: String,
+        call: impl Future<Output = Result<(), EngineError>>,
+    ) -> Self {
         Self {
             subject,
             result: call_engine(call).await,

@@ -26,6 +26,7 @@ impl Cluster {
         new_nodes: &[PlannedNode],
     ) -> Result<Self, CreateError> {
         let subnet = self.subnet();
+        // Existing nodes keep their pod ranges. The new ranges must not overlap with the containers' own subnet.
         let pod_ranges = options
             .topology
             .pod_ranges(Some(subnet), &self.pod_ranges)?;
@@ -35,6 +36,7 @@ impl Cluster {
         let mut cluster = self.clone();
         cluster.nodes.extend(created_nodes);
         cluster.nodes.sort_by_key(|node| node.index);
+        // `skew` lists the nodes whose kubeadm has another version than the cluster
         cluster
             .skew
             .extend(version_skew::versions_by_node(new_nodes));
@@ -59,11 +61,13 @@ impl Cluster {
         let planned = PlannedNode {
             name: format!("{}-{role_label}", self.name),
             role: Role::ControlPlane,
-            // the last address, which this cluster's own nodes are least likely to need
+            // The index decides the address. This cluster's own nodes are least likely to need the last one.
             index: Topology::max_index(),
             version: None,
         };
         let subnet = self.subnet();
+        // The neighbour is a separate cluster, so its pod subnets and network options are the defaults, not this
+        // cluster's.
         let no_existing_ranges = PodRanges::new();
         let pod_ranges =
             PodSubnets::default().assign(&[planned.index], Some(subnet), &no_existing_ranges)?;

@@ -166,10 +166,10 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.role.has_member())
     }
 
-    /// Asks the engine which nodes still run, and adds those that have stopped to the absent ones.
+    /// Asks the engine which nodes still run, and lists the others as absent.
     ///
-    /// Only nodes with an etcd member can become absent. Workers, and nodes that the engine cannot inspect, count as
-    /// running.
+    /// This is meant for finding etcd's members, so a stopped worker still counts as running. So does a node that the
+    /// engine cannot inspect.
     pub async fn running_and_absent_nodes(&self) -> NodesByState {
         let mut running = Vec::new();
         let mut absent = self.absent.clone();
@@ -197,10 +197,8 @@ impl Cluster {
             .filter(|node| node.role == Role::ControlPlane)
     }
 
-    /// Records how the node's etcd is to start from now on, in a cluster without Kubernetes.
-    ///
-    /// `initial_cluster` becomes etcd's `--initial-cluster`. The node's memberships are counted, because each one gets
-    /// a data folder of its own.
+    /// Records the flags with which the node's etcd is to start as a new member, in a cluster without Kubernetes.
+    /// `initial_cluster` becomes etcd's `--initial-cluster`.
     pub fn begin_membership(
         &self,
         node: &str,
@@ -208,6 +206,8 @@ impl Cluster {
         cluster_state: InitialClusterState,
     ) {
         let mut starts = lock(&self.etcd_starts);
+        // A node can be removed from etcd and added again. Each such membership gets its own data folder, so they are
+        // counted.
         let earlier_memberships = match starts.get(node) {
             Some(previous) => previous.earlier_memberships + 1,
             None => 0,

@@ -215,6 +215,7 @@ impl SavedCluster {
             .node_readiness()
             .await
             .map_err(|error| ForkError::cannot_save(cluster, SaveRefusal::NoApiServer(error)))?;
+        // the cluster's settings, if the container has a label with them
         let spec = inventory::stored_spec(&first_container);
         let Some(image) = find_image(engine, first_container).await? else {
             return Err(ForkError::cannot_save(cluster, SaveRefusal::ImageRemoved));
@@ -226,7 +227,7 @@ impl SavedCluster {
             .map(|node| SavedNode::without_archive(node, &readiness))
             .collect();
         let saved_at = read_node_time(cluster).await?;
-        let network_address = cluster.subnet().address(0);
+        let network_address = cluster.subnet().ipv4_range().network();
         // the oldest possible file format lets older versions of joinder start the saved cluster too
         let format = match &spec {
             Some(spec) => oldest_format_for(spec),
@@ -322,28 +323,27 @@ impl SavedCluster {
         Ok(saved)
     }
 
-    /// If the saved cluster's node image is missing, tries to make it again. That is only possible for an image that
-    /// joinder has unpacked from another one.
+    /// Makes the saved cluster's node image again if it cannot be found. That is only possible if joinder had derived
+    /// ("unpacked") it from another image.
     pub(crate) async fn restore_node_image(
         &self,
         provider: &ImageProvider<'_>,
     ) -> Result<(), ImageError> {
         let is_missing = self.find_node_image(provider.engine).await.is_err();
         if is_missing && let Some(original_id) = &self.unpacked_from {
-            provider.unpacked_node_image(original_id).await?;
+            let _rebuilt_image = provider.unpacked_node_image(original_id).await?;
         }
         Ok(())
     }
 
-    /// Finds the saved cluster's node image in the engine by its id.
-    ///
-    /// If the image is an unpacked copy of another one, it is also looked up by name: such a copy gets a new id each time
-    /// it is made, but the same name means the same contents.
+    /// Finds the saved cluster's node image in the engine, by its id or else by its name.
     async fn find_node_image(&self, engine: &dyn ContainerEngine) -> Result<Image> {
         if let Some(image) = engine.inspect_image(&self.image_id).await? {
             return Ok(image);
         }
 
+        // The name can only be trusted for an image that joinder has derived ("unpacked") from another one. Such an
+        // image gets a new id each time it is made, but the same name means the same contents.
         let Some(original_id) = &self.unpacked_from else {
             return Err(ForkError::ImageMissing {
                 image: self.image.clone(),
@@ -467,7 +467,8 @@ fn oldest_format_for(spec: &ClusterSpec) -> u32 {
     }
 }
 
-/// Checks that the cluster has stacked etcd, does not belong to a `joinder run`, and that all of its nodes run.
+/// Checks that the cluster is a Kubernetes cluster with etcd on its control planes ("stacked"), that it does not belong
+/// to a `joinder run`, and that all of its nodes run.
 fn check_can_be_saved(cluster: &Cluster, first_container: &Container) -> Result<(), SaveRefusal> {
     if cluster.is_etcd_only() || cluster.external_etcd.is_some() {
         return Err(SaveRefusal::NoStackedEtcd);
@@ -476,23 +477,26 @@ fn check_can_be_saved(cluster: &Cluster, first_container: &Container) -> Result<
     if is_owned_by_run {
         return Err(SaveRefusal::BelongsToRun);
     }
-    if let Some(absent) = cluster.absent.first() {
-        return Err(SaveRefusal::NodeAbsent(absent.clone()));
+    if let Some(stopped_node) = cluster.absent.first() {
+        return Err(SaveRefusal::NodeAbsent(stopped_node.clone()));
     }
     Ok(())
 }
 
 /// The image that a container was made from; `None` if it was removed.
 async fn find_image(engine: &dyn ContainerEngine, inspected: Container) -> Result<Option<Image>> {
-    // `inspected.image` is a tag, which may name another image by now. If so, the engine's list of containers shows the
-    // id of the original image instead, so the container is looked up there.
+    // The tag in `inspected.image` may have moved to another image since. In that case, only the engine's list of
+    // containers shows the original image, by its id.
     let containers = engine.list_containers(&[]).await?;
-    let container = containers
+    let listed = containers
         .into_iter()
-        .find(|listed| listed.id == inspected.id)
-        .unwrap_or(inspected);
+        .find(|listed| listed.id == inspected.id);
+    let original_image = match listed {
+        Some(listed) => listed.image,
+        None => inspected.image,
+    };
 
-    Ok(engine.inspect_image(&container.image).await?)
+    Ok(engine.inspect_image(&original_image).await?)
 }
 
 /// Lets each node pack its own files into an archive inside the node.

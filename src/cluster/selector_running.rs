@@ -140,7 +140,7 @@ async fn fetch_raft_roles(
 ) -> Result<RaftRoles, SelectError> {
     let replies = MemberReplies::fetch(cluster).await;
 
-    // without a leader there are no followers, and a learner may have been promoted
+    // Without a leader, the members may be out of date, so the roles that they report cannot be trusted.
     if find_leader(&replies.statuses).is_none() {
         let problems = replies.explain_missing_leader();
         return Err(SelectError::no_etcd_answer(

@@ -19,6 +19,7 @@ pub(super) fn match_term(term: &SelectorTerm, name: &str, role: Role, is_first: 
         SelectorTerm::All => true,
         SelectorTerm::First => is_first,
         SelectorTerm::ControlPlanes => role == Role::ControlPlane,
+        // all control planes or etcd nodes except the first
         SelectorTerm::Secondaries => role.has_member() && !is_first,
         SelectorTerm::Workers => role == Role::Worker,
         SelectorTerm::ControlPlane(number) => {

@@ -79,6 +79,8 @@ impl KubeadmSettings {
             etcd_api_call: timeouts.etcd_api_call.map(DurationSpec::duration),
             tls_bootstrap: timeouts.tls_bootstrap.map(DurationSpec::duration),
             discovery: timeouts.discovery.map(DurationSpec::duration),
+            // `--patience`, the factor for slow machines, is applied to the timeouts above only when kubeadm's
+            // configuration is written.
             etcd_args: etcd_flags::from_spec(spec, patience_factor()),
             is_fast: spec.fast,
         }
@@ -346,24 +348,26 @@ impl Topology {
         let mut new_nodes = Vec::new();
         for (role, wanted_count) in counts.by_role() {
             let numbers = numbers_for_new_nodes(kept_nodes, role, wanted_count);
-            for (number, index) in numbers.zip(&mut free_indexes) {
-                new_nodes.push(PlannedNode::new(&self.name, role, number, index));
+            // all roles draw from the same `free_indexes`
+            for (number_in_role, index) in numbers.zip(&mut free_indexes) {
+                new_nodes.push(PlannedNode::new(&self.name, role, number_in_role, index));
             }
         }
         new_nodes
     }
 
-    /// The node indexes that none of `kept_nodes` has, in the order in which new nodes get them.
+    /// The node indexes that no node in `kept_nodes` has, in the order in which new nodes get them.
     ///
-    /// An index decides an address. Those above the highest current one come first, so that a new node does not get the address of a
-    /// node that was just removed.
+    /// Higher indexes come first. An index decides an address, and a new node should not get the address of a node that
+    /// was just removed.
     fn free_indexes(&self, kept_nodes: &[PlannedNode]) -> Vec<u8> {
-        let highest = self.nodes.iter().map(|node| node.index).max().unwrap_or(0);
-        let above_highest = highest.saturating_add(1)..=Self::max_index();
+        let highest_before_resize = self.nodes.iter().map(|node| node.index).max().unwrap_or(0);
+        let higher_indexes = highest_before_resize.saturating_add(1)..=Self::max_index();
+        let lower_indexes = 1..=highest_before_resize;
         let taken: Vec<u8> = kept_nodes.iter().map(|node| node.index).collect();
 
-        above_highest
-            .chain(1..=highest)
+        higher_indexes
+            .chain(lower_indexes)
             .filter(|index| !taken.contains(index))
             .collect()
     }
@@ -442,11 +446,13 @@ fn numbers_for_new_nodes(
         .map(PlannedNode::number)
         .collect();
     let highest_number = kept_numbers.iter().copied().max().unwrap_or(0);
+    // The caller never keeps more nodes than it wants.
     let missing_count = usize::from(wanted_count) - kept_numbers.len();
 
     let above_highest = highest_number.saturating_add(1)..=u8::MAX;
+    let below_highest = 1..highest_number;
     above_highest
-        .chain(1..highest_number)
+        .chain(below_highest)
         .filter(move |number| !kept_numbers.contains(number))
         .take(missing_count)
 }
@@ -469,6 +475,7 @@ impl NodeCounts {
             Some(members) => Self {
                 control_planes: 0,
                 workers: spec.workers,
+                // there may be spare nodes, which become members later
                 etcd_nodes: spec.etcd.nodes.unwrap_or(members),
                 is_etcd_only: true,
             },
@@ -580,6 +587,7 @@ fn set_node_versions(
 
     let mut selects_any = false;
     for node in nodes {
+        // The first node cannot get its own version, because its `kubeadm init` sets the cluster's.
         let is_first = Some(node.index) == first_index;
         if node.is_selected_by(&entry.nodes, is_first)? {
             node.set_version(&version, is_first)?;

@@ -73,14 +73,15 @@ struct Freezer {
 }
 
 impl Freezer {
-    /// Unfreezes one cgroup if it is frozen. Does nothing in a cgroup of the other version, which lacks the state file.
+    /// Unfreezes one cgroup if it is frozen. cgroup v1 and v2 have different state files, and nothing happens if the
+    /// cgroup lacks this one.
     fn thaw(&self, cgroup: &Path) {
         let state_file = cgroup.join(self.state_file);
         let Ok(state) = fs::read_to_string(&state_file) else {
             return;
         };
         if self.frozen_states.contains(&state.trim()) {
-            // without root permissions this fails, and the engine has to wait
+            // This fails without root permissions. The removal of the container is then tried anyway.
             let _ = fs::write(state_file, self.thawed_state);
         }
     }

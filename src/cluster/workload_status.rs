@@ -71,13 +71,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Checks that each static pod of a control plane is Ready, by a status that is not left over from before the kubelet's restart.
+    /// Checks that each static pod of a control plane is Ready.
     async fn check_static_pods_ready(&self, node: &Node) -> Result<(), WorkloadError> {
         let mut components = KUBERNETES_COMPONENTS.to_vec();
-        if self.has_member(node) {
+        let runs_etcd = self.has_member(node);
+        if runs_etcd {
             components.push("etcd");
         }
 
+        // Just after a restart of the kubelet, a pod may still be Ready from before.
         let kubelet_uptime = KubeletUptime::read(node).await;
         let node_name = self.node_object_name(node).await?;
         for component in components {
@@ -180,7 +182,7 @@ impl KubeletUptime {
 
     /// Whether a pod's status from this time may be wrong: an earlier kubelet reported it, and the current one has not yet had the time
     /// to correct it.
-    fn may_be_outdated(self, reported_at: Timestamp) -> bool {
+    fn has_yet_to_confirm_status_from(self, reported_at: Timestamp) -> bool {
         let is_from_earlier_kubelet = reported_at.as_second() < self.started_at;
         let has_just_started = self.now - self.started_at < KUBELET_REPORT_SECONDS;
         is_from_earlier_kubelet && has_just_started
@@ -204,17 +206,18 @@ pub enum PodNotReady {
     Unconfirmed,
 }
 
-/// Checks that a pod is Ready, and that this status is not left over from before a restart of the kubelet, which needs some time to probe
-/// its pods again. If it is not known when the kubelet started, or when the pod became Ready, the status is trusted.
+/// Checks that a pod is Ready. A kubelet that has just restarted has not probed its pods yet, so a status from before
+/// the restart does not count at first.
 fn check_pod_ready(pod: &Value, kubelet: Option<KubeletUptime>) -> Result<(), PodNotReady> {
     let condition = find_true_ready_condition(pod).ok_or(PodNotReady::ReadyConditionNotTrue)?;
     let ready_since = condition["lastTransitionTime"]
         .as_str()
         .and_then(|time| time.parse().ok());
 
+    // If either time is unknown, the status is trusted.
     if let Some(kubelet) = kubelet
         && let Some(ready_since) = ready_since
-        && kubelet.may_be_outdated(ready_since)
+        && kubelet.has_yet_to_confirm_status_from(ready_since)
     {
         return Err(PodNotReady::Unconfirmed);
     }

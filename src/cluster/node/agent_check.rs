@@ -51,8 +51,8 @@ pub async fn check_agent_starts(
     result
 }
 
-/// Copies the agent into the created container, starts the container, and checks that it exits with code 0. Otherwise its last line of
-/// output explains the error.
+/// Tests whether joinder's program can start in an image: copies it into the created container, starts the container,
+/// and expects exit code 0.
 async fn check_agent_succeeds(
     engine: &dyn ContainerEngine,
     spec: &ContainerSpec,
@@ -70,6 +70,7 @@ async fn check_agent_succeeds(
         return Ok(());
     }
 
+    // The likely cause is a missing or outdated shared library, which the loader names in its last line.
     let line_count = 1;
     let last_line = engine.container_logs(&spec.name, line_count).await?;
     Err(LinkingError::from_output(&spec.image, &last_line).into())

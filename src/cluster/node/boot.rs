@@ -127,7 +127,8 @@ impl Node {
         }
     }
 
-    /// Connects to the node's agent. In a Kubernetes node, then waits for containerd and runs the script that prepares the node.
+    /// Connects to the node's agent. In a control plane or worker, then waits for containerd and runs the script that
+    /// prepares the node.
     async fn attach_and_prepare(
         plan: &NodePlan,
         engine: &Arc<dyn ContainerEngine>,
@@ -140,7 +141,7 @@ impl Node {
             }
         };
 
-        if node.role != Role::Etcd {
+        if matches!(node.role, Role::ControlPlane | Role::Worker) {
             node.wait_for_containerd(stop).await?;
             node.run(&["bash", path::PREPARE_SCRIPT], BOOT_TIMEOUT)
                 .await?;
@@ -165,8 +166,7 @@ impl Node {
         }
     }
 
-    /// Checks once whether containerd's CRI answers. Gives up the wait if the agent is lost, or if containerd runs
-    /// without its CRI plugin.
+    /// Checks once whether containerd answers on the CRI, the API that the kubelet uses.
     async fn poll_containerd(&self) -> Attempt<()> {
         let Err(error) = self.check_containerd(BOOT_TIMEOUT).await else {
             return Attempt::Done(());
@@ -175,7 +175,7 @@ impl Node {
         let message = error.to_string();
         match error {
             AgentError::Lost { .. } => Attempt::Never(message),
-            // containerd registers all of its services before it listens, so a missing one will not appear later
+            // containerd runs without its CRI plugin. It loads all plugins before it listens, so waiting will not help.
             AgentError::Refused { .. } if message.contains(UNKNOWN_SERVICE) => {
                 Attempt::Never(self.read_cri_error().await.unwrap_or(message))
             }

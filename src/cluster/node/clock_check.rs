@@ -34,7 +34,7 @@ pub(super) fn check_clock(
     node_time: Stamp,
     received: Stamp,
 ) -> Result<(), ClockMismatch> {
-    // `since` is zero for a later time, so both are zero if `node_time` is in between
+    // `a.since(b)` is `a - b`, or zero if that would be negative.
     let behind_by = sent.since(node_time);
     let ahead_by = node_time.since(received);
 

@@ -81,13 +81,14 @@ impl Node {
     /// Connects to the agent of a running node.
     ///
     /// # Errors
-    /// [`NodeError::OtherVersion`] if another version of joinder made it; [`NodeError::Clock`] if it runs on another kernel.
+    /// [`NodeError::OtherVersion`] if another version of joinder made it; [`NodeError::Clock`] if its monotonic clock
+    /// differs from this machine's, as in a virtual machine.
     pub async fn attach(
         identity: NodeIdentity,
         engine: &Arc<dyn ContainerEngine>,
-        limit: Duration,
+        connect_timeout: Duration,
     ) -> Result<Self> {
-        let agent = connect(&identity.name, engine.as_ref(), limit).await?;
+        let agent = connect(&identity.name, engine.as_ref(), connect_timeout).await?;
 
         Ok(Self {
             name: identity.name,
@@ -97,6 +98,7 @@ impl Node {
             has_disks: identity.has_disks,
             engine: engine.clone(),
             agent: watch::Sender::new(Arc::new(agent)),
+            // only records the limits that this process sets later
             has_disk_limit: AtomicBool::new(false),
         })
     }

@@ -31,7 +31,7 @@ fi
 cp -RP --preserve=mode,timestamps,links -- "$stage/$name" "$to" 2>&1"#;
 
 /// Prints the path under which the engine's archives include a file or folder; stages what they cannot include.
-const FETCH_SCRIPT: &str = r#"set -eu
+const STAGE_IF_MOUNTED_SCRIPT: &str = r#"set -eu
 from=$1 stage=$2
 [ -e "$from" ] || { echo "there is no $from"; exit 1; }
 [ -f "$from" ] || [ -d "$from" ] || { echo "$from is neither a file nor a folder"; exit 1; }
@@ -81,6 +81,8 @@ impl Node {
     /// # Errors
     /// [`NodeError::Agent`] if `from` is neither a file nor a folder, [`NodeError::HostFile`] if `to` cannot be written.
     pub async fn copy_out(&self, from: &str, to: &Path) -> Result<Vec<String>> {
+        // The engine cannot read mounts inside the node, such as `/tmp`. Files there are first copied to a staging
+        // folder.
         let staging_dir = self.new_staging_dir()?;
         let readable_path = self.make_readable_for_engine(from, &staging_dir).await?;
 
@@ -98,11 +100,11 @@ impl Node {
     /// mounted inside the node, such as `/tmp`, so such files are copied to `staging_dir` first.
     async fn make_readable_for_engine(&self, path: &str, staging_dir: &str) -> Result<String> {
         let output = match self.role {
-            // such a node has no shell for the script, and no mounts that need it
+            // an etcd node has no shell, and no mounts that the engine cannot read
             Role::Etcd => path.to_owned(),
-            // the script prints the readable path, followed by a newline
+            // prints the readable path, followed by a newline
             Role::ControlPlane | Role::Worker => {
-                self.run_script(FETCH_SCRIPT, &[path, staging_dir], MOVE_TIMEOUT)
+                self.run_script(STAGE_IF_MOUNTED_SCRIPT, &[path, staging_dir], MOVE_TIMEOUT)
                     .await?
             }
         };
@@ -127,12 +129,12 @@ struct HostSource {
 }
 
 impl HostSource {
-    /// Resolves the links in a path. The copy is named after the path as it was given or, if that ends in `..`, after the real path.
+    /// Resolves the links in a path that is to be copied into a node, and chooses the name that the copy gets there.
     fn resolve(path: &Path) -> Result<Self> {
         let real_path = path
             .canonicalize()
             .map_err(|error| NodeError::host_file(path, error))?;
-        // only `/` has neither name
+        // A path that ends in `..` has no file name until it is resolved, and `/` never has one.
         let name = file_name(path)
             .or_else(|| file_name(&real_path))
             .unwrap_or_else(|| "files".into());
@@ -195,7 +197,7 @@ async fn find_container_target(
     if to.ends_with('/') && !source.real_path.is_dir() {
         return Err(missing_folder_error(container, &target_path));
     }
-    // only the root folder has no parent
+    // `/etc/x` is split into `/etc` and `x`. The root folder is written as the empty string, and cannot be split.
     let Some((parent, new_name)) = target_path.rsplit_once('/') else {
         return Err(missing_folder_error(container, &target_path));
     };
@@ -276,18 +278,19 @@ pub(crate) async fn copy_from_container(
     download(engine, container, from, from, to).await
 }
 
-/// Downloads `readable_path` from a container and unpacks it at `to`. Returns the entries that were skipped, each with the reason.
+/// Downloads `readable_path` from a container and unpacks it at `to`. Returns the entries that were skipped, each with
+/// the reason.
 ///
-/// `from` is the path that the user asked for, and only gives the copy its name. The two paths differ if `from` is a
-/// link, or had to be copied to a folder that the engine can read.
+/// `requested_path` is what the user asked for, such as a link to `readable_path`. It only gives the copy its name.
 async fn download(
     engine: &dyn ContainerEngine,
     container: &str,
     readable_path: &str,
-    from: &str,
+    requested_path: &str,
     to: &Path,
 ) -> Result<Vec<String>> {
-    let target = prepare_host_target(from, to).map_err(|error| NodeError::host_file(to, error))?;
+    let target =
+        prepare_host_target(requested_path, to).map_err(|error| NodeError::host_file(to, error))?;
 
     let mut tar_file = tempfile::tempfile().map_err(|error| NodeError::host_file(to, error))?;
     engine
@@ -424,18 +427,21 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let stage = dir.path().join("stage");
 
-        let staged = sh(FETCH_SCRIPT, &[Path::new("/proc/version"), &stage]);
+        let staged = sh(
+            STAGE_IF_MOUNTED_SCRIPT,
+            &[Path::new("/proc/version"), &stage],
+        );
         assert_eq!(
             stdout(&staged).trim(),
             stage.join("version").display().to_string()
         );
         assert!(!fs::read(stage.join("version")).expect("staged").is_empty());
 
-        let missing = sh(FETCH_SCRIPT, &[Path::new("/no/such"), &stage]);
+        let missing = sh(STAGE_IF_MOUNTED_SCRIPT, &[Path::new("/no/such"), &stage]);
         assert_eq!(missing.status.code(), Some(1));
         assert_eq!(stdout(&missing).trim(), "there is no /no/such");
 
-        let device = sh(FETCH_SCRIPT, &[Path::new("/dev/null"), &stage]);
+        let device = sh(STAGE_IF_MOUNTED_SCRIPT, &[Path::new("/dev/null"), &stage]);
         assert_eq!(device.status.code(), Some(1));
         assert_eq!(
             stdout(&device).trim(),

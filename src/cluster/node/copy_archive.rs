@@ -215,7 +215,7 @@ impl Unpacker<'_> {
     /// symbolic link, which could lead anywhere.
     fn unpack_entry(&mut self, mut entry: tar::Entry<'_, impl Read>) -> io::Result<()> {
         let name = entry.path()?.into_owned();
-        let Some(relative_path) = strip_top_folder(&name) else {
+        let Some(relative_path) = safe_path_below_top_folder(&name) else {
             self.skip(&name, "its name leads out of the folder");
             return Ok(());
         };
@@ -231,6 +231,7 @@ impl Unpacker<'_> {
         };
         match entry.header().entry_type() {
             EntryType::Directory => self.create_folder(&place)?,
+            // tar has three types for ordinary files
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
                 write_file(
                     &self.host_path(&place.relative_path),
@@ -238,6 +239,7 @@ impl Unpacker<'_> {
                     &mut entry,
                 )?;
             }
+            // symbolic links are created last, so that no file is written through them
             EntryType::Symlink => self.postpone_symlink(place, entry.link_name()?.as_deref()),
             EntryType::Link => self.copy_hard_link(&place, entry.link_name()?.as_deref())?,
             _ => self.skip(&place.name, NOT_FILE_OR_FOLDER),
@@ -312,7 +314,7 @@ impl Unpacker<'_> {
     ///
     /// Returns `None` if no regular file is there, or if the name could lead out of the target folder, by `..` or by a symbolic link.
     fn find_unpacked_file(&self, name: &Path) -> Option<PathBuf> {
-        let relative_path = strip_top_folder(name)?;
+        let relative_path = safe_path_below_top_folder(name)?;
         if self.has_symlink_as_ancestor(&relative_path) {
             return None;
         }
@@ -387,7 +389,7 @@ fn remove_file_or_link(path: &Path) -> io::Result<()> {
 }
 
 /// The name of an archive's entry without its first component. Returns `None` if the name is absolute or contains `..`.
-fn strip_top_folder(name: &Path) -> Option<PathBuf> {
+fn safe_path_below_top_folder(name: &Path) -> Option<PathBuf> {
     let mut parts = Vec::new();
     for component in name.components() {
         match component {
@@ -405,23 +407,24 @@ fn strip_top_folder(name: &Path) -> Option<PathBuf> {
 /// For the link `a/link`, the target `../b` stays inside, and `../../b` or `/b` does not. Neither does `b/../c`,
 /// because `b` may itself be a link.
 fn link_stays_inside(link: &Path, target: &Path) -> bool {
-    // a link in place of the folder itself can only point to something else
+    // An empty path means that the link would replace the unpacked folder itself.
     let Some(parent) = link.parent() else {
         return false;
     };
 
-    // each `..` goes up one level, and the link is only this many levels deep in the folder
-    let mut allowed_steps_up = parent.components().count();
+    let link_depth = parent.components().count();
+    let mut steps_up = 0;
+    let mut has_passed_name = false;
     for component in target.components() {
         match component {
-            // no `..` may follow a name
-            Component::Normal(_) => allowed_steps_up = 0,
+            Component::Normal(_) => has_passed_name = true,
             Component::CurDir => {}
-            Component::ParentDir if allowed_steps_up > 0 => allowed_steps_up -= 1,
-            Component::ParentDir | Component::RootDir | Component::Prefix(_) => return false,
+            Component::ParentDir if has_passed_name => return false,
+            Component::ParentDir => steps_up += 1,
+            Component::RootDir | Component::Prefix(_) => return false,
         }
     }
-    true
+    steps_up <= link_depth
 }
 
 #[cfg(test)]

@@ -27,12 +27,12 @@ pub(crate) fn disk_files() -> [NodeFile; 3] {
 }
 
 impl Node {
-    /// Checks that a new node has mounted its own disks. If it has not, it is treated as a node without disks from now on.
+    /// Finds out whether a new node has mounted its separate disks, and records the answer in `has_disks`.
     pub(crate) async fn check_disks(&mut self) -> Result<(), AgentError> {
         match self.find_disk(path::KUBERNETES_DIR).await {
-            Ok(mount_point) => {
-                // a real mount point is an absolute path
-                self.has_disks = mount_point.starts_with('/');
+            Ok(script_output) => {
+                // only an absolute path names a mount point
+                self.has_disks = script_output.starts_with('/');
                 Ok(())
             }
             Err(error) => {

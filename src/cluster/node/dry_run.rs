@@ -188,15 +188,16 @@ impl ContainerEngine for DryRunEngine {
             .map_err(|error| dry_run_error(error.to_string()))
     }
 
-    /// Returns a file that the dry run has pretended to write from memory, and any other file from the real container.
+    /// Writes a file's archive to `to`. A dry run keeps its uploads in memory, so such a file comes from there, and any
+    /// other from the real container.
     async fn download_archive(
         &self,
-        name: &str,
+        container: &str,
         path: &str,
         to: &mut (dyn Write + Send),
     ) -> Result<()> {
         let location = FileLocation {
-            container: name.to_owned(),
+            container: container.to_owned(),
             path: path.to_owned(),
         };
         let written = lock(&self.written).get(&location).cloned();
@@ -205,7 +206,7 @@ impl ContainerEngine for DryRunEngine {
             Some(tar) => to
                 .write_all(&tar)
                 .map_err(|error| dry_run_error(error.to_string())),
-            None => self.real.download_archive(name, path, to).await,
+            None => self.real.download_archive(container, path, to).await,
         }
     }
 

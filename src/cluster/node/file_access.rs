@@ -22,11 +22,12 @@ const MOVE_FROM_STAGING: &str = r#"mkdir -p "${2%/*}" && mv "$1" "$2" && rmdir "
 impl Node {
     /// Writes one file into the node. Paths on tmpfs (`/tmp`, `/run`) cannot be written.
     pub async fn write_file(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
-        if !self.is_on_own_disk(path) {
+        if !self.is_on_disk_mounted_in_node(path) {
             return self.upload_file(path, mode, bytes).await;
         }
 
-        // The engine cannot write to the node's own disks, so the file is uploaded elsewhere and then moved.
+        // The engine cannot write to a disk that is mounted inside the node, so the file is uploaded elsewhere and then
+        // moved.
         let staged = format!("{}/file", self.new_staging_dir()?);
         self.upload_file(&staged, mode, bytes).await?;
         self.run_script(MOVE_FROM_STAGING, &[&staged, path], STAGING_TIMEOUT)
@@ -36,7 +37,7 @@ impl Node {
 
     /// Returns whether this path is on one of the disks that the node has mounted itself. The engine cannot see those
     /// disks, so their files must be copied through the staging folder.
-    fn is_on_own_disk(&self, path: &str) -> bool {
+    fn is_on_disk_mounted_in_node(&self, path: &str) -> bool {
         let path = Path::new(path);
         self.has_disks
             && (path.starts_with(path::KUBERNETES_DIR) || path.starts_with(path::ETCD_DATA))
@@ -54,11 +55,11 @@ impl Node {
     /// # Errors
     /// The engine's error, which has the kind `NotFound` if the path does not exist.
     pub async fn read_tar(&self, path: &str) -> Result<Vec<u8>> {
-        if !self.is_on_own_disk(path) {
+        if !self.is_on_disk_mounted_in_node(path) {
             return self.download_tar(path).await;
         }
 
-        // The engine cannot read the node's own disks, so the node first copies the files to a folder that it can read.
+        // The engine cannot read a disk that is mounted inside the node, so the node first copies the files elsewhere.
         let staging_dir = self.new_staging_dir()?;
         self.run_script(COPY_TO_STAGING, &[path, &staging_dir], STAGING_TIMEOUT)
             .await?;

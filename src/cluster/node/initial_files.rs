@@ -61,7 +61,7 @@ impl NodeFile {
 /// Builds the archive that is unpacked in a control plane or worker before it starts: joinder's agent, `extra_files`, boot scripts, the
 /// pods' network, and the programs that replace those of the image.
 pub(super) fn kubernetes_node_archive(
-    index: u8,
+    node_index: u8,
     gateway: IpAddr,
     pods: &PodNetwork,
     overrides: &FileOverrides,
@@ -80,10 +80,10 @@ pub(super) fn kubernetes_node_archive(
 
     // In a fork, which is a cluster that starts from a saved one, each node gets the files of the saved node with the same index.
     if let Some(dir) = &overrides.saved_cluster {
-        archive.add_local_file(path::FORK_ARCHIVE, 0o600, &saved_file(dir, index))?;
+        archive.add_local_file(path::FORK_ARCHIVE, 0o600, &saved_file(dir, node_index))?;
     }
 
-    add_slow_machine_patches(&mut archive)?;
+    add_patches_if_slow_machine(&mut archive)?;
     archive.finish()
 }
 
@@ -131,7 +131,7 @@ fn add_pod_resolv_conf(archive: &mut TarBuilder, gateway: IpAddr) -> io::Result<
     archive.add_file(path::POD_RESOLV_CONF, 0o644, resolv_conf.as_bytes())
 }
 
-fn add_slow_machine_patches(archive: &mut TarBuilder) -> io::Result<()> {
+fn add_patches_if_slow_machine(archive: &mut TarBuilder) -> io::Result<()> {
     for PatchFile { name, contents } in slow_machine_patches() {
         archive.add_file(&format!("{}/{name}", path::PATCHES_DIR), 0o644, &contents)?;
     }

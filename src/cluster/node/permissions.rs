@@ -23,13 +23,15 @@ pub(crate) const CAPABILITIES: &[&str] = &[
 
 /// Gives a container the permissions and mounts that systemd, containerd and the kubelet need.
 pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &EngineHost) {
+    // no seccomp, AppArmor or masked paths, because the node runs containers itself
     spec.unconfined = true;
     spec.capabilities = CAPABILITIES.iter().copied().map(str::to_owned).collect();
 
     // the kubelet watches the kernel's log for out-of-memory kills, and exits if it cannot
     spec.devices = vec!["/dev/kmsg".into()];
+    // systemd expects these to be empty at each boot
     spec.tmpfs = vec!["/tmp".into(), "/run".into()];
-    // containerd cannot stack overlayfs on the engine's overlayfs
+    // containerd keeps overlayfs mounts in /var. They do not work on the container's own overlayfs, but do on a volume.
     spec.volumes = vec!["/var".into()];
 
     // on these file systems, the kubelet looks in /dev/mapper for the device of its root folder, and exits if that is missing

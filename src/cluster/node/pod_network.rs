@@ -54,9 +54,8 @@ impl PodNetwork {
             .replace("@ROUTES@", &route_lines.join("\n"))
     }
 
-    /// The CNI configuration that gives pods addresses from the node's range. Its plugins need no download and no daemon.
-    ///
-    /// It uses `ptp`, not a bridge: on a bridge, a pod reaches a Service on its own node only if the host has loaded `br_netfilter`.
+    /// The configuration of the CNI plugins, which connect pods to the network and give them addresses from the node's
+    /// range. These plugins need no download and no daemon.
     fn cni_config(&self) -> String {
         let mut ranges = Vec::new();
         let mut routes = Vec::new();
@@ -66,15 +65,19 @@ impl PodNetwork {
             } else {
                 "::/0"
             };
+            // a pod gets one address from each inner list, so each version of IP has its own
             ranges.push(json!([{"subnet": range.to_string()}]));
             routes.push(json!({"dst": everything}));
         }
 
+        // `host-local` hands out the addresses, and keeps track of them in files on the node.
         let ipam = json!({"type": "host-local", "ranges": ranges, "routes": routes});
         let config = json!({
             "cniVersion": "1.0.0",
             "name": "pods",
             "plugins": [
+                // Links each pod directly to the node. With a bridge instead, Services on the same node would need the
+                // host's `br_netfilter` module.
                 {"type": "ptp", "ipam": ipam},
                 {"type": "portmap", "capabilities": {"portMappings": true}},
             ],

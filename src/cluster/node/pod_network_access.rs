@@ -22,7 +22,7 @@ const WAIT_FOR_POD_CIDR_SCRIPT: &str =
 impl Node {
     /// Replaces the node's files for the pod network, which apply at each boot. If the node runs, its routes are also changed now.
     ///
-    /// The node's own range must only change while it has no pods.
+    /// `network` may only give this node another range of pod addresses while the node has no pods.
     pub async fn set_pod_network(&self, network: &PodNetwork) -> Result<()> {
         let tar =
             pack_network_files(network).map_err(|source| NodeError::files(&self.name, source))?;

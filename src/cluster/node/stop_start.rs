@@ -29,11 +29,11 @@ impl Node {
     /// Stops the container, and waits until the engine reports that it no longer runs. It gets `grace` to shut down; with `None` it is
     /// killed immediately.
     ///
-    /// Returns the state in which it has ended, such as "exited with code 137". A [`ContainerProblem`] is any state but running.
+    /// Returns why the container no longer runs, such as "exited with code 137".
     pub async fn stop_container(
         &self,
         grace: Option<Duration>,
-        stop: &CancellationToken,
+        cancel: &CancellationToken,
     ) -> Result<ContainerProblem> {
         // A process that waits for a throttled disk cannot be killed, so the limit is lifted first. If that fails, the
         // node is down already.
@@ -45,7 +45,7 @@ impl Node {
         }
 
         // Until the engine has noticed the end, it would ignore a request to start the container again.
-        self.wait_for_container_end(stop).await
+        self.wait_for_container_end(cancel).await
     }
 
     /// Waits until the engine reports that the container no longer runs, and returns its state then. This is the first half of a reboot, so

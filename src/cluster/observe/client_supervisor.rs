@@ -47,10 +47,11 @@ impl LoadSettings {
             return node.etcd_access();
         }
 
-        // A control plane does not. Given the key of etcd's CA and no certificate, joinder's agent in the node issues one.
+        // A control plane has no such certificate, so joinder's agent in the node must issue one.
         EtcdAccess {
             address: path::ETCD_ADDRESS.into(),
             ca: path::ETCD_CA.into(),
+            // without `cert`, the agent takes `key` as the key of the CA
             cert: None,
             key: path::ETCD_CA_KEY.into(),
         }
@@ -112,7 +113,8 @@ enum ClientSet {
 }
 
 impl ClientSet {
-    /// Each voter runs clients of its own member. The first voter by name also runs the clients of the API server.
+    /// Decides which test clients run in a node. Each node whose etcd member is a voter runs clients against that
+    /// member. The first such node by name also runs the clients of the API server.
     fn for_node(voters: &Voters, node: &str) -> Self {
         let is_first_voter = voters.first().is_some_and(|first| first == node);
         if is_first_voter {
@@ -127,14 +129,14 @@ impl ClientSet {
 
 /// Keeps joinder's test clients, which write to etcd and read from it, running in one node until `stop` fires.
 ///
-/// Which clients a node runs depends on the current voters, so they are replaced at once when that changes. If one of them ends, for
-/// example because the node restarts, all are started again after a pause.
+/// Only the nodes of etcd's voters run clients, so a change of the voters may start or end some. If a client ends by
+/// itself, for example because the node restarts, all clients are started again after a pause.
 pub(super) async fn supervise_clients(
     node: Arc<Node>,
     context: ClientContext,
     stop: CancellationToken,
 ) {
-    let mut voters = context.voters.clone();
+    let mut voter_updates = context.voters.clone();
     // the clients run in joinder's agent in the node, and each restart of the node brings a new agent
     let mut agent_updates = node.watch_agent();
     let mut last_reported_failure = None;
@@ -142,7 +144,7 @@ pub(super) async fn supervise_clients(
     loop {
         let agent = agent_updates.borrow_and_update().clone();
         let end = context
-            .run_until_change(agent, &node, &mut voters, &stop)
+            .run_until_change(agent, &node, &mut voter_updates, &stop)
             .await;
 
         match end {
@@ -180,13 +182,14 @@ async fn pause_before_restart(
     }
 }
 
-/// Waits until the voters change so that the node is to run other clients than `current`, or until the voters are no longer tracked.
+/// Waits until the test clients in `current` are no longer the right ones for this node, for example because its etcd
+/// member has become a voter. Also ends when the voters are no longer tracked.
 async fn wait_for_other_client_set(
-    voters: &mut watch::Receiver<Voters>,
+    voter_updates: &mut watch::Receiver<Voters>,
     node: &str,
     current: ClientSet,
 ) -> ClientsEnd {
-    let changed = voters
+    let changed = voter_updates
         .wait_for(|voters| ClientSet::for_node(voters, node) != current)
         .await;
     match changed {
@@ -196,14 +199,15 @@ async fn wait_for_other_client_set(
 }
 
 impl ClientContext {
-    /// Warns if the agent has reported that a client failed, unless the reason is the same as in the last warning: it may repeat with
-    /// each restart. A lost agent is not reported here, but by the samplers.
+    /// Warns that a test client has failed, unless the last warning had the same reason: it may repeat with each
+    /// restart.
     fn warn_of_new_failure(
         &self,
         node: &Node,
         result: Result<(), AgentError>,
         last_reported: &mut Option<String>,
     ) {
+        // The agent reports a client's failure as `Refused`. The loss of the agent itself is reported elsewhere.
         let Err(AgentError::Refused { reason, .. }) = result else {
             return;
         };
@@ -218,20 +222,20 @@ impl ClientContext {
         *last_reported = Some(reason);
     }
 
-    /// Runs the test clients that this node is to run with the current voters. Ends them, and says why, when `stop` fires, when a change of
-    /// the voters calls for other clients, or when one of them ends by itself.
+    /// Runs this node's test clients until `stop` fires, one of them ends, or the node needs other clients. Which
+    /// clients it needs depends on etcd's voters, because only their nodes run any.
     async fn run_until_change(
         &self,
         agent: Arc<Agent>,
         node: &Node,
-        voters: &mut watch::Receiver<Voters>,
+        voter_updates: &mut watch::Receiver<Voters>,
         stop: &CancellationToken,
     ) -> ClientsEnd {
-        let client_set = ClientSet::for_node(&voters.borrow_and_update(), &node.name);
+        let client_set = ClientSet::for_node(&voter_updates.borrow_and_update(), &node.name);
 
         tokio::select! {
             () = stop.cancelled() => ClientsEnd::Stopped,
-            end = wait_for_other_client_set(voters, &node.name, client_set) => end,
+            end = wait_for_other_client_set(voter_updates, &node.name, client_set) => end,
             result = self.run_clients(&agent, node, client_set) => ClientsEnd::OneEnded(result),
         }
     }
@@ -259,7 +263,7 @@ impl ClientContext {
 
         let clients = specs
             .into_iter()
-            .map(|spec| Box::pin(self.publish_calls(agent, spec)));
+            .map(|spec| Box::pin(self.run_client(agent, spec)));
         let (first_result, _index, _still_running) = select_all(clients).await;
         first_result
     }
@@ -329,9 +333,10 @@ impl ClientContext {
         }
     }
 
-    /// Lets the agent run one client, and publishes each call that the client makes, until it ends.
-    async fn publish_calls(&self, agent: &Agent, load: LoadSpec) -> Result<(), AgentError> {
-        let mut replies = agent.call(Call::Load { load });
+    /// Lets the agent run the test client that `client` describes until it ends, and publishes each of its reads and
+    /// writes.
+    async fn run_client(&self, agent: &Agent, client: LoadSpec) -> Result<(), AgentError> {
+        let mut replies = agent.call(Call::Load { load: client });
         loop {
             match replies.next().await? {
                 CallResult::ClientCall { call } => {

@@ -25,6 +25,9 @@ struct DataHash {
     hash: u32,
 }
 
+/// Asks a member for the hash at whichever revision it has reached.
+const NEWEST_REVISION: Option<u64> = None;
+
 /// Whether the hashes of the voters' data have shown a difference.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Comparison {
@@ -46,12 +49,12 @@ pub(super) async fn publish_hashes(nodes: &SharedNodes, events: &Bus) {
         return;
     }
 
-    let comparison = fetch_and_compare(nodes, &answering_voters, events).await;
+    let comparison = publish_and_compare(nodes, &answering_voters, events).await;
 
-    // A single difference may be caused by a compaction between the requests. The later check only counts one that a second set of hashes
-    // confirms, so that set is published at once.
+    // Hashes also differ if etcd compacts its history between the requests. So the later check only counts a difference
+    // that a second round confirms.
     if comparison == Comparison::Different {
-        fetch_and_compare(nodes, &answering_voters, events).await;
+        publish_and_compare(nodes, &answering_voters, events).await;
     }
 }
 
@@ -59,7 +62,7 @@ pub(super) async fn publish_hashes(nodes: &SharedNodes, events: &Bus) {
 ///
 /// Only hashes of the same revision can be compared. So the voters are asked in turn until one gives its newest hash, and
 /// the remaining ones are then asked for their hashes at that revision.
-async fn fetch_and_compare(
+async fn publish_and_compare(
     nodes: &SharedNodes,
     voter_names: &BTreeSet<String>,
     events: &Bus,
@@ -77,11 +80,11 @@ async fn fetch_and_compare(
             break;
         }
 
-        let newest_revision = None;
-        if let Some(reference) = fetch_hash(voter, newest_revision, events).await {
+        if let Some(reference) = fetch_hash(voter, NEWEST_REVISION, events).await {
             return compare_with(&reference, later_voters, events).await;
         }
     }
+    // there were no two hashes to compare
     Comparison::NoDifference
 }
 
@@ -115,6 +118,7 @@ async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<
 
     match node.agent().request(call, HASH_TIMEOUT).await {
         Ok(CallResult::Notice { time, notice }) => {
+            // the agent sends the hash as a `Notice`, its type for observations
             let hash = DataHash::from_notice(&notice)?;
             publish_notice(node, time, notice, events);
             Some(hash)

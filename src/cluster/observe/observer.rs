@@ -91,7 +91,7 @@ impl Observer {
     }
 
     /// Starts to observe one more node in the background: its CPU and memory and, unless it is a worker, its etcd
-    /// member.
+    /// member. If the other nodes run test clients, this one gets them too.
     pub fn add_node(&mut self, node: &Arc<Node>) {
         // with its own token, the node's tasks can be stopped when the node is removed
         let stop = self.stop.child_token();
@@ -100,12 +100,13 @@ impl Observer {
             stop: stop.clone(),
         };
         self.nodes.insert(node.name.clone(), observed);
+        // this second map is shared with the code that compares the hashes of the members' data
         lock(&self.nodes_to_compare).insert(node.name.clone(), node.clone());
 
         if node.role.has_member() {
             let interval = self.sample_interval;
             self.spawn_sampler(Sampler::Member { interval }, node, &stop);
-            self.spawn_clients_if_started(node, &stop);
+            self.spawn_clients_if_others_have_them(node, &stop);
         }
         self.spawn_sampler(Sampler::Usage, node, &stop);
     }
@@ -116,7 +117,7 @@ impl Observer {
     }
 
     /// Runs joinder's own clients in a new node, if they already run in the other nodes.
-    fn spawn_clients_if_started(&mut self, node: &Arc<Node>, stop: &CancellationToken) {
+    fn spawn_clients_if_others_have_them(&mut self, node: &Arc<Node>, stop: &CancellationToken) {
         if let Some(context) = &self.clients {
             let supervisor = supervise_clients(node.clone(), context.clone(), stop.clone());
             self.tasks.spawn(supervisor);
@@ -212,19 +213,18 @@ enum Sampler {
 }
 
 impl Sampler {
-    /// Runs this sampler until `stop` fires.
+    /// Keeps taking this kind of samples in a node until `stop` fires.
     ///
-    /// It works through joinder's agent in the node, so it fails when the node's container ends. That is reported, and the sampler starts
-    /// again once the restarted node has a new agent.
+    /// The samples come from joinder's agent in the node, so they end with the node's container. That is reported, and
+    /// sampling starts again once the restarted node has a new agent.
     async fn supervise(self, node: Arc<Node>, events: Bus, stop: CancellationToken) {
         let mut agent_updates = node.watch_agent();
         loop {
             let agent = agent_updates.borrow_and_update().clone();
-            let result = tokio::select! {
+            let result: Result<Infallible, AgentError> = tokio::select! {
                 () = stop.cancelled() => return,
                 result = self.run(&agent, &node, &events) => result,
             };
-            // a sampler never returns `Ok`
             let Err(error) = result;
             // the old connection must not stay open during the wait for a new one
             drop(agent);
@@ -259,7 +259,7 @@ impl Sampler {
                 reason: reason.clone(),
             },
         });
-        // a node's two samplers end together, and one warning is enough
+        // The node's `Usage` sampler loses the agent at the same time, so only the `Member` sampler warns.
         if matches!(self, Self::Member { .. }) {
             events.warn(format!(
                 "{} is not watched until it is back: {reason}",
@@ -278,8 +278,8 @@ async fn publish_member_samples(
 ) -> Result<Infallible, AgentError> {
     let mut replies = agent.call(Call::SampleEtcd {
         etcd: node.etcd_access(),
-        interval: slowed_down(interval),
-        joining_interval: slowed_down(JOIN_SAMPLE_INTERVAL),
+        interval: stretch_for_slow_machine(interval),
+        joining_interval: stretch_for_slow_machine(JOIN_SAMPLE_INTERVAL),
     });
 
     loop {
@@ -294,7 +294,7 @@ async fn publish_member_samples(
 
 /// Multiplies a sampling interval by the factor for slow machines (`--patience`), up to half of [`USAGE_INTERVAL`]. On such a machine,
 /// frequent samples would take the CPU time that the cluster needs.
-fn slowed_down(interval: Duration) -> Duration {
+fn stretch_for_slow_machine(interval: Duration) -> Duration {
     extend_by_patience(interval).min(USAGE_INTERVAL / 2)
 }
 
