@@ -26,8 +26,9 @@ pub(super) fn convert(document: &mut Value, api_version: &str) {
         V1BETA3 => write_flags_as_maps(document),
         V1BETA4 => {
             write_flags_as_lists(document);
-            // v1beta4 has this timeout in each node's document, to which `copy_control_plane_timeout` copies it.
+            // In v1beta4 this timeout belongs in each node's document, which gets it directly from the user's patches.
             remove_value(document, CONTROL_PLANE_TIMEOUT);
+            // This one only moves within the same document.
             if let Some(timeout) = remove_value(document, "/discovery/timeout") {
                 set_value(document, "/timeouts/discovery", timeout);
             }

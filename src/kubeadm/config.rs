@@ -228,12 +228,13 @@ fn kubelet_configuration(rules: &VersionRules) -> Value {
         "cgroupDriver": "systemd",
         "failSwapOn": false,
         "resolvConf": path::POD_RESOLV_CONF,
-        // disk and memory are shared with the host: a full disk there must not evict pods
+        // These values turn off the eviction of pods and the removal of images, because disk and memory are the host's.
         "evictionHard": {"memory.available": "0%", "nodefs.available": "0%", "imagefs.available": "0%"},
         "imageGCHighThresholdPercent": 100,
     });
 
-    // since 1.35 the kubelet does not start on cgroup v1 without this setting, which came with 1.31
+    // 1.31 introduced this setting. `false` lets the kubelet start on cgroup v1, which it refuses by default since
+    // 1.35.
     if rules.is_at_least_minor(31) {
         kubelet["failCgroupV1"] = json!(false);
     }
@@ -299,6 +300,7 @@ pub(crate) fn upgrade_document(
         "apply": {
             "ignorePreflightErrors": ignored,
             "kubernetesVersion": version,
+            // also keeps kubeadm from asking for a confirmation
             "forceUpgrade": true,
             "allowExperimentalUpgrades": true,
             "allowRCUpgrades": true,
@@ -312,7 +314,7 @@ pub(crate) fn upgrade_document(
         },
         "diff": {"kubernetesVersion": version},
     });
-    // the patches for the static pods are the user's, or joinder's own for a slow machine
+    // kubeadm patches the static pods with the files in this folder: the user's, or joinder's own for a slow machine.
     if cluster_settings.kubeadm_overrides.has_patches_dir || cluster_settings.is_slow_machine() {
         for subcommand in ["apply", "node"] {
             upgrade[subcommand]["patches"] = json!({"directory": path::PATCHES_DIR});
@@ -320,8 +322,8 @@ pub(crate) fn upgrade_document(
     }
 
     set_timeouts(&mut upgrade, cluster_settings, rules)?;
-    let no_node_patches = [];
-    patch_and_write_yaml(cluster_settings, &no_node_patches, vec![upgrade])
+    let no_config_patches_of_node = [];
+    patch_and_write_yaml(cluster_settings, &no_config_patches_of_node, vec![upgrade])
 }
 
 /// On a slow machine, points kubeadm to the folder with joinder's patches for the static pods (`slow_machine_patches`).
@@ -346,15 +348,16 @@ fn set_timeouts(
     let writes_defaults = cluster_settings.is_slow_machine() && rules.has_timeouts();
 
     for timeout in list_timeouts(&cluster_settings.from_workflow) {
-        let is_set_by_workflow = timeout.from_workflow.is_some();
-        if is_set_by_workflow {
-            rules.check_has_timeouts()?;
-        }
-        if is_set_by_workflow || writes_defaults {
-            let duration = timeout.from_workflow.unwrap_or(timeout.default);
-            let millis = (duration * cluster_settings.timeout_factor).as_millis();
-            document["timeouts"][timeout.key] = json!(format!("{millis}ms"));
-        }
+        let duration = match timeout.from_workflow {
+            Some(requested) => {
+                rules.check_has_timeouts()?;
+                requested
+            }
+            None if writes_defaults => timeout.default,
+            None => continue,
+        };
+        let millis = (duration * cluster_settings.timeout_factor).as_millis();
+        document["timeouts"][timeout.key] = json!(format!("{millis}ms"));
     }
     Ok(())
 }

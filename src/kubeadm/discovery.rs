@@ -134,9 +134,10 @@ impl Discovery {
         Ok(discovery)
     }
 
-    /// Discovery by a kubeconfig that is written into the joining node. `user` holds the YAML lines of its credentials, if it has any.
-    fn by_file(input: &DiscoveryInput<'_>, user: Option<&str>) -> Self {
-        let kubeconfig = render_kubeconfig(input, user);
+    /// Lets a joining node find the cluster and trust it (kubeadm's "discovery") through a kubeconfig that is written
+    /// into the node.
+    fn by_file(input: &DiscoveryInput<'_>, credentials_yaml: Option<&str>) -> Self {
+        let kubeconfig = render_kubeconfig(input, credentials_yaml);
         Self {
             document: json!({"file": {"kubeConfigPath": path::DISCOVERY_KUBECONFIG}}),
             files: vec![NodeFile::new(

@@ -74,6 +74,7 @@ impl Kubeadm {
             .await?;
 
         let args = [&["--config", path::KUBEADM_CONFIG], args].concat();
+        // From here on, this is like any command that needs no file to be written.
         self.run_without_config(node, command, &args).await
     }
 
@@ -189,6 +190,8 @@ impl Kubeadm {
         transcript: &mut Transcript,
     ) -> Result<Exit, NodeError> {
         let mut process = node.agent().run(argv);
+        // This redactor keeps the values of secret variables, which expectations may search for. They are masked on
+        // publishing.
         let mut line_redactor = self.redactor.lines_to_judge();
 
         while let Some(event) = process.next_or_stop(&self.stop).await {
@@ -205,6 +208,7 @@ impl Kubeadm {
                     self.publish_line(node, &redacted_text, time);
                     transcript.append(pipe, redacted_text, continues);
                 }
+                // the first Ctrl-C
                 ProcessEvent::Exited { .. } if process.is_stopped() => return Ok(Exit::Stopped),
                 ProcessEvent::Exited {
                     code: Some(code), ..
@@ -212,6 +216,7 @@ impl Kubeadm {
                 ProcessEvent::Exited { code: None, .. } => return Ok(Exit::Killed),
             }
         }
+        // the second Ctrl-C
         Ok(Exit::Stopped)
     }
 
@@ -311,7 +316,8 @@ impl Transcript {
     fn append(&mut self, pipe: Pipe, piece: String, continues: bool) {
         match self.unfinished_line_mut(pipe) {
             Some(line) if line.len() < MAX_LINE_BYTES => line.push_str(&piece),
-            _ => self.recent_lines.push((pipe, piece)),
+            // the previous line is full or finished, so the piece begins a new one
+            Some(_) | None => self.recent_lines.push((pipe, piece)),
         }
         if self.recent_lines.len() > MAX_RECENT_LINES {
             self.recent_lines.remove(0);

@@ -64,12 +64,13 @@ impl FailureInspector {
         kubeadm_error: Option<String>,
     ) -> FailureFacts {
         let endpoint = self.endpoint_called_by_kubeadm(kubeadm_error.as_deref());
-        let mut targets = self.targets.clone();
-        targets.extend(endpoint_target(&endpoint));
+        // Each node tests whether it can connect to these.
+        let mut connection_targets = self.targets.clone();
+        connection_targets.extend(endpoint_target(&endpoint));
 
         let nodes = self.nodes_to_ask(failed_node);
         let requests = nodes.iter().map(async |node| {
-            let facts = collect_node_facts(node, kubeadm_start, &targets).await;
+            let facts = collect_node_facts(node, kubeadm_start, &connection_targets).await;
             (node.name.clone(), facts)
         });
         let facts_by_node = join_all(requests).await.into_iter().collect();

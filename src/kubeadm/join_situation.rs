@@ -73,6 +73,7 @@ async fn wait_for_fresh_samples(nodes: &[Arc<Node>], observer: &Observer) {
     let began = Stamp::now();
     let wait_options = WaitOptions::without_stop(MAX_SAMPLE_AGE, POLL_INTERVAL);
 
+    // Polls until the check is true. The caller goes on after a timeout too, so the result is not needed.
     sample_until(
         &wait_options,
         async || observer.read_state(|state| are_samples_newer(state, nodes, began)),
@@ -212,7 +213,7 @@ fn absent_node_probe(node: &AbsentNode) -> ControlPlaneProbe {
         address: None,
         reply: MemberReply::NoAnswer(reason.to_string()),
         max_learners: Err(reason),
-        kubeadm_runs: false,
+        is_kubeadm_running: false,
         last_status: None,
         connections: None,
         lacks_peer_metric: false,
@@ -225,13 +226,14 @@ struct QueriedNode<'a> {
 }
 
 impl<'a> QueriedNode<'a> {
-    /// Runs a script in the node that reports etcd's flags, whether kubeadm runs, and kubeadm's version. If it fails, they are all unknown.
+    /// Runs a script in the node that reports etcd's limit on learners, whether kubeadm runs, and kubeadm's version. If
+    /// the script fails, the limit and the version are unknown, and kubeadm counts as not running.
     async fn query(node: &'a Node) -> Self {
         let facts = match node.run_script(NODE_FACTS_SCRIPT, &[], QUERY_TIMEOUT).await {
             Ok(output) => NodeFacts::parse(&output),
             Err(error) => NodeFacts {
                 max_learners: Err(UnknownLearnerLimit::QueryFailed(error.to_string())),
-                kubeadm_runs: false,
+                is_kubeadm_running: false,
                 kubeadm_version: None,
             },
         };
@@ -242,11 +244,11 @@ impl<'a> QueriedNode<'a> {
     /// etcd member.
     fn to_probe(&self, state: &ClusterState, now: Stamp) -> ControlPlaneProbe {
         let name = &self.node.name;
-        let sample = state.last_sample(name);
-        let agent_error = state.lost_reason(name);
+        let last_sample = state.last_sample(name);
+        let lost_reason = state.lost_reason(name);
 
         // the connections to its peers are kept by member id, which is only known if the member has answered
-        let connections = match sample.and_then(|sample| sample.status.as_ref()) {
+        let connections = match last_sample.and_then(|sample| sample.status.as_ref()) {
             Some(status) => state.connections_of(status.id).cloned(),
             None => None,
         };
@@ -254,9 +256,10 @@ impl<'a> QueriedNode<'a> {
         ControlPlaneProbe {
             name: name.clone(),
             address: Some(self.node.address),
-            reply: member_reply(sample, agent_error, now),
+            reply: member_reply(last_sample, lost_reason, now),
             max_learners: self.facts.max_learners.clone(),
-            kubeadm_runs: self.facts.kubeadm_runs,
+            is_kubeadm_running: self.facts.is_kubeadm_running,
+            // may be older than `last_sample`, if the member has stopped answering
             last_status: state.last_status(name).cloned(),
             connections,
             lacks_peer_metric: lacks_peer_metric(state, name),
@@ -278,7 +281,7 @@ fn lacks_peer_metric(state: &ClusterState, node: &str) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct NodeFacts {
     max_learners: Result<usize, UnknownLearnerLimit>,
-    kubeadm_runs: bool,
+    is_kubeadm_running: bool,
     kubeadm_version: Option<String>,
 }
 
@@ -297,7 +300,7 @@ impl NodeFacts {
 
         Self {
             max_learners: parse_max_learners(&etcd_argv),
-            kubeadm_runs: output.lines().any(|line| line == "kubeadm"),
+            is_kubeadm_running: output.lines().any(|line| line == "kubeadm"),
             kubeadm_version: kubeadm_version.map(str::to_owned),
         }
     }
@@ -376,7 +379,7 @@ mod tests {
             ),
             NodeFacts {
                 max_learners: Ok(3),
-                kubeadm_runs: false,
+                is_kubeadm_running: false,
                 kubeadm_version: Some("v1.36.3".into())
             }
         );
@@ -384,7 +387,7 @@ mod tests {
             NodeFacts::parse("kubeadm\netcd etcd\netcd --max-learners\netcd 2\nversion \n"),
             NodeFacts {
                 max_learners: Ok(2),
-                kubeadm_runs: true,
+                is_kubeadm_running: true,
                 kubeadm_version: None
             }
         );

@@ -295,33 +295,36 @@ impl KubeadmOverrides {
         Value::Object(gates)
     }
 
-    /// Applies the user's flags, and then the user's patches, to an `InitConfiguration`. `certificateKey` is removed
-    /// unless kubeadm is to copy the certificates itself.
+    fn does_kubeadm_copy_certs(&self) -> bool {
+        self.copy_certs == CopyCerts::Auto
+    }
+
+    /// Applies the user's settings, and then the user's patches, to an `InitConfiguration`.
     fn apply_to_init(&self, init: &mut Value) {
-        if self.copy_certs != CopyCerts::Auto {
+        if !self.does_kubeadm_copy_certs() {
             remove_field(init, "certificateKey");
         }
         self.apply_node_settings(init);
 
-        // a patch of `bootstrapTokens` replaces the whole list, and may drop the token that joining nodes use
+        // So far the only token is joinder's, which joining nodes use. A patch replaces the whole list, and may drop
+        // it.
         let joinder_token = init["bootstrapTokens"][0]["token"].clone();
         self.merge_patches(init, INIT_CONFIGURATION);
         restore_bootstrap_token(init, joinder_token);
     }
 
-    /// Applies the user's flags, and then the user's patches, to a `JoinConfiguration`. `certificateKey` is removed unless kubeadm is to
-    /// copy the certificates itself.
+    /// Applies the user's settings, and then the user's patches, to a `JoinConfiguration`.
     fn apply_to_join(&self, join: &mut Value) {
-        let is_worker = join.get("controlPlane").is_none();
+        let is_control_plane = join.get("controlPlane").is_some();
 
-        if !is_worker && self.copy_certs != CopyCerts::Auto {
+        if is_control_plane && !self.does_kubeadm_copy_certs() {
             remove_field(&mut join["controlPlane"], "certificateKey");
         }
         self.apply_node_settings(join);
         self.merge_patches(join, JOIN_CONFIGURATION);
 
         // a patch that is meant for control planes must not turn a worker into one
-        if is_worker {
+        if !is_control_plane {
             remove_field(join, "controlPlane");
         }
     }
@@ -414,6 +417,7 @@ fn keep_node_cidr_allocation_off(cluster: &mut Value) {
     } else {
         json!([{"name": ALLOCATE_NODE_CIDRS, "value": "false"}])
     };
+    // `merge` keeps the other flags in either form, because it merges such lists by `name`.
     merge(cluster, &json!({"controllerManager": {"extraArgs": flag}}));
 }
 

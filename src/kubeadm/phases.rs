@@ -77,10 +77,10 @@ const CONTROL_PLANE_JOIN: Invocation =
 pub(crate) fn init_commands(
     in_phases: bool,
     upload_certs: bool,
-    stacked_etcd: bool,
+    has_local_etcd: bool,
 ) -> Vec<Invocation> {
     if in_phases {
-        init_phases(upload_certs, stacked_etcd)
+        init_phases(upload_certs, has_local_etcd)
     } else if upload_certs {
         vec![INIT_WITH_UPLOAD_OF_CERTS]
     } else {
@@ -89,12 +89,13 @@ pub(crate) fn init_commands(
 }
 
 /// One command for each phase of `kubeadm init` that the cluster needs.
-fn init_phases(upload_certs: bool, stacked_etcd: bool) -> Vec<Invocation> {
+fn init_phases(upload_certs: bool, has_local_etcd: bool) -> Vec<Invocation> {
     let mut phases = INIT_PHASES.to_vec();
     if !upload_certs {
         phases.retain(|phase| *phase != UPLOAD_CERTS);
     }
-    if !stacked_etcd {
+    // with an external etcd, kubeadm has no member to start
+    if !has_local_etcd {
         phases.retain(|phase| *phase != INIT_ETCD);
     }
     phases
@@ -105,7 +106,7 @@ pub(crate) fn join_commands(
     in_phases: bool,
     is_control_plane: bool,
     rules: &VersionRules,
-    stacked_etcd: bool,
+    has_local_etcd: bool,
 ) -> Vec<Invocation> {
     if !in_phases {
         return vec![Invocation::without_flags("join")];
@@ -118,7 +119,8 @@ pub(crate) fn join_commands(
     }
 
     let mut phases = CONTROL_PLANE_JOIN_PHASES.to_vec();
-    if !stacked_etcd {
+    // with an external etcd, kubeadm has no member to add
+    if !has_local_etcd {
         phases.retain(|phase| *phase != ETCD_JOIN);
     }
     phases

@@ -98,28 +98,28 @@ impl KubeadmOverrides {
     /// what they do not set. Settings that joinder does not follow give warnings.
     ///
     /// # Errors
-    /// If a value is invalid, or does not fit the nodes' `family`.
-    pub fn pod_settings(&self, family: IpFamily) -> Result<PodSettings, PodSubnetError> {
-        let pods = self.subnet_list("podSubnet")?;
-        let services = self.subnet_list("serviceSubnet")?;
+    /// If a value is invalid, or does not fit `cluster_ip_stack`, which is IPv4, IPv6 or both.
+    pub fn pod_settings(&self, cluster_ip_stack: IpFamily) -> Result<PodSettings, PodSubnetError> {
+        let pod_subnets = self.subnet_list("podSubnet")?;
+        let service_subnets = self.subnet_list("serviceSubnet")?;
         // Even in a dual-stack cluster, Services only need a subnet for the primary version of IP.
-        services.check_has_subnet_for(family.primary())?;
+        service_subnets.check_has_subnet_for(cluster_ip_stack.primary())?;
 
         let mut subnet_of_each_version = Vec::new();
-        for &version in family.versions() {
-            pods.check_has_subnet_for(version)?;
+        for &version in cluster_ip_stack.versions() {
+            pod_subnets.check_has_subnet_for(version)?;
             let default = PodSubnet::default_for(version);
             subnet_of_each_version.push(PodSubnet {
-                pods: pods.find(version).unwrap_or(default.pods),
-                services: services.find(version).unwrap_or(default.services),
-                node_prefix: self.node_prefix_or_default(&default, family)?,
+                pods: pod_subnets.find(version).unwrap_or(default.pods),
+                services: service_subnets.find(version).unwrap_or(default.services),
+                node_prefix: self.node_prefix_or_default(&default, cluster_ip_stack)?,
             });
         }
         let subnets = PodSubnets(subnet_of_each_version);
 
         let mut warnings = Vec::new();
-        warnings.extend(pods.describe_unrouted_subnets(family));
-        warnings.extend(services.describe_unrouted_subnets(family));
+        warnings.extend(pod_subnets.describe_unrouted_subnets(cluster_ip_stack));
+        warnings.extend(service_subnets.describe_unrouted_subnets(cluster_ip_stack));
         warnings.extend(self.describe_ignored_cidr_allocation(&subnets));
 
         Ok(PodSettings { subnets, warnings })
@@ -168,9 +168,10 @@ impl KubeadmOverrides {
     fn node_prefix_or_default(
         &self,
         default: &PodSubnet,
-        family: IpFamily,
+        cluster_ip_stack: IpFamily,
     ) -> Result<u8, PodSubnetError> {
-        let Some(text) = self.node_cidr_mask_size(version_of(&default.pods), family) else {
+        let subnet_ip_version = version_of(&default.pods);
+        let Some(text) = self.node_cidr_mask_size(subnet_ip_version, cluster_ip_stack) else {
             return Ok(default.node_prefix);
         };
         text.parse().map_err(|_| PodSubnetError::BadNodePrefix {
@@ -181,13 +182,17 @@ impl KubeadmOverrides {
 
     /// The user's value of the controller manager's `--node-cidr-mask-size-ipv4` or `-ipv6`. A cluster with only one
     /// version of IP can also use `--node-cidr-mask-size`.
-    fn node_cidr_mask_size(&self, version: IpVersion, family: IpFamily) -> Option<String> {
+    fn node_cidr_mask_size(
+        &self,
+        version: IpVersion,
+        cluster_ip_stack: IpFamily,
+    ) -> Option<String> {
         let suffix = version.name().to_lowercase();
         if let Some(size) = self.controller_manager_flag(&format!("node-cidr-mask-size-{suffix}")) {
             return Some(size);
         }
 
-        let is_single_stack = family.versions().len() == 1;
+        let is_single_stack = cluster_ip_stack.versions().len() == 1;
         if is_single_stack {
             self.controller_manager_flag("node-cidr-mask-size")
         } else {

@@ -26,9 +26,8 @@ pub(crate) fn advise(situation: &Situation) -> Advice {
     }
 }
 
-/// Advises whether etcd has the quorum that a join needs, which a linearizable member list proves.
-///
-/// Without such a list, the answer is only a certain no if members were asked and none of them knows a leader.
+/// Advises whether etcd has the quorum that a join needs. A linearizable member list proves it, because etcd only gives
+/// such a list with a quorum.
 fn check_quorum(situation: &Situation) -> Finding {
     let check = Check {
         name: "quorum",
@@ -44,7 +43,8 @@ fn check_quorum(situation: &Situation) -> Finding {
     let observation =
         format!("no linearizable member list: {error}; {answering} of {voters} voters answer");
 
-    if situation.has_leader() || situation.was_no_member_asked() {
+    let may_still_have_quorum = situation.has_leader() || situation.was_no_member_asked();
+    if may_still_have_quorum {
         return check.cannot_tell(
             observation,
             "ask again, or watch the members with `joinder watch`",
@@ -60,9 +60,9 @@ fn check_quorum(situation: &Situation) -> Finding {
 /// Advises whether enough voters answer for kubeadm's `check-etcd` phase. Alarms are left to [`check_alarms`].
 fn check_health(situation: &Situation) -> Finding {
     // Depending on its version, kubeadm requires each voter or a majority. If the version is not known, both are possible.
-    let possible_checks = situation.possible_health_checks();
+    let possible_requirements = situation.possible_health_checks();
     let voters = VoterHealth::count(situation);
-    let answer = voters.would_pass(&possible_checks);
+    let answer = voters.would_pass(&possible_requirements);
 
     let mut observations = voters.describe();
     let passes_with_voters_down = answer == Answer::Yes && !voters.down.is_empty();
@@ -72,7 +72,7 @@ fn check_health(situation: &Situation) -> Finding {
         );
     }
 
-    let rules_to_cite: Vec<Rule> = possible_checks.into_iter().map(health_rule).collect();
+    let rules_to_cite: Vec<Rule> = possible_requirements.into_iter().map(health_rule).collect();
     let check = Check {
         name: "health",
         rules: &rules_to_cite,
@@ -123,11 +123,13 @@ impl VoterHealth {
         parts
     }
 
-    /// Whether these voters would pass kubeadm's health check of etcd.
+    /// Whether these voters would pass kubeadm's health check of etcd. The answer is yes if they pass even in the worst
+    /// case, and no if they fail even in the best case.
     ///
-    /// Two things may be unknown: which of `possible_checks` this kubeadm makes, and whether the voters that could not be asked are
-    /// healthy. The answer is only yes or no if it depends on neither.
+    /// The cases differ in which of `possible_checks` this kubeadm makes, and in the health of the voters that could
+    /// not be asked.
     fn would_pass(&self, possible_checks: &[HealthCheck]) -> Answer {
+        // `started` is the number of voters that kubeadm would ask: all that have ever run.
         if self.started == 0 {
             return Answer::CannotTell;
         }
@@ -158,10 +160,8 @@ fn health_rule(check: HealthCheck) -> Rule {
     }
 }
 
-/// Advises whether kubeadm's `check-etcd` phase would pass despite the errors in the voters' statuses, which are usually alarms.
-///
-/// Versions of kubeadm that require an answer of each voter ignore these errors. Those that require a majority count a voter with errors
-/// as unhealthy.
+/// Advises whether kubeadm's `check-etcd` phase would pass despite the errors that voters report, which are usually
+/// alarms.
 fn check_alarms(situation: &Situation) -> Finding {
     let check = Check {
         name: "alarms",
@@ -171,6 +171,7 @@ fn check_alarms(situation: &Situation) -> Finding {
         return check.yes("none");
     };
 
+    // kubeadm counts all voters that have ever started, whether or not they answer now.
     let started = situation.started_voters().count();
     let without_errors = situation
         .answering_voters()
@@ -181,17 +182,21 @@ fn check_alarms(situation: &Situation) -> Finding {
 
     let observation = format!("{with_errors} of {started} voters report {first_error}");
     let remedy = remedy_for_status_error(first_error);
-    match situation.health_check() {
-        Some(HealthCheck::Each) => check.yes(format!("{observation}, which this kubeadm ignores")),
-        Some(HealthCheck::Majority) | None if has_healthy_majority => {
-            check.yes(format!("{observation}, the others nothing"))
-        }
-        Some(HealthCheck::Majority) => check.no(observation, remedy),
-        None => check.cannot_tell(
+    let health_check = situation.health_check();
+    // An older kubeadm only requires an answer from each voter. A newer one requires a majority without errors.
+    if health_check == Some(HealthCheck::Each) {
+        return check.yes(format!("{observation}, which this kubeadm ignores"));
+    }
+    if has_healthy_majority {
+        return check.yes(format!("{observation}, the others nothing"));
+    }
+    if health_check.is_none() {
+        return check.cannot_tell(
             format!("{observation}; whether this kubeadm ignores it is not known"),
             remedy,
-        ),
+        );
     }
+    check.no(observation, remedy)
 }
 
 fn remedy_for_status_error(error: &str) -> &'static str {
@@ -252,7 +257,7 @@ fn report_learner(situation: &Situation, learner: &Member) -> LearnerReport {
     let remove_command = format!("`etcdctl member remove {}`", learner.id);
 
     match node {
-        Some(node) if node.kubeadm_runs => LearnerReport {
+        Some(node) if node.is_kubeadm_running => LearnerReport {
             description: format!("{name}, whose kubeadm is running"),
             remedy: None,
         },

@@ -41,11 +41,10 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
     advise_without_agreement(&check, &tally)
 }
 
-/// Advises whether etcd would accept a new member now, in the case that its voters do not all give the same answer.
-///
-/// The result is usually "cannot tell". It is "no" if the only obstacle is that some voters must wait for a known time,
-/// until their connections are 5 s old.
+/// Advises whether etcd would accept a new member now, if its voters do not all give the same answer. A voter accepts
+/// one once it has been connected to enough other voters for 5 s.
 fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> Finding {
+    // Without this metric, a voter's connections are unknown.
     if !tally.without_metric.is_empty() {
         let metric = etcd::metric::ACTIVE_PEERS;
         let voters = tally.without_metric.join(", ");
@@ -54,6 +53,7 @@ fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> Findi
             "check that these members reach their peers; if they do, this etcd has another name for the metric",
         );
     }
+    // Only some voters refuse, and kubeadm may ask any voter.
     if !tally.refusals.is_empty() {
         return check.cannot_tell(
             format!(
@@ -66,6 +66,7 @@ fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> Findi
         );
     }
 
+    // The answer is only a certain no if it is known how long each voter must still wait.
     if let Some(wait) = tally.longest_wait
         && !tally.is_any_unknown
     {
@@ -97,7 +98,7 @@ struct AcceptanceTally {
 }
 
 impl AcceptanceTally {
-    /// Predicts for each answering voter whether it would accept a new member, and sums up the results.
+    /// Predicts for each etcd voter that answers whether it would accept a new member, and sums up the results.
     fn count(situation: &Situation) -> Self {
         let mut tally = Self::default();
         for voter in situation.answering_voters() {
@@ -107,7 +108,7 @@ impl AcceptanceTally {
                 Acceptance::Now => tally.accepting += 1,
                 Acceptance::After(wait) => tally.longest_wait = tally.longest_wait.max(Some(wait)),
                 Acceptance::Unknown => tally.is_any_unknown = true,
-                Acceptance::NoMetric => tally.without_metric.push(name),
+                Acceptance::NoConnectionMetric => tally.without_metric.push(name),
                 Acceptance::Refuses(reason) => tally.refusals.push(format!("{name} {reason}")),
             }
         }
@@ -122,19 +123,20 @@ enum Acceptance {
     /// Its connections have not been watched for long enough.
     Unknown,
     /// It does not report its connections.
-    NoMetric,
+    NoConnectionMetric,
     Refuses(String),
 }
 
-/// Predicts whether this voter would accept a new member. etcd requires that it has been connected for 5 s to a number of voters that
-/// depends on etcd's version; the voter itself counts as one of them.
+/// Predicts whether this voter would accept a new member. etcd requires that it is connected to enough voters, and that
+/// these connections are 5 s old.
 fn predict_acceptance(situation: &Situation, voter: &AnsweringVoter<'_>) -> Acceptance {
     let voter_count = situation.voters().count();
     if voter_count == 1 {
         return Acceptance::Now;
     }
+    // The connections are read from one of etcd's metrics.
     if voter.node.lacks_peer_metric {
-        return Acceptance::NoMetric;
+        return Acceptance::NoConnectionMetric;
     }
     let Ok(etcd_rules) = etcd::EtcdRules::for_version(&voter.status.version) else {
         return Acceptance::Unknown;
@@ -143,6 +145,7 @@ fn predict_acceptance(situation: &Situation, voter: &AnsweringVoter<'_>) -> Acce
         return Acceptance::Unknown;
     };
 
+    // Both numbers include the voter itself.
     let needed = etcd_rules.connections_needed(voter_count);
     let connected = connections.count();
     if connected < needed {
@@ -161,7 +164,7 @@ struct Connections {
     /// For each connection of known age, the time until it is 5 s old; the shortest first.
     times_until_old_enough: Vec<Duration>,
     /// How many others have been watched for less than 5 s, but may be older.
-    of_unknown_age: usize,
+    unknown_age_count: usize,
     /// The names of the voters that it is not connected to.
     missing: Vec<String>,
 }
@@ -190,29 +193,34 @@ impl Connections {
         Some(connections)
     }
 
-    /// Adds a connection. If its start was not observed, it may be older than it seems, so its age counts as unknown
-    /// until it has been watched for [`MIN_CONNECTION_AGE`].
+    /// Adds a connection, with the time that remains until it is old enough for etcd to count it
+    /// ([`MIN_CONNECTION_AGE`]).
     fn add(&mut self, connected_since: ObservedSince, now: Stamp) {
         let observed_age = now.since(connected_since.time);
         let is_old_enough = observed_age >= MIN_CONNECTION_AGE;
 
-        if is_old_enough || connected_since.is_start_observed {
+        // If the start was not observed, the connection may be older than it seems.
+        let is_time_left_known = is_old_enough || connected_since.is_start_observed;
+
+        if is_time_left_known {
             let time_left = MIN_CONNECTION_AGE.saturating_sub(observed_age);
             self.times_until_old_enough.push(time_left);
         } else {
-            self.of_unknown_age += 1;
+            self.unknown_age_count += 1;
         }
     }
 
-    /// When the voter accepts a new member, given that `needed` of its connections must be 5 s old.
+    /// When this voter will accept a new member. etcd refuses new members until `needed` of the voter's connections are
+    /// 5 s old.
     fn acceptance_by_age(&self, needed: usize) -> Acceptance {
+        // This is `None` if too few connections have a known age.
         let Some(wait) = self.time_until_old_enough(needed) else {
             return Acceptance::Unknown;
         };
 
         if wait.is_zero() {
             Acceptance::Now
-        } else if self.of_unknown_age > 0 {
+        } else if self.unknown_age_count > 0 {
             // a connection of unknown age may be old enough already
             Acceptance::Unknown
         } else {
@@ -222,7 +230,7 @@ impl Connections {
 
     /// How many voters it is connected to, itself included.
     fn count(&self) -> usize {
-        self.times_until_old_enough.len() + self.of_unknown_age
+        self.times_until_old_enough.len() + self.unknown_age_count
     }
 
     /// Returns the time until `needed` connections are 5 s old, or `None` if fewer than `needed` have a known age.

@@ -28,8 +28,8 @@ const SHORT_TIMEOUTS: JoinTimeouts = JoinTimeouts {
     discovery: Duration::from_mins(1),
 };
 
-/// The state before one new node joins a cluster of the new release with this many voters. All voters answer, and earlier joins have left
-/// nothing behind.
+/// The state before one new node joins a cluster with this many voters and the versions in [`NEW_RELEASE`]. All voters
+/// answer, and earlier joins have left nothing behind.
 fn healthy_voters(voters: usize) -> JoinPreconditions {
     JoinPreconditions {
         kubeadm_version: NEW_RELEASE.kubeadm.into(),
@@ -41,6 +41,7 @@ fn healthy_voters(voters: usize) -> JoinPreconditions {
         membership: ExistingMembership::Nothing,
         has_nospace_alarm: false,
         joiners: 1,
+        // only matters to the tests that raise `joiners`
         in_parallel: true,
         timeouts: SHORT_TIMEOUTS,
     }
@@ -60,19 +61,19 @@ fn two_voters_down_of(voters: usize) -> JoinPreconditions {
     }
 }
 
-fn predict(before: &JoinPreconditions) -> Result<Prediction, Unpredictable> {
-    super::predict(Vec::new(), before.clone())
+fn predict(preconditions: &JoinPreconditions) -> Result<Prediction, Unpredictable> {
+    super::predict(Vec::new(), preconditions.clone())
 }
 
-/// Predicts the joins in the state `before` as if the cluster ran these versions of kubeadm and etcd.
+/// Predicts the joins in the state `preconditions` as if the cluster ran these versions of kubeadm and etcd.
 fn predict_for_versions(
-    before: &JoinPreconditions,
+    preconditions: &JoinPreconditions,
     versions: Versions,
 ) -> Result<Prediction, Unpredictable> {
     predict(&JoinPreconditions {
         kubeadm_version: versions.kubeadm.into(),
         etcd_version: versions.etcd.into(),
-        ..before.clone()
+        ..preconditions.clone()
     })
 }
 
@@ -81,7 +82,7 @@ struct Row {
     name: &'static str,
     /// The workflow in `workflows/oracle` that runs it, with its case.
     workflow: &'static str,
-    before: JoinPreconditions,
+    preconditions: JoinPreconditions,
 }
 
 /// The situations that `docs/reference/predictions.md` lists, in its order.
@@ -103,12 +104,12 @@ fn rows_of_healthy_clusters() -> Vec<Row> {
         Row {
             name: "one",
             workflow: "healthy --case voters=1",
-            before: healthy_voters(1),
+            preconditions: healthy_voters(1),
         },
         Row {
             name: "three",
             workflow: "healthy --case voters=3",
-            before: healthy_voters(3),
+            preconditions: healthy_voters(3),
         },
     ]
 }
@@ -119,27 +120,27 @@ fn rows_with_voters_down() -> Vec<Row> {
         Row {
             name: "three-one-down",
             workflow: "one-down --case voters=3",
-            before: one_voter_down_of(3),
+            preconditions: one_voter_down_of(3),
         },
         Row {
             name: "four-one-down",
             workflow: "one-down --case voters=4",
-            before: one_voter_down_of(4),
+            preconditions: one_voter_down_of(4),
         },
         Row {
             name: "five-one-down",
             workflow: "one-down --case voters=5",
-            before: one_voter_down_of(5),
+            preconditions: one_voter_down_of(5),
         },
         Row {
             name: "five-two-down",
             workflow: "two-down --case voters=5",
-            before: two_voters_down_of(5),
+            preconditions: two_voters_down_of(5),
         },
         Row {
             name: "three-two-down",
             workflow: "two-down --case voters=3",
-            before: two_voters_down_of(3),
+            preconditions: two_voters_down_of(3),
         },
     ]
 }
@@ -151,7 +152,7 @@ fn rows_with_stale_learner() -> Vec<Row> {
         Row {
             name: "stale-learner",
             workflow: "stale-learner --case limit=1",
-            before: JoinPreconditions {
+            preconditions: JoinPreconditions {
                 stale_learners: 1,
                 max_learners: 1,
                 ..healthy_voters(1)
@@ -160,7 +161,7 @@ fn rows_with_stale_learner() -> Vec<Row> {
         Row {
             name: "stale-learner-of-two",
             workflow: "stale-learner --case limit=2",
-            before: JoinPreconditions {
+            preconditions: JoinPreconditions {
                 stale_learners: 1,
                 max_learners: 2,
                 ..healthy_voters(1)
@@ -169,21 +170,24 @@ fn rows_with_stale_learner() -> Vec<Row> {
     ]
 }
 
-/// The row of the documentation's table in which an earlier join of the same node has added a learner that never started. etcd lists such a
-/// member without a name.
+/// The row of the documentation's table in which an earlier join of the same node has added it to etcd as a learner,
+/// which never started. The row is called "unnamed" because a member only gets its name in etcd's list when it starts.
 fn row_with_own_unstarted_learner() -> Row {
     Row {
         name: "own-unnamed",
         workflow: "own-unnamed",
-        before: JoinPreconditions {
+        preconditions: JoinPreconditions {
             membership: ExistingMembership::Unstarted,
             ..healthy_voters(1)
         },
     }
 }
 
-/// The rows of the documentation's table in which the joining node is still a learner from an earlier join, but its data was wiped. They
-/// differ in whether that learner had caught up with the leader, and in the number of voters.
+/// The rows of the documentation's table in which the joining node is still in etcd's member list as a learner from an
+/// earlier join, but its data was wiped.
+///
+/// In all of them, etcd still has the same leader (`followed_leader`). They differ in whether the learner had caught up
+/// with that leader's log (`in_sync`), and in the number of voters.
 fn rows_with_own_wiped_learner() -> Vec<Row> {
     let learner_in_sync = ExistingMembership::Wiped {
         is_learner: true,
@@ -200,7 +204,7 @@ fn rows_with_own_wiped_learner() -> Vec<Row> {
         Row {
             name: "own-learner",
             workflow: "own-learner --case row=own-learner",
-            before: JoinPreconditions {
+            preconditions: JoinPreconditions {
                 membership: learner_in_sync,
                 ..healthy_voters(1)
             },
@@ -208,7 +212,7 @@ fn rows_with_own_wiped_learner() -> Vec<Row> {
         Row {
             name: "own-learner-behind",
             workflow: "own-learner --case row=own-learner-behind",
-            before: JoinPreconditions {
+            preconditions: JoinPreconditions {
                 membership: learner_behind,
                 ..healthy_voters(1)
             },
@@ -216,7 +220,7 @@ fn rows_with_own_wiped_learner() -> Vec<Row> {
         Row {
             name: "own-learner-of-three",
             workflow: "own-learner --case row=own-learner-of-three",
-            before: JoinPreconditions {
+            preconditions: JoinPreconditions {
                 membership: learner_in_sync,
                 ..healthy_voters(3)
             },
@@ -225,7 +229,7 @@ fn rows_with_own_wiped_learner() -> Vec<Row> {
 }
 
 /// The rows of the documentation's table in which the joining node is still one of three voters, but is down because its data was wiped.
-/// They differ in whether etcd has elected another leader since.
+/// They differ in whether the leader that it followed is still the current one (`followed_leader`).
 fn rows_with_own_wiped_voter() -> Vec<Row> {
     let voter_of_same_leader = ExistingMembership::Wiped {
         is_learner: false,
@@ -242,7 +246,7 @@ fn rows_with_own_wiped_voter() -> Vec<Row> {
         Row {
             name: "own-voter",
             workflow: "own-voter --case leader=same",
-            before: JoinPreconditions {
+            preconditions: JoinPreconditions {
                 membership: voter_of_same_leader,
                 ..one_voter_down_of(3)
             },
@@ -250,7 +254,7 @@ fn rows_with_own_wiped_voter() -> Vec<Row> {
         Row {
             name: "own-voter-new-leader",
             workflow: "own-voter --case leader=new",
-            before: JoinPreconditions {
+            preconditions: JoinPreconditions {
                 membership: voter_of_earlier_leader,
                 ..one_voter_down_of(3)
             },
@@ -263,7 +267,7 @@ fn row_with_full_database() -> Row {
     Row {
         name: "no-space",
         workflow: "no-space",
-        before: JoinPreconditions {
+        preconditions: JoinPreconditions {
             has_nospace_alarm: true,
             ..healthy_voters(1)
         },
@@ -274,6 +278,8 @@ fn row_with_full_database() -> Row {
 /// so short that not all of them get their turn.
 fn row_with_queue() -> Row {
     let timeouts = JoinTimeouts {
+        // Shorter than the 15 s for which one join may be etcd's only learner, so only the first join is certain to
+        // succeed.
         etcd_api_call: Duration::from_secs(7),
         ..SHORT_TIMEOUTS
     };
@@ -281,7 +287,7 @@ fn row_with_queue() -> Row {
     Row {
         name: "queue",
         workflow: "queue",
-        before: JoinPreconditions {
+        preconditions: JoinPreconditions {
             joiners: 3,
             timeouts,
             ..healthy_voters(1)
@@ -305,20 +311,20 @@ fn table_of_situations() -> String {
     ];
 
     for row in rows() {
-        let new_prediction = describe_prediction(&row.before, NEW_RELEASE);
-        let old_prediction = describe_prediction(&row.before, OLD_RELEASE);
+        let new_prediction = describe_prediction(&row.preconditions, NEW_RELEASE);
+        let old_prediction = describe_prediction(&row.preconditions, OLD_RELEASE);
         lines.push(format!(
             "| {} | {} | {new_prediction} | {old_prediction} | `{}` |\n",
-            row.name, row.before, row.workflow
+            row.name, row.preconditions, row.workflow
         ));
     }
 
     lines.concat()
 }
 
-/// Says how a join in the state `before` will end with these versions. The ids of the rules that decide this follow in parentheses.
-fn describe_prediction(before: &JoinPreconditions, versions: Versions) -> String {
-    let prediction = predict_for_versions(before, versions).expect("a prediction");
+/// Says how a join will end with these versions. The ids of the rules that decide this follow in parentheses.
+fn describe_prediction(preconditions: &JoinPreconditions, versions: Versions) -> String {
+    let prediction = predict_for_versions(preconditions, versions).expect("a prediction");
     let rules: Vec<&str> = prediction.rules.iter().map(|rule| rule.id).collect();
 
     if rules.is_empty() {
@@ -358,8 +364,8 @@ fn the_page_has_the_rules_and_their_predictions() {
     }
 }
 
-/// The documentation's table predicts the old release of kubeadm with its default etcd, but the real clusters that confirmed it ran a
-/// newer etcd. That only counts if the version of etcd makes no difference.
+/// The predictions for the old kubeadm must be the same with the old and the new etcd. The documentation shows them for
+/// the old etcd, but they were confirmed on real clusters with the new one.
 #[test]
 fn predictions_for_the_older_release_hold_with_either_etcd() {
     let with_new_etcd = Versions {
@@ -367,21 +373,27 @@ fn predictions_for_the_older_release_hold_with_either_etcd() {
         ..OLD_RELEASE
     };
 
-    for Row { name, before, .. } in rows() {
-        let old = predict_for_versions(&before, OLD_RELEASE).expect(name);
-        let new = predict_for_versions(&before, with_new_etcd).expect(name);
+    for Row {
+        name,
+        preconditions,
+        ..
+    } in rows()
+    {
+        let old = predict_for_versions(&preconditions, OLD_RELEASE).expect(name);
+        let new = predict_for_versions(&preconditions, with_new_etcd).expect(name);
         assert_eq!(old.to_string(), new.to_string(), "{name}");
     }
 }
 
-/// The documentation's table of example situations must show each rule of kubeadm and etcd at work, with one of the two releases.
+/// The documentation's table of example situations must show each rule of kubeadm and etcd at work. Some rules only
+/// apply to an older kubeadm, so each row is predicted with both versions of kubeadm.
 #[test]
 fn each_rule_decides_some_row() {
     let mut applied = Vec::new();
     for row in rows() {
         for kubeadm in [NEW_RELEASE.kubeadm, OLD_RELEASE.kubeadm] {
             let prediction = predict_for_versions(
-                &row.before,
+                &row.preconditions,
                 Versions {
                     kubeadm,
                     ..NEW_RELEASE
@@ -400,8 +412,11 @@ fn each_rule_decides_some_row() {
 #[test]
 fn versions_with_unknown_rules_have_no_prediction() {
     for (kubeadm, etcd, expected_error) in [
+        // kubeadm is too old
         ("v1.32.9", "3.5.16", "1.33 or newer"),
+        // etcd is too old: before 3.5, it lists its members even without a quorum
         ("v1.36.3", "3.4.23", "need no quorum"),
+        // kubeadm's version cannot be parsed
         ("nonsense", "3.6.16", "not a Kubernetes version"),
     ] {
         let result = predict_for_versions(&healthy_voters(3), Versions { kubeadm, etcd });
@@ -420,6 +435,7 @@ fn joins_that_no_rule_covers_have_no_prediction() {
     };
     assert!(predict(&nobody_joins).is_err());
 
+    // the rules only cover a node that is already in etcd's member list if it joins alone
     let one_of_two_joiners_is_already_a_member = JoinPreconditions {
         joiners: 2,
         membership: ExistingMembership::Unstarted,
@@ -427,7 +443,8 @@ fn joins_that_no_rule_covers_have_no_prediction() {
     };
     assert!(predict(&one_of_two_joiners_is_already_a_member).is_err());
 
-    // the joining node is a voter that has lost its data, and its state before that is not known
+    // Whether a voter that has lost its data can start again depends on which leader it followed, and that is unknown
+    // here.
     let wiped_voter_with_unknown_past = JoinPreconditions {
         membership: ExistingMembership::Wiped {
             is_learner: false,
@@ -439,16 +456,21 @@ fn joins_that_no_rule_covers_have_no_prediction() {
     assert!(predict(&wiped_voter_with_unknown_past).is_err());
 }
 
-/// A join only succeeds while a voter is down if both versions are new enough: kubeadm must be content with a healthy majority, and etcd
-/// with connections to a quorum that counts the new member.
+/// A join only succeeds while a voter is down if neither kubeadm nor etcd insists on all voters. For kubeadm, that is
+/// so since 1.35.5 and 1.36.1, and for etcd since 3.6.11.
 #[test]
 fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
-    for (kubeadm, etcd, before, expected_successes) in [
+    for (kubeadm, etcd, preconditions, expected_successes) in [
         ("v1.36.3", "3.6.12", one_voter_down_of(5), 1),
+        // etcd is too old
         ("v1.36.3", "3.6.8", one_voter_down_of(5), 0),
+        // kubeadm is too old
         ("v1.35.4", "3.6.12", one_voter_down_of(5), 0),
+        // three voters are no quorum of the six with the new member
         ("v1.36.3", "3.6.12", two_voters_down_of(5), 0),
+        // later minor versions are new enough
         ("v1.37.2", "3.7.0", one_voter_down_of(5), 1),
+        // old versions do not matter if all voters answer
         ("v1.34.0", "3.6.4", healthy_voters(5), 1),
         // the versions in kind's images
         ("v1.34.11", "3.6.5", healthy_voters(5), 1),
@@ -457,45 +479,45 @@ fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
         ("v1.35.8", "3.6.16", one_voter_down_of(5), 1),
     ] {
         let prediction =
-            predict_for_versions(&before, Versions { kubeadm, etcd }).expect("a prediction");
+            predict_for_versions(&preconditions, Versions { kubeadm, etcd }).expect("a prediction");
         assert_eq!(
             prediction.successes,
             expected_successes..=expected_successes,
-            "{kubeadm} {etcd}, {before}: {prediction}"
+            "{kubeadm} {etcd}, {preconditions}: {prediction}"
         );
     }
 }
 
-/// Each successful join adds a voter that answers, so a cluster that takes the first of three joins takes the others too. `successes` is
-/// the range of how many may succeed.
+/// Three of four voters answer, which is a quorum of the five with the new member. Each successful join adds a voter
+/// that answers, so the later joins succeed too. `successes` is the range of how many may succeed.
 #[test]
-fn each_join_in_a_row_meets_one_voter_more() {
-    let before = JoinPreconditions {
+fn joins_in_sequence_all_succeed_if_the_first_does() {
+    let preconditions = JoinPreconditions {
         joiners: 3,
         in_parallel: false,
         ..one_voter_down_of(4)
     };
 
-    let prediction = predict(&before).expect("a prediction");
+    let prediction = predict(&preconditions).expect("a prediction");
 
     assert_eq!(prediction.successes, 3..=3);
     assert_eq!(prediction.failure, None);
 }
 
-/// etcd takes one learner at a time, each for up to 15 s. Within kubeadm's timeout of two minutes, the ninth join is certain to get its turn
-/// after eight others, but the tenth is not. `successes` is the range of how many may succeed.
+/// etcd takes one learner at a time, each for up to 15 s. The ninth join waits for at most 8 × 15 s = 120 s, which is
+/// just within kubeadm's timeout. The tenth may wait longer. `successes` is the range of how many may succeed.
 #[test]
 fn with_kubeadms_default_timeouts_nine_can_join_in_parallel() {
-    let mut before = JoinPreconditions {
+    let mut preconditions = JoinPreconditions {
         joiners: 9,
         timeouts: JoinTimeouts::default(),
         ..healthy_voters(1)
     };
-    let nine = predict(&before).expect("a prediction");
+    let nine = predict(&preconditions).expect("a prediction");
     assert_eq!(nine.successes, 9..=9);
     assert_eq!(nine.failure, None);
 
-    before.joiners = 10;
-    let ten = predict(&before).expect("a prediction");
+    preconditions.joiners = 10;
+    let ten = predict(&preconditions).expect("a prediction");
     assert_eq!(ten.successes, 9..=10);
 }

@@ -39,7 +39,7 @@ pub(crate) struct ControlPlaneProbe {
     pub reply: MemberReply,
     /// Its etcd's `--max-learners`, 1 by default.
     pub max_learners: Result<usize, UnknownLearnerLimit>,
-    pub kubeadm_runs: bool,
+    pub is_kubeadm_running: bool,
     /// The last answer of its member, however old.
     pub last_status: Option<MemberStatus>,
     /// Since when its member has been connected to each peer; `None` if its metrics were not read.
@@ -226,11 +226,11 @@ impl Situation {
 
         // Failed joins may have left members behind: one of the joining node itself, and "stale" learners of other nodes.
         let Leftovers {
-            membership,
+            membership: membership_of_joiner,
             stale_learners,
         } = self.find_leftovers(joining)?;
 
-        // Without stale learners every limit leaves room for a join, so the real limit need not be known.
+        // The real limit may be unknown, and only matters if stale learners count against it.
         let max_learners = if stale_learners > 0 {
             self.max_learners()?
         } else {
@@ -244,7 +244,7 @@ impl Situation {
             down_voters,
             stale_learners,
             max_learners,
-            membership,
+            membership: membership_of_joiner,
             has_nospace_alarm: self.find_alarm(Alarm::NoSpace).is_some(),
             joiners: joining.len(),
             in_parallel,
@@ -284,11 +284,15 @@ impl Situation {
         }
 
         let has_quorum = voters - down_voters >= etcd::quorum(voters);
-        match &self.member_list_error {
-            Some(error) if has_quorum => Err(Unpredictable::QuorumWithoutMemberList(error.clone())),
-            None if !has_quorum => Err(Unpredictable::MemberListWithoutQuorum),
-            _ => Ok(()),
+        if has_quorum && let Some(error) = &self.member_list_error {
+            return Err(Unpredictable::QuorumWithoutMemberList(error.clone()));
         }
+
+        let was_list_read = self.member_list_error.is_none();
+        if was_list_read && !has_quorum {
+            return Err(Unpredictable::MemberListWithoutQuorum);
+        }
+        Ok(())
     }
 
     /// The version of etcd that all answering voters run. It is an error if they differ, or no voter answers.
@@ -312,8 +316,9 @@ impl Situation {
             .find(|error| Alarm::parse(error) == Some(alarm))
     }
 
-    /// Finds what earlier joins have left in the member list: a member of a node in `joining`, and stale learners of other nodes, which
-    /// nobody will promote.
+    /// Finds what earlier joins have left in the member list: a member of a node in `joining`, and stale learners of
+    /// other nodes. A learner is stale once its join has ended, because only that join would have promoted it to a
+    /// voter.
     ///
     /// # Errors
     /// If one of several joining nodes is a member already, or another node's join is still running.
@@ -325,8 +330,9 @@ impl Situation {
 
         for member in &self.members {
             if let Some(node) = self.joining_node_of(member, joining) {
+                // this fails if several nodes join, so `membership` always describes the only joining node
                 check_joins_alone(member, joining)?;
-                leftovers.membership = self.old_membership(member, node);
+                leftovers.membership = self.existing_membership(member, node);
             } else if member.is_learner {
                 self.check_join_has_ended(member)?;
                 leftovers.stale_learners += 1;
@@ -344,7 +350,7 @@ impl Situation {
     /// Checks that no kubeadm runs on this learner's node, since that kubeadm could still promote the learner.
     fn check_join_has_ended(&self, learner: &Member) -> Result<(), Unpredictable> {
         if let Some(node) = self.node_of(learner)
-            && node.kubeadm_runs
+            && node.is_kubeadm_running
         {
             return Err(Unpredictable::OtherJoinRunning {
                 member: learner.label(),
@@ -353,15 +359,15 @@ impl Situation {
         Ok(())
     }
 
-    /// Describes the member that an earlier join of this node has left in etcd's list: a learner that never started, or a member whose
-    /// data has been wiped since.
-    ///
-    /// How a wiped member starts again depends on what the leader remembers of it. Its last status before the wipe tells that.
-    fn old_membership(&self, member: &Member, node: &ControlPlaneProbe) -> ExistingMembership {
+    /// Describes the member that an earlier join of this node has left in etcd's list: a learner that never started, or
+    /// a member whose data has been wiped since.
+    fn existing_membership(&self, member: &Member, node: &ControlPlaneProbe) -> ExistingMembership {
         if member.is_learner && !member.has_started() {
             return ExistingMembership::Unstarted;
         }
 
+        // A wiped member crashes if it has followed the current leader, and a learner is only promoted if it was in
+        // sync. The last status before the wipe tells both.
         match &node.last_status {
             Some(status) if status.id == member.id => ExistingMembership::Wiped {
                 is_learner: member.is_learner,
@@ -387,19 +393,20 @@ impl Situation {
         Some(status.term == current_term)
     }
 
-    /// Whether etcd would promote a learner with this status, which requires 90 % of the leader's log. `None` if that
-    /// is not certain.
+    /// Whether etcd would promote a learner with this status: no below 90 % of the leader's log, and yes from 95 % on.
+    /// Returns `None` in between, or if no voter answers.
     fn is_in_sync(&self, learner: &MemberStatus) -> Option<bool> {
         // no voter has a longer log than the leader
-        let voter_indexes = self.answering_voters().map(|voter| voter.status.raft_index);
-        let leader_index = voter_indexes.max()?;
+        let voter_log_lengths = self.answering_voters().map(|voter| voter.status.raft_index);
+        let leader_log_length = voter_log_lengths.max()?;
 
-        let reaches_limit = etcd::is_in_sync(learner.raft_index, leader_index);
-        if !reaches_limit {
+        let reaches_90_percent = etcd::is_in_sync(learner.raft_index, leader_log_length);
+        if !reaches_90_percent {
             return Some(false);
         }
 
-        let has_safe_margin = learner.raft_index * 100 >= leader_index * CERTAINLY_IN_SYNC_PERCENT;
+        let has_safe_margin =
+            learner.raft_index * 100 >= leader_log_length * CERTAINLY_IN_SYNC_PERCENT;
         if !has_safe_margin {
             // further writes may leave the learner behind before kubeadm asks for its promotion
             return None;

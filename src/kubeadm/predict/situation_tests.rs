@@ -36,7 +36,7 @@ fn new_node(id: u64) -> ControlPlaneProbe {
         address: Some(address(id).into()),
         reply: MemberReply::NoAnswer("no etcd certificates".into()),
         max_learners: Ok(1),
-        kubeadm_runs: false,
+        is_kubeadm_running: false,
         last_status: None,
         connections: None,
         lacks_peer_metric: false,
@@ -115,9 +115,9 @@ impl Situation {
         self
     }
 
-    fn with_new_node(mut self, id: u64, kubeadm_runs: bool) -> Self {
+    fn with_new_node(mut self, id: u64, is_kubeadm_running: bool) -> Self {
         self.nodes.push(ControlPlaneProbe {
-            kubeadm_runs,
+            is_kubeadm_running,
             ..new_node(id)
         });
         self
@@ -513,7 +513,7 @@ fn a_learner_is_the_joining_nodes_own_or_stale_or_still_joining() {
         Some((ExistingMembership::Nothing, 1, 1))
     );
     assert!(preconditions(&situation, &["cp-8", "cp-9"]).is_err());
-    situation.node_mut(9).kubeadm_runs = true;
+    situation.node_mut(9).is_kubeadm_running = true;
     assert!(
         preconditions(&situation, &["cp-8"])
             .is_err_and(|error| error.to_string().contains("kubeadm is still running"))
