@@ -96,22 +96,26 @@ pub(super) fn plan_case(
 ) -> Result<Plan, NoPlan> {
     let decoded = decode::<Workflow>(root, problems);
     let mut workflow = decoded.value.ok_or(NoPlan::Unreadable)?;
+    // `findings` adds errors to `problems`, each with its position in the file.
     let mut findings = Findings::new(root, problems);
 
     add_disks_for_faults(&mut workflow);
 
-    let cluster = plan_and_check_cluster(&workflow.cluster, &inputs.cluster, &mut findings);
+    let cluster_plan = plan_and_check_cluster(&workflow.cluster, &inputs.cluster, &mut findings);
     check_settings(&workflow, &mut findings);
 
     // If an error has removed a part of the file, checking the tasks against each other would give false errors.
-    if !inputs.is_tree_complete || !decoded.is_complete {
+    let is_whole_file_read = inputs.is_tree_complete && decoded.is_complete;
+    if !is_whole_file_read {
         return Err(NoPlan::TasksUnchecked);
     }
 
     number_all_tasks(&mut workflow.tasks, &mut findings);
-    let Some(ClusterPlan { topology, config }) = cluster else {
+    // The remaining checks need the cluster's nodes.
+    let Some(ClusterPlan { topology, config }) = cluster_plan else {
         return Err(NoPlan::TasksUnchecked);
     };
+    // With `--fast`, the test clients write less often by default.
     if topology.spec.fast {
         workflow.load.lower_default_rate();
     }
@@ -170,21 +174,21 @@ fn check_tasks_and_selectors(
     task_checker::check_tasks(tasks, topology, &topology.spec, &workflow.load, findings);
 }
 
-/// Converts the case's YAML tree into a workflow that runs without any flags or other files. `vars` and `env` are
-/// left out, because the templates are already evaluated.
+/// Converts the case's YAML tree into a workflow that needs no other files, and no flags except `--fast`. `vars` and
+/// `env` are left out, because the templates are already evaluated.
 ///
 /// `written` is the `cluster` section in the file, and `planned` is that section after flags and a configuration file
 /// were applied. If they differ, the result has the planned one.
 fn standalone_workflow(root: &YamlNode, written: &ClusterSpec, planned: &ClusterSpec) -> Value {
     let mut workflow = root.to_json(&["vars", "env"]);
 
-    // `--fast` does not count as a change, because the record of a run stores it separately.
-    let planned = ClusterSpec {
+    // The record of a run stores `--fast` separately.
+    let planned_without_fast_flag = ClusterSpec {
         fast: written.fast,
         ..planned.clone()
     };
-    if planned != *written {
-        workflow["cluster"] = without_nulls(json!(planned));
+    if planned_without_fast_flag != *written {
+        workflow["cluster"] = without_nulls(json!(planned_without_fast_flag));
     }
     workflow
 }

@@ -16,7 +16,7 @@ const MAX_BYTES_PER_SECOND: Size = Size(64 << 10);
 pub(super) fn check_load(load: &Load, findings: &mut Findings<'_>) {
     let path = KeyPath::default().key("load");
     if load.off {
-        check_has_no_settings(load, &path, findings);
+        report_settings_of_disabled_load(load, &path, findings);
         return;
     }
     if !RATES.contains(&load.write_rate()) {
@@ -47,8 +47,9 @@ fn check_preload(preload: Size, path: &KeyPath, findings: &mut Findings<'_>) {
     }
 }
 
-/// Reports each setting of a `load` that is switched off, where it would be ignored.
-fn check_has_no_settings(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
+/// Reports each setting of the test clients (`load`) as useless. This is for a workflow that has turned the clients
+/// off.
+fn report_settings_of_disabled_load(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
     for (key, is_set) in [
         ("rate", load.rate.is_some()),
         ("valueSize", load.value_size.is_some()),

@@ -99,8 +99,8 @@ fn report_invalid_version(error: &ImageError, path: &KeyPath, findings: &mut Fin
     }
 }
 
-/// Reports settings of the control plane's endpoint that contradict each other: `loadBalancer` together with
-/// `endpoint`, and a port that this kind of endpoint cannot have.
+/// Reports contradictions in the settings for the address at which clients reach the API servers: `loadBalancer`
+/// together with `endpoint`, and a separate `ports.endpoint` without a load balancer.
 fn check_endpoint(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) {
     if spec.endpoint.is_some() && spec.load_balancer.is_some() {
         findings.report_with_help(
@@ -112,11 +112,14 @@ fn check_endpoint(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_
 
     let network = NetworkOptions::from_spec(spec);
     let requested_port = spec.ports.and_then(|ports| ports.endpoint);
-    // Without a load balancer, the endpoint has the API servers' port, whichever port is requested.
-    let is_port_ignored = requested_port.is_some_and(|port| port.get() != network.endpoint_port);
+    let differs_from_api_port = requested_port.is_some_and(|port| port.get() != network.api_port);
+    if network.endpoint.has_load_balancer() || !differs_from_api_port {
+        return;
+    }
+
     // A configuration file, which is not read here, may still add a load balancer or change the ports.
     let has_config_file = spec.kubeadm.as_deref().is_some_and(config_file::is_path);
-    if is_port_ignored && !has_config_file {
+    if !has_config_file {
         findings.report_with_help(
             &path.key("ports").key("endpoint"),
             "only a load balancer can have another port than the API servers",
@@ -130,6 +133,7 @@ fn check_hostname(settings: &NodeSettings, path: &KeyPath, findings: &mut Findin
         return;
     };
 
+    // Underscores are tolerated, although the help below does not suggest them.
     let has_valid_characters = name
         .chars()
         .all(|character| character.is_ascii_alphanumeric() || "-._".contains(character));

@@ -64,17 +64,17 @@ pub(crate) fn plan_cluster(
     }
 }
 
-/// Plans a cluster from `spec` alone. A draft comes first, because choosing a subnet and finding foreign hosts both
-/// need the cluster's nodes or name.
+/// Plans a cluster from `spec` alone.
 fn plan_without_config_file(
     mut spec: ClusterSpec,
     inputs: &ClusterInputs<'_>,
 ) -> Result<ClusterPlan, ClusterError> {
+    // The draft only supplies the cluster's name and nodes, which the next two steps need.
     let mut draft = build_topology(&spec, inputs.options)?;
     if inputs.needs_addresses {
         ensure_subnet(&mut spec, &mut draft, inputs.options);
     }
-    let hosts_warning = foreign_hosts_warning(&spec, &draft);
+    let hosts_warning = outside_hosts_warning(&spec, &draft);
 
     // `spec` may have got a subnet since the draft, so the topology is built again.
     let mut topology = build_topology(&spec, inputs.options)?;
@@ -93,24 +93,26 @@ fn plan_with_config_file(
     options: &PlanOptions,
 ) -> Result<ClusterPlan, ClusterError> {
     // The file fills in the settings on which the nodes and their addresses depend.
-    let mut report = config
+    let mut config_report = config
         .file
         .complete_topology(&mut spec, config.version_source)?;
     let mut draft = build_topology(&spec, options)?;
     let subnet = ensure_subnet(&mut spec, &mut draft, options);
-    let hosts_warning = foreign_hosts_warning(&spec, &draft);
+    // This warning is about the workflow's own kubeadm documents, so it is made before the file's are added.
+    let hosts_warning = outside_hosts_warning(&spec, &draft);
 
     // The file's other settings are added to `spec`, with the addresses of the draft.
     let network = draft.network_in(subnet);
     config
         .file
-        .translate(&mut spec, &draft, &network, &mut report)?;
+        .translate(&mut spec, &draft, &network, &mut config_report)?;
 
+    // `spec` is complete now, so this topology is the final one.
     let mut topology = build_topology(&spec, options)?;
     topology.warnings.extend(hosts_warning);
     Ok(ClusterPlan {
         topology,
-        config: Some(report),
+        config: Some(config_report),
     })
 }
 
@@ -143,6 +145,7 @@ fn apply_flags(spec: &mut ClusterSpec, options: &PlanOptions) {
     }
     if flags.endpoint.is_some() {
         spec.endpoint = flags.endpoint;
+        // `--endpoint` also decides whether there is a load balancer
         spec.load_balancer = None;
     }
 }
@@ -181,6 +184,7 @@ fn take_config_file(
     if spec.is_etcd_only() {
         return Ok(None);
     }
+    // `kubeadm` holds either the path of a file, or YAML documents.
     let path_in_workflow = spec.kubeadm.take_if(|value| config_file::is_path(value));
 
     if let Some(file) = &inputs.options.cluster.config {
@@ -195,7 +199,7 @@ fn take_config_file(
     let file = ConfigFile::read(&inputs.folder.join(path.trim()))?;
     Ok(Some(ChosenConfigFile {
         file: Arc::new(file),
-        // The workflow has chosen this file, so its own version of Kubernetes overrides the file's.
+        // The workflow has chosen this file, so the workflow's version of Kubernetes overrides the file's.
         version_source: VersionSource::PreferWorkflow,
     }))
 }
@@ -203,7 +207,7 @@ fn take_config_file(
 /// If the workflow's kubeadm documents give the API server a `bindPort`, copies it to `ports.apiServer`, unless that
 /// is set. The endpoint and the published port then lead to the port on which the API server listens.
 fn default_api_port_to_bind_port(spec: &mut ClusterSpec) {
-    if let Some(port) = inline_patches(spec).bind_port() {
+    if let Some(port) = parse_kubeadm_documents(spec).bind_port() {
         let ports = spec.ports.get_or_insert_default();
         ports.api_server.get_or_insert(port);
     }
@@ -211,14 +215,16 @@ fn default_api_port_to_bind_port(spec: &mut ClusterSpec) {
 
 /// Parses the kubeadm documents in `spec`. Invalid documents count as empty here, because the workflow's checks
 /// report them.
-fn inline_patches(spec: &ClusterSpec) -> KubeadmOverrides {
+fn parse_kubeadm_documents(spec: &ClusterSpec) -> KubeadmOverrides {
     KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).unwrap_or_default()
 }
 
-/// Returns a warning if the kubeadm documents in the workflow name hosts outside the test cluster, and otherwise
-/// `None`. Call this before the documents of a configuration file are added to `spec`.
-fn foreign_hosts_warning(spec: &ClusterSpec, topology: &Topology) -> Option<String> {
-    let documents = join_kubeadm_documents(spec);
+/// Returns a warning if the kubeadm documents in `spec` name hosts outside the test cluster.
+///
+/// The warning is only meant for documents that are written in the workflow itself, so call this before those of a
+/// configuration file are added to `spec`.
+fn outside_hosts_warning(spec: &ClusterSpec, topology: &Topology) -> Option<String> {
+    let documents = concatenate_kubeadm_documents(spec);
     let hosts = Vec::from_iter(config_file::find_foreign_hosts(&documents, topology));
     if hosts.is_empty() {
         return None;
@@ -232,7 +238,7 @@ fn foreign_hosts_warning(spec: &ClusterSpec, topology: &Topology) -> Option<Stri
 }
 
 /// Returns the kubeadm documents of the cluster and of all its nodes as one YAML text.
-fn join_kubeadm_documents(spec: &ClusterSpec) -> String {
+fn concatenate_kubeadm_documents(spec: &ClusterSpec) -> String {
     let mut texts = Vec::new();
     texts.extend(spec.kubeadm.as_deref());
     for settings in &spec.nodes {
@@ -244,16 +250,17 @@ fn join_kubeadm_documents(spec: &ClusterSpec) -> String {
 /// Copies the pod subnets from kubeadm's configuration into the topology. If they cannot be divided into a range for
 /// each node, that is an error, and the topology stays as it is.
 pub(crate) fn set_pod_subnets(topology: &mut Topology) -> Result<(), PodSubnetError> {
-    let settings = inline_patches(&topology.spec).pod_settings(topology.network.ip_family)?;
+    let settings =
+        parse_kubeadm_documents(&topology.spec).pod_settings(topology.network.ip_family)?;
 
     let updated = Topology {
         pod_subnets: settings.subnets,
         ..topology.clone()
     };
     // The ranges are computed only to check that each node can get one.
-    let network_to_avoid = updated.subnet;
+    let subnet_of_containers = updated.subnet;
     let no_existing_ranges = PodRanges::new();
-    updated.pod_ranges(network_to_avoid, &no_existing_ranges)?;
+    updated.pod_ranges(subnet_of_containers, &no_existing_ranges)?;
 
     *topology = updated;
     topology.warnings.extend(settings.warnings);

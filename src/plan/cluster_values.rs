@@ -16,6 +16,7 @@ pub(super) fn find_cluster_values(
 ) -> Option<ClusterValues> {
     let spec = decode_cluster_section(workflow)?;
     let topology = plan_cluster(spec, inputs).ok()?.topology;
+    // Planning has chosen a subnet, because `inputs` says that templates need the addresses.
     let network = topology.network_in(topology.subnet?);
 
     let mut values = ClusterValues::new();
@@ -36,17 +37,21 @@ fn decode_cluster_section(workflow: &YamlNode) -> Option<ClusterSpec> {
     decode::<ClusterSpec>(section, &mut ignored_problems).value
 }
 
-/// Inserts values such as `cp1.name`, `cp1.host` and `cp1.address`.
+/// Inserts the template values of one node, such as `cp1.name` (its container's name), `cp1.address`, and `cp1.host`
+/// (the address as it is written in a URL).
 fn insert_node_values(values: &mut ClusterValues, node: &PlannedNode, network: &ClusterNetwork) {
-    let machine = node.numbered().to_string();
-    let host = node.host();
+    let short_name = node.numbered().to_string();
+    let place_in_subnet = node.host();
 
-    insert_addresses(values, &machine, host, network);
-    values.insert(format!("{machine}.name"), node.name.clone());
-    values.insert(format!("{machine}.host"), url_host(network.address(host)));
+    insert_addresses(values, &short_name, place_in_subnet, network);
+    values.insert(format!("{short_name}.name"), node.name.clone());
+    values.insert(
+        format!("{short_name}.host"),
+        url_host(network.address(place_in_subnet)),
+    );
     if let Some(subnet) = network.second_subnet() {
-        let address = host.address(subnet, network.options.ip_family.primary());
-        values.insert(format!("{machine}.secondAddress"), address.to_string());
+        let address = place_in_subnet.address(subnet, network.options.ip_family.primary());
+        values.insert(format!("{short_name}.secondAddress"), address.to_string());
     }
 }
 

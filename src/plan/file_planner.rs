@@ -68,8 +68,8 @@ pub(crate) struct OtherLanguage {
         fn(&Path, YamlNode, &PlanOptions, &mut Sources, &mut Vec<Problem>) -> PlannedFile,
 }
 
-/// Reads a workflow file, and plans each of its cases. The file may be written in joinder's own workflow language or in
-/// that of kinder.
+/// Reads a workflow file, and plans each of its cases. The file may be written in joinder's own language or in that of
+/// kinder, kubeadm's test tool. `kinder_language` has the functions that recognize and plan kinder's files.
 pub(crate) fn plan_file(
     path: &Path,
     options: &PlanOptions,
@@ -79,7 +79,7 @@ pub(crate) fn plan_file(
     plan_text(path, &text, options, Some(kinder_language)).map_err(|problems| {
         // If the file is a configuration of kubeadm or kind, saying so helps more than its errors as a workflow.
         match Format::detect_in_text(&text) {
-            Some(format) => explain_config_file(path, format).into(),
+            Some(config_format) => explain_config_file(path, config_format).into(),
             None => problems,
         }
     })
@@ -128,10 +128,11 @@ pub(crate) fn plan_text(
 
     // This also happens after errors, because their messages quote the file and must not show its secrets.
     for plan in &planned.plans {
-        remember_secrets(plan);
+        register_secrets_for_masking(plan);
     }
 
     if !problems.is_empty() {
+        // The note tells the user that some checks were skipped, so more errors may follow.
         let note = if planned.has_unchecked_tasks {
             SkippedChecksNote::Show
         } else {
@@ -147,7 +148,7 @@ pub(crate) fn plan_text(
 
 /// Adds the secrets in a plan, such as the value after `--token`, to the process-wide list of known secrets. They are
 /// then masked in all output, also where nothing next to them shows that they are secret.
-fn remember_secrets(plan: &Plan) {
+fn register_secrets_for_masking(plan: &Plan) {
     secret::remember_from(&plan.workflow);
     for task in plan.all_tasks() {
         if let Step::Cmd(cmd) = &task.step {
@@ -169,7 +170,7 @@ fn plan_workflow(
         return PlannedFile::default();
     };
 
-    // Expand the matrix. An axis that `--var` overrides has only that one value.
+    // Each key of the matrix is an axis with a list of values. `--var` can reduce an axis to one value.
     let matrix = remove_key(&mut workflow.root, "matrix");
     let var_names = settable_var_names(&workflow, matrix.as_ref());
     let var_overrides = select_var_overrides(options, &var_names);
@@ -197,7 +198,7 @@ fn plan_workflow(
     let mut planned = planner.plan_combinations(&combinations, problems);
     planned.vars = var_names;
 
-    // Tasks only stay unchecked after an error. If that was not reported, the incomplete plan would look valid.
+    // A safety net: checks are only skipped after an error. Without any error, an incomplete plan would look valid.
     if problems.is_empty() && planned.has_unchecked_tasks {
         problems.push(Problem::without_position(format!(
             "{} could not be planned, but no error was reported; please report this bug",
@@ -237,7 +238,7 @@ fn select_var_overrides(
 #[derive(Default)]
 struct MatrixProgress {
     planned: PlannedFile,
-    tally: ProblemTally,
+    errors: ProblemTally,
     selected_count: usize,
 }
 
@@ -253,8 +254,7 @@ struct MatrixPlanner<'a> {
 }
 
 impl MatrixPlanner<'_> {
-    /// Plans a case for each combination of the matrix's values that `--case` selects. An error that several cases
-    /// have is added to `problems` only once.
+    /// Plans the cases for these combinations of the matrix's values, and adds their errors to `problems`.
     fn plan_combinations(
         &self,
         combinations: &[Combination],
@@ -262,7 +262,8 @@ impl MatrixPlanner<'_> {
     ) -> PlannedFile {
         let mut progress = MatrixProgress::default();
         for combination in combinations {
-            if progress.tally.should_stop_checking() {
+            // there are too many errors already, or one of them says that a limit is exceeded
+            if progress.errors.should_stop_checking() {
                 break;
             }
             if let Err(too_large) = self.plan_combination(combination, &mut progress) {
@@ -271,14 +272,16 @@ impl MatrixPlanner<'_> {
             }
         }
 
-        problems.extend(progress.tally.into_problems(progress.selected_count));
+        // An error that several cases have is added only once.
+        problems.extend(progress.errors.into_problems(progress.selected_count));
         progress.planned
     }
 
-    /// Plans the case of one combination if `--case` selects it, and adds the plan and its errors to `progress`.
+    /// Plans the case for one combination of the matrix's values, if `--case` selects it. The plan and any mistakes in
+    /// the case are added to `progress`.
     ///
     /// # Errors
-    /// If this case makes the file too large to plan.
+    /// Only if this case makes the file too large to plan.
     fn plan_combination(
         &self,
         combination: &Combination,
@@ -294,12 +297,14 @@ impl MatrixPlanner<'_> {
             progress.selected_count += 1;
             self.case_size
                 .check_limits_for_plans(progress.selected_count)?;
-            let result = self.plan_one_case(&template_values, &matrix_values, &mut case_problems);
+            let result =
+                self.render_and_plan_case(&template_values, &matrix_values, &mut case_problems);
             progress.planned.add_case(result);
         }
 
+        // A case is named like the argument of `--case` that selects it.
         let case_name = CaseFilter::from_pairs(&matrix_values);
-        progress.tally.add(case_problems, &case_name);
+        progress.errors.add(case_problems, &case_name);
         Ok(())
     }
 
@@ -315,9 +320,11 @@ impl MatrixPlanner<'_> {
         vars.extend(self.var_overrides.clone());
 
         let resolve_options = ResolveOptions {
+            // lets templates look up the versions of Kubernetes releases
             labels: self.options.labels.clone(),
             unknown_names: UnknownNames::RejectAlways,
         };
+        // `options.env` is the environment of joinder's own process, to which the file's `env` is added.
         expand::resolve_values(
             &vars,
             &self.workflow.env,
@@ -334,11 +341,11 @@ impl MatrixPlanner<'_> {
         filters.is_empty() || filters.iter().any(|filter| filter.matches(matrix_values))
     }
 
-    /// Evaluates the file's templates with the `values` of one case, and plans the result. `case_problems` must hold
-    /// only the errors of this case so far, and gets the new ones.
-    fn plan_one_case(
+    /// Evaluates the file's templates for one case, and plans the result. New errors are added to `case_problems`,
+    /// which must not hold those of other cases.
+    fn render_and_plan_case(
         &self,
-        values: &TemplateValues,
+        template_values: &TemplateValues,
         matrix_values: &[(String, String)],
         case_problems: &mut Vec<Problem>,
     ) -> Result<Plan, NoPlan> {
@@ -348,7 +355,7 @@ impl MatrixPlanner<'_> {
             version_source: self.version_source(matrix_values),
             needs_addresses: expand::uses_cluster_values(&self.workflow.root),
         };
-        let root = self.render_case(values, &cluster, case_problems);
+        let root = self.render_case(template_values, &cluster, case_problems);
         if should_stop_checking(case_problems) {
             return Err(NoPlan::TasksUnchecked);
         }
@@ -359,7 +366,7 @@ impl MatrixPlanner<'_> {
             file: self.path,
             matrix_values,
             cluster,
-            env: self.env_of_file(values),
+            env: self.env_of_file(template_values),
             is_tree_complete,
         };
         plan_case(&root, inputs, case_problems)
@@ -412,7 +419,9 @@ impl MatrixPlanner<'_> {
     }
 }
 
-/// The axes of a combination with their evaluated values.
+/// Returns each key (axis) of the matrix with its value in one case, such as `("order", "parallel")`.
+///
+/// The values in `combination` may still be templates, so the evaluated ones are taken from `values.vars`.
 fn evaluated_matrix_values(
     combination: &Combination,
     values: &TemplateValues,

@@ -17,8 +17,10 @@ pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut
 
         let fails_path = path.key("fails");
         let step_path = fails_path.key("step");
-        if let Some(task) = find_task(&entry.fails.step, &all_tasks, &step_path, findings) {
+        let task_name = &entry.fails.step;
+        if let Some(task) = find_task(task_name, &all_tasks, &step_path, findings) {
             check_task_can_fail(entry, task, &fails_path, findings);
+            // `also` lists further expectations of the task that the bug may make fail.
             check_expectations_exist(&entry.fails.also, task, &fails_path.key("also"), findings);
         }
     }
@@ -79,8 +81,7 @@ fn find_task<'a>(
     None
 }
 
-/// Checks that the task that a `knownBad` entry names can fail as the entry says. Its failure must count, and it must
-/// join nodes if the entry expects a residue, which is what a failed join leaves in etcd's member list.
+/// Checks that a task can fail in the way that a workflow's entry for a known bug describes.
 fn check_task_can_fail(
     entry: &KnownBad,
     task: &Task,
@@ -99,6 +100,7 @@ fn check_task_can_fail(
         );
     }
 
+    // A residue is what a failed join leaves in etcd's member list.
     let joins_nodes = matches!(task.step, Step::Join(_) | Step::Scale(_));
     if entry.fails.residue.is_some() && !joins_nodes {
         let message = format!(
@@ -113,7 +115,8 @@ fn check_task_can_fail(
     }
 }
 
-/// Reports each of `keys` that is not an expectation of the task. The keys are the `also` of a `knownBad` entry.
+/// Reports each of `keys` that is not an expectation of the task. A workflow lists these keys under `also`, as further
+/// expectations that a known bug may make fail.
 fn check_expectations_exist(
     keys: &[String],
     task: &Task,

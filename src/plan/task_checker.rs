@@ -69,11 +69,10 @@ impl TaskChecker<'_> {
             }
             check_keys_in_group(task, group, &path, findings);
 
+            // `check_task` sets `has_backup` if the task makes a backup, so the flag is reset for each task.
             self.cluster.has_backup = has_backup_before_group;
             self.check_task(task, &path, findings);
-            if self.cluster.has_backup {
-                has_backup_after_group = true;
-            }
+            has_backup_after_group |= self.cluster.has_backup;
         }
 
         self.cluster.has_backup = has_backup_after_group;
@@ -103,9 +102,10 @@ impl TaskChecker<'_> {
         }
 
         let joined_before = self.cluster.joined.clone();
+        // This also applies the step, for example by adding nodes to `joined`.
         step.check(step_path, &mut self.cluster, findings);
 
-        // Later tasks cannot count on the nodes that such a task joins.
+        // If this task may not succeed, later tasks cannot count on its joins, so the newly joined nodes are forgotten.
         if task.may_fail_or_be_skipped() {
             self.cluster
                 .joined
@@ -162,8 +162,7 @@ impl TaskChecker<'_> {
         findings.report_with_help(path, format!("there is no fault {id:?} to end"), help);
     }
 
-    /// Checks the faults of a task: the one that its step `fault` injects until it is healed, and those under `faults`,
-    /// which only last while the step runs.
+    /// Checks the two kinds of faults that a task can inject.
     fn check_faults(&self, task: &Task, task_path: &KeyPath, findings: &mut Findings<'_>) {
         let step_key = task.step.key();
         let checker = FaultChecker {
@@ -171,10 +170,12 @@ impl TaskChecker<'_> {
             active_faults: &self.unhealed_faults,
         };
 
+        // The step `fault` injects one that lasts until it is healed.
         if let Step::Fault(fault) = &task.step {
             checker.check_fault_task(fault, &task_path.key(step_key), findings);
         }
 
+        // Those under the key `faults` only last while the task's step runs.
         let possible_triggers = self.possible_triggers(task);
         checker.check_faults_of_step(
             &task.faults,
@@ -199,6 +200,7 @@ impl TaskChecker<'_> {
     /// already have been applied to the planned cluster.
     fn check_expectations(&self, task: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
         if task.expect.is_empty() {
+            // a task that names no step gets this placeholder
             if task.step == Step::Expect {
                 let help = format!(
                     "add one of: {}, or expectations alone",

@@ -109,30 +109,33 @@ impl Plan {
         let patches =
             KubeadmOverrides::from_documents(self.cluster.kubeadm.as_deref()).unwrap_or_default();
         let learner_gate = patches.cluster_setting("/featureGates/EtcdLearnerMode");
-        let is_learner_mode_off = learner_gate == Some(&serde_json::Value::Bool(false));
+        // kubeadm adds etcd members as learners, unless this feature gate is turned off.
+        let adds_learners = learner_gate
+            .and_then(serde_json::Value::as_bool)
+            .unwrap_or(true);
 
         CaseSetup {
             max_learners: self.topology.max_learners(),
             has_load: !self.load.off,
             has_external_etcd: patches.cluster_setting("/etcd/external").is_some(),
-            adds_learners: !is_learner_mode_off,
+            adds_learners,
             nodes_expected_to_fail: self.nodes_expected_to_fail(),
         }
     }
 
-    /// Returns the names of the nodes whose join some task expects to fail.
+    /// Returns the names of the nodes whose join may fail according to some task's expectations.
     fn nodes_expected_to_fail(&self) -> BTreeSet<String> {
         let selector = Selector(
             self.all_tasks()
                 .flat_map(nodes_that_may_fail_to_join)
                 .collect(),
         );
-        let failing_nodes = self.topology.select(&selector).nodes;
+        let short_names = self.topology.select(&selector).nodes;
 
-        // The selection identifies a node by its role and number, such as `cp2`, and not by its full name.
+        // Short names such as `cp2` are turned into the full names.
         let mut names = BTreeSet::new();
         for node in &self.topology.nodes {
-            if failing_nodes.contains(&node.numbered()) {
+            if short_names.contains(&node.numbered()) {
                 names.insert(node.name.clone());
             }
         }
@@ -148,7 +151,7 @@ impl Plan {
     }
 
     /// Checks that kubeadm of this version of Kubernetes can do what the plan asks for: take its configuration and
-    /// timeouts, start this version of etcd, and run the phases of a join as separate commands.
+    /// timeouts, start this version of etcd, and split a join into stages that run as separate commands.
     ///
     /// # Errors
     /// What it cannot do, and what to change.
@@ -163,6 +166,7 @@ impl Plan {
         if self.cluster.timeouts != Timeouts::default() {
             rules.check_has_timeouts()?;
         }
+        // In a cluster without Kubernetes, it is not kubeadm that starts etcd.
         if let Some(etcd) = etcd
             && !self.topology.is_etcd_only()
         {
@@ -171,7 +175,7 @@ impl Plan {
 
         for task in self.all_tasks() {
             let needs_stages =
-                joins_in_stages(&task.step) && runs_with_versions(task, kubernetes, etcd);
+                joins_in_stages(&task.step) && is_enabled_for_versions(task, kubernetes, etcd);
             if needs_stages && let Err(cause) = rules.check_can_join_in_stages() {
                 let task_name = task.name.clone();
                 return Err(UnsupportedPlan::StagedJoin { task_name, cause });
@@ -185,14 +189,14 @@ impl Plan {
         self.tasks.iter().flat_map(Task::with_group_tasks)
     }
 
-    /// All tasks as the first event of the case lists them: in one flat list, with the tasks of a group after the
-    /// group.
+    /// Summarizes all tasks in one flat list, in which the tasks of a group follow the group.
     pub fn outline(&self) -> Vec<TaskPlan> {
         let mut outline = Vec::new();
         for task in &self.tasks {
             outline.push(self.outline_task(task, None));
+            let group_index = Some(task.index);
             for inner in task.group_tasks() {
-                outline.push(self.outline_task(inner, Some(task.index)));
+                outline.push(self.outline_task(inner, group_index));
             }
         }
         outline
@@ -242,7 +246,7 @@ fn joins_in_stages(step: &Step) -> bool {
 }
 
 /// Whether the task runs with these versions, or is skipped because of its condition `when`.
-fn runs_with_versions(task: &Task, kubernetes: &str, etcd: Option<&str>) -> bool {
+fn is_enabled_for_versions(task: &Task, kubernetes: &str, etcd: Option<&str>) -> bool {
     match &task.when {
         Some(condition) => condition
             .describe_mismatch(Some(kubernetes), etcd)
