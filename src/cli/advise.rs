@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::args::WatchOutput;
 use super::connect::attach_cluster;
+use super::signals::connect_engine_unless_stopped;
 use super::{CommandResult, EnvironmentError, Exit, Signals, stdout};
 use crate::cluster::Cluster;
 use crate::cluster::node::Role;
@@ -26,10 +27,10 @@ const ANSWER_COLUMN_WIDTH: usize = 11;
 /// Prints whether another control plane can join the cluster `name` now. The answer is also the exit code.
 pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> CommandResult {
     let signals = Signals::listen();
-    let result = sample_until_clear(name, &signals).await;
-    let Some(advice) = signals.override_error_if_stopped(result)? else {
+    let result = ask_until_yes_or_no(name, &signals).await;
+    let Some(advice) = signals.set_exit_code_on_error(result)? else {
         // A signal has ended the sampling.
-        return Ok(signals.override_exit_if_stopped(Exit::Inconclusive));
+        return Ok(signals.exit_code_or(Exit::Inconclusive));
     };
 
     match output {
@@ -51,8 +52,8 @@ fn exit_code(answer: Answer) -> Exit {
 
 /// Asks repeatedly whether another control plane can join the cluster `name`, until the answer is yes or no, or the
 /// time is up. Returns the last advice, or `None` after a signal.
-async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>> {
-    let engine = signals.connect_engine().await?;
+async fn ask_until_yes_or_no(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>> {
+    let engine = connect_engine_unless_stopped(signals).await?;
     let cluster = attach_cluster(&engine.runtime, name).await?;
     check_has_kubernetes(&cluster, name)?;
 
@@ -68,8 +69,8 @@ async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Opt
             () = stop.cancelled() => return Ok(None),
             advice = join_situation::advise_now(&cluster.nodes, &absent_control_planes, &observer) => advice,
         };
-        let is_clear = advice.answer != Answer::CannotTell;
-        if is_clear || Instant::now() >= deadline {
+        let is_yes_or_no = advice.answer != Answer::CannotTell;
+        if is_yes_or_no || Instant::now() >= deadline {
             return Ok(Some(advice));
         }
 
@@ -99,6 +100,7 @@ fn describe_advice(name: &str, advice: &Advice) -> String {
         .map(|finding| finding.rule.len())
         .max()
         .unwrap_or_default();
+    // Blanks in place of the first two columns, so that further lines start below the third.
     let indent = format!("  {:ANSWER_COLUMN_WIDTH$}  {:rule_width$}  ", "", "");
 
     let mut text = format!(
@@ -120,6 +122,7 @@ fn describe_advice(name: &str, advice: &Advice) -> String {
         if let Some(remedy) = &finding.remedy {
             let _ = writeln!(text, "{indent}do: {remedy}");
         }
+        // `source` states the rule, and where it comes from.
         let _ = writeln!(text, "{indent}rule: {}", finding.source);
     }
     text

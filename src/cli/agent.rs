@@ -15,8 +15,8 @@ pub(super) struct AgentArgs {
     #[arg(long)]
     idle: bool,
     /// Like `--idle`, and forward connections on this port to the API servers
-    #[arg(long, value_name = "PORT")]
-    balance: Option<u16>,
+    #[arg(id = "balance", long = "balance", value_name = "PORT")]
+    balancer_port: Option<u16>,
     /// Only check that the API servers accept connections
     #[arg(long, requires = "balance")]
     tcp_checks: bool,
@@ -44,9 +44,10 @@ impl AgentArgs {
 /// Runs `joinder agent` in the role that the flags select: a load balancer, the holder of a virtual address, or an
 /// idle init process. Without these flags, it serves requests that arrive on standard input.
 pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
+    // On a slow machine, all time limits are multiplied by this factor.
     set_patience_factor(args.patience);
 
-    let result = if let Some(port) = args.balance {
+    let result = if let Some(port) = args.balancer_port {
         agent::run_load_balancer(port, args.health_check()).await
     } else if let Some(address) = args.virtual_address
         && let Some(node_address) = args.node_address

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::anyhow;
 use clap::Args;
 
+use super::signals::open_engine_client;
 use super::{CommandResult, Exit, Signals, stderr};
 use crate::image::{
     self, BinarySource, BuiltImage, EtcdImagePlan, NodeImagePlan, default_versions,
@@ -104,16 +105,16 @@ pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
     }
 
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(&signals).await?;
     let result = image::build_node_image(
         &plan,
-        runtime.as_ref(),
+        engine.as_ref(),
         &env::cache_dir(),
         &signals.stop,
         &stderr::print,
     )
     .await;
-    let image = signals.override_error_if_stopped(result)?;
+    let image = signals.set_exit_code_on_error(result)?;
     Ok(report_built_image(&image))
 }
 
@@ -135,31 +136,32 @@ pub(super) async fn build_etcd_image(args: EtcdImageArgs) -> CommandResult {
     }
 
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(&signals).await?;
     let result = image::build_etcd_image(
         &plan,
-        runtime.as_ref(),
+        engine.as_ref(),
         &env::cache_dir(),
         &signals.stop,
         &stderr::print,
     )
     .await;
-    let image = signals.override_error_if_stopped(result)?;
+    let image = signals.set_exit_code_on_error(result)?;
     Ok(report_built_image(&image))
 }
 
+/// Runs `joinder build capi-managers`: builds an image with the controller managers of Cluster API (CAPI).
 pub(super) async fn build_capi_managers(args: &CapiManagersArgs) -> CommandResult {
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(&signals).await?;
     let result = image::build_cluster_api_image(
         &args.cluster_api,
-        runtime.as_ref(),
+        engine.as_ref(),
         &env::cache_dir(),
         &signals.stop,
         &stderr::print,
     )
     .await;
-    let image = signals.override_error_if_stopped(result)?;
+    let image = signals.set_exit_code_on_error(result)?;
     Ok(report_built_image(&image))
 }
 

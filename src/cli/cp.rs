@@ -7,6 +7,7 @@ use anyhow::{Context, bail};
 
 use super::connect::attach_cluster;
 use super::select_nodes::{select_container_without_agent, select_nodes};
+use super::signals::connect_engine_unless_stopped;
 use super::{CommandResult, EnvironmentError, Exit, Signals, UsageError, stderr};
 use crate::cluster;
 use crate::cluster::node::{self, Node};
@@ -110,8 +111,7 @@ pub(super) async fn copy(cluster_name: &str, from: &str, to: &str) -> CommandRes
 
     let signals = Signals::listen();
     let result = select_and_copy(cluster_name, &transfer, &signals).await;
-    signals.override_error_if_stopped(result)?;
-    Ok(signals.override_exit_if_stopped(Exit::Passed))
+    signals.finish_command(result.map(|()| Exit::Passed))
 }
 
 /// Does the work of `joinder cp`: finds the nodes or the container that the transfer names, and copies to or from them. The first
@@ -121,9 +121,9 @@ async fn select_and_copy(
     transfer: &Transfer<'_>,
     signals: &Signals,
 ) -> anyhow::Result<()> {
-    let runtime = signals.connect_engine().await?.runtime;
+    let engine = connect_engine_unless_stopped(signals).await?.runtime;
     let selector = transfer.remote.selector;
-    let targets = select_targets(&runtime, cluster_name, selector).await?;
+    let targets = select_targets(&engine, cluster_name, selector).await?;
     if transfer.direction == Direction::OutOfNode && targets.len() > 1 {
         bail!(UsageError(format!(
             "{selector} matches {} nodes; name one to copy from",
@@ -132,7 +132,7 @@ async fn select_and_copy(
     }
 
     tokio::select! {
-        result = copy_each(transfer, &targets, runtime.as_ref()) => result,
+        result = copy_each(transfer, &targets, engine.as_ref()) => result,
         () = signals.stop.soft.cancelled() => bail!("stopped while copying; the file may be incomplete at its destination"),
     }
 }
@@ -140,16 +140,16 @@ async fn select_and_copy(
 /// Finds the containers that `selector` names in the cluster. These are nodes, or else the load balancer or the
 /// external etcd, which run no agent of joinder. Fails if a selected node is not running.
 async fn select_targets(
-    runtime: &Arc<dyn ContainerEngine>,
+    engine: &Arc<dyn ContainerEngine>,
     cluster_name: &str,
     selector: &str,
 ) -> anyhow::Result<Vec<Target>> {
-    let containers = cluster::find_cluster(runtime.as_ref(), cluster_name).await?;
+    let containers = cluster::find_cluster(engine.as_ref(), cluster_name).await?;
     if let Some(container) = select_container_without_agent(&containers, selector)? {
         return Ok(vec![Target::Container(container)]);
     }
 
-    let cluster = attach_cluster(runtime, cluster_name).await?;
+    let cluster = attach_cluster(engine, cluster_name).await?;
     let nodes = select_nodes(&cluster, selector).await?;
     if let Some(absent) = nodes.absent.first() {
         bail!(EnvironmentError(absent.to_string()));
@@ -161,10 +161,10 @@ async fn select_targets(
 async fn copy_each(
     transfer: &Transfer<'_>,
     targets: &[Target],
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
 ) -> anyhow::Result<()> {
     for target in targets {
-        let skipped = copy_files(transfer, target, runtime).await?;
+        let skipped = copy_files(transfer, target, engine).await?;
         if !skipped.is_empty() {
             let source = transfer.describe_source(target.name());
             stderr::warn(format!(
@@ -180,7 +180,7 @@ async fn copy_each(
 async fn copy_files(
     transfer: &Transfer<'_>,
     target: &Target,
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
 ) -> anyhow::Result<Vec<String>> {
     let local = Path::new(transfer.local);
     let remote = transfer.remote.path;
@@ -189,10 +189,10 @@ async fn copy_files(
         (Target::Node(node), Direction::IntoNodes) => node.copy_in(local, remote).await,
         (Target::Node(node), Direction::OutOfNode) => node.copy_out(remote, local).await,
         (Target::Container(name), Direction::IntoNodes) => {
-            node::copy_into_container(runtime, name, local, remote).await
+            node::copy_into_container(engine, name, local, remote).await
         }
         (Target::Container(name), Direction::OutOfNode) => {
-            node::copy_from_container(runtime, name, remote, local).await
+            node::copy_from_container(engine, name, remote, local).await
         }
     };
     result.with_context(|| transfer.describe_failure(target.name()))

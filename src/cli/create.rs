@@ -9,8 +9,11 @@ use clap::builder::ArgPredicate::IsPresent;
 use super::arg_parsers::{parse_node_version, parse_path};
 use super::args::{ClusterArgs, NodeArgs};
 use super::exit::describe_error;
-use super::kept_cluster::{JoinOrder, KeptClusterRun, number_tasks, plan_kept_cluster, ready_task};
-use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
+use super::kept_cluster::{
+    JoinOrder, KeptClusterRun, number_tasks, plan_cluster_without_workflow, ready_task,
+};
+use super::planned_addresses::{all_networks_if_subnet_is_taken, print_config_changes};
+use super::signals::connect_engine_unless_stopped;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
     stdout,
@@ -38,8 +41,9 @@ use crate::workflow::{ClusterSpec, EtcdSpec, NodeSettings, NodeVersion, Selector
     after_help = "Examples:\n  joinder create cluster --control-plane-nodes 3\n  joinder create cluster --name b --control-plane-nodes 3 --worker-nodes 1 --order serial\n  joinder create cluster --config kubeadm.yaml\n  kubectl get nodes"
 )]
 pub(super) struct CreateArgs {
+    // The flags that `joinder run` has too.
     #[command(flatten)]
-    nodes: NodeArgs,
+    common: NodeArgs,
     #[command(flatten)]
     cluster: ClusterArgs,
     /// Number of control planes, instead of those of --config
@@ -107,10 +111,10 @@ impl CreateArgs {
             self.nodes_only = true;
             // `--compat` gives the containers kind's labels.
             self.compat = true;
-            self.nodes
+            self.common
                 .name
-                .get_or_insert_with(|| kinder::DEFAULT_CLUSTER_NAME.to_owned());
-            self.nodes.image = self.nodes.image.filter(|image| !image.is_empty());
+                .get_or_insert_with(|| kinder::KIND_CLUSTER_NAME.to_owned());
+            self.common.image = self.common.image.filter(|image| !image.is_empty());
         }
         self
     }
@@ -145,7 +149,7 @@ impl CreateArgs {
 
     /// The name of a given flag that only has an effect if kubeadm runs.
     fn first_flag_for_kubeadm(&self) -> Option<&'static str> {
-        if self.nodes.fast {
+        if self.common.fast {
             Some("--fast")
         } else if self.cluster.config.is_some() {
             Some("--config")
@@ -155,7 +159,7 @@ impl CreateArgs {
     }
 
     /// The entries of `cluster.nodes` that mount the folders of `--volume` into all nodes.
-    fn volume_settings(&self) -> Vec<NodeSettings> {
+    fn node_settings_for_volumes(&self) -> Vec<NodeSettings> {
         if self.volume.is_empty() {
             return Vec::new();
         }
@@ -172,7 +176,7 @@ impl CreateArgs {
             Some(file) => file.size(self.cluster.endpoint),
             None => ClusterSize::default(),
         };
-        let stacked_etcd_version = if self.external_etcd {
+        let etcd_version_in_nodes = if self.external_etcd {
             None
         } else {
             self.etcd_version.clone()
@@ -187,7 +191,7 @@ impl CreateArgs {
         ClusterSpec {
             kubernetes: self.kubernetes.clone(),
             etcd: EtcdSpec {
-                version: stacked_etcd_version,
+                version: etcd_version_in_nodes,
                 ..EtcdSpec::default()
             },
             control_planes: Some(
@@ -195,7 +199,7 @@ impl CreateArgs {
                     .unwrap_or(size_in_file.control_planes),
             ),
             workers: self.worker_nodes.unwrap_or(size_in_file.workers),
-            nodes: self.volume_settings(),
+            nodes: self.node_settings_for_volumes(),
             load_balancer,
             versions: self.node_version.clone(),
             ..ClusterSpec::default()
@@ -206,40 +210,43 @@ impl CreateArgs {
 /// Runs `joinder create cluster`: plans the cluster from the flags, and creates it, or with `--dry-run` prints the plan.
 pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> CommandResult {
     let args = args.adapt_to(invoked_as);
-    set_patience_factor(args.nodes.patience);
+    set_patience_factor(args.common.patience);
 
     args.check_versions()?;
-    let mut options = PlanOptions {
-        cluster_name: args.nodes.name.clone(),
-        fast: args.nodes.fast,
+    let mut plan_options = PlanOptions {
+        cluster_name: args.common.name.clone(),
+        fast: args.common.fast,
         cluster: args.cluster.load()?,
         ..PlanOptions::default()
     };
 
-    let mut plan = plan_creation(&args, &options)?;
+    let mut plan = plan_creation(&args, &plan_options)?;
     if args.dry_run {
-        let nodes = args.nodes.options();
-        runner::check_replaced_programs(&plan, &nodes)?;
-        return stdout::print_text(&make_printable(&dry_run::describe_plan(&plan, &nodes)));
+        let node_options = args.common.options();
+        runner::check_replaced_programs(&plan, &node_options)?;
+        return stdout::print_text(&make_printable(&dry_run::describe_plan(
+            &plan,
+            &node_options,
+        )));
     }
     // If the planned subnet is already in use, plan again and avoid the engine's networks.
-    if let Some(networks) = find_networks_in_the_way(&[&plan]).await {
-        options.networks = networks;
-        plan = plan_creation(&args, &options)?;
+    if let Some(networks) = all_networks_if_subnet_is_taken(&[&plan]).await {
+        plan_options.networks = networks;
+        plan = plan_creation(&args, &plan_options)?;
     }
     print_config_changes(&[&plan]);
 
     let signals = Signals::listen();
     let result = match prepare_run(&args, plan, &signals).await {
-        Ok(run) => create_and_hand_over(&run, &args, invoked_as).await,
+        Ok(run) => create_and_print_usage(&run, &args, invoked_as).await,
         Err(failure) => Err(failure),
     };
-    signals.override_error_if_stopped(result)
+    signals.set_exit_code_on_error(result)
 }
 
 /// Turns the flags into a plan, as if they were a workflow that creates the cluster.
 fn plan_creation(args: &CreateArgs, options: &PlanOptions) -> Result<Plan, Failure> {
-    let mut plan = plan_kept_cluster(args.cluster_spec(options), options)?;
+    let mut plan = plan_cluster_without_workflow(args.cluster_spec(options), options)?;
     args.check_nodes_only()?;
 
     plan.topology.kinder.add_kind_labels = args.compat;
@@ -252,20 +259,23 @@ fn plan_creation(args: &CreateArgs, options: &PlanOptions) -> Result<Plan, Failu
 fn plan_tasks(args: &CreateArgs, node_count: usize) -> Vec<Task> {
     let mut tasks = Vec::new();
     // With `--fast`, the task `init` creates the nodes itself, so that most of them start while kubeadm runs.
-    if !args.nodes.fast {
+    // `--fast` cannot be combined with `--nodes-only`.
+    if !args.common.fast {
         tasks.push(Task::new("create", Step::Create(Create {})));
     }
-    if !args.nodes_only {
-        tasks.push(Task::new("init", Step::Init(Init {})));
-        if node_count > 1 {
-            let join = Join {
-                order: args.order.into(),
-                ..Join::default()
-            };
-            tasks.push(Task::new("join", Step::Join(join)));
-        }
-        tasks.push(ready_task(node_count));
+    if args.nodes_only {
+        return number_tasks(tasks);
     }
+
+    tasks.push(Task::new("init", Step::Init(Init {})));
+    if node_count > 1 {
+        let join = Join {
+            order: args.order.into(),
+            ..Join::default()
+        };
+        tasks.push(Task::new("join", Step::Join(join)));
+    }
+    tasks.push(ready_task(node_count));
     number_tasks(tasks)
 }
 
@@ -275,7 +285,7 @@ async fn prepare_run<'a>(
     mut plan: Plan,
     signals: &'a Signals,
 ) -> Result<KeptClusterRun<'a>, Failure> {
-    let engine = signals.connect_engine().await?;
+    let engine = connect_engine_unless_stopped(signals).await?;
     if args.external_etcd {
         let image =
             provide_external_etcd(args, &plan, engine.runtime.as_ref(), &signals.stop).await?;
@@ -288,14 +298,14 @@ async fn prepare_run<'a>(
         events: Bus::new(),
         case: ScheduledCase::single(plan, random::seed()?),
         run_id: random::run_id()?,
-        node_options: args.nodes.options(),
+        node_options: args.common.options(),
         verbose: args.verbose,
     })
 }
 
 /// Gets the images, creates the cluster while its progress is shown and recorded, and returns the exit code. If the cluster is
 /// complete, adds it to the user's kubeconfig, and prints how to use it.
-async fn create_and_hand_over(
+async fn create_and_print_usage(
     run: &KeptClusterRun<'_>,
     args: &CreateArgs,
     invoked_as: InvokedAs,
@@ -315,13 +325,14 @@ async fn create_and_hand_over(
     let started = Stamp::now();
     let recording = run.start_recording(folder.as_ref(), &context.images)?;
     run.context_builder().warn_of_low_capacity(&context);
+    let keep_on_failure = args.common.retain;
     let result =
-        runner::run_and_keep_on_success(plan, &mut context, &run.signals.stop, args.nodes.retain)
+        runner::run_and_keep_on_success(plan, &mut context, &run.signals.stop, keep_on_failure)
             .await;
     let exit = run.finish(recording, &result.case, started).await;
 
     if result.is_complete {
-        hand_over_cluster(
+        export_kubeconfig_and_print_usage(
             args,
             &plan.topology.name,
             paths.kubeconfig.as_deref(),
@@ -356,12 +367,12 @@ async fn provide_external_etcd(
 
     let provider = ImageProvider::new(runtime, stop, &stderr::print)?;
     let version = args.etcd_version.as_deref();
-    Ok(runner::external_etcd_image(plan, &args.nodes.options(), version, &provider).await?)
+    Ok(runner::external_etcd_image(plan, &args.common.options(), version, &provider).await?)
 }
 
 /// Adds the new cluster to the user's kubeconfig, and prints the commands to use and delete it. If adding fails, the commands use
 /// `stored_kubeconfig`, the file that was written for this cluster alone.
-async fn hand_over_cluster(
+async fn export_kubeconfig_and_print_usage(
     args: &CreateArgs,
     name: &str,
     stored_kubeconfig: Option<&Path>,
@@ -448,10 +459,10 @@ mod tests {
     fn kinder_makes_containers_that_are_called_kind_and_nothing_in_them() {
         let kinder = default_args(InvokedAs::Kinder);
         assert!(kinder.nodes_only && kinder.compat);
-        assert_eq!(kinder.nodes.name.as_deref(), Some("kind"));
+        assert_eq!(kinder.common.name.as_deref(), Some("kind"));
 
         let joinder = default_args(InvokedAs::Joinder);
         assert!(!joinder.nodes_only && !joinder.compat);
-        assert_eq!(joinder.nodes.name, None);
+        assert_eq!(joinder.common.name, None);
     }
 }

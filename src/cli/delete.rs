@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::Context;
 
 use super::connect::connect_runtime;
+use super::signals::open_engine_client;
 use super::{CommandResult, Exit, InvokedAs, Signals, kubeconfig, stderr};
 use crate::cluster::{self, RemovalReport};
 use crate::engine::label;
@@ -27,11 +28,12 @@ async fn remove_cluster(
     invoked_as: InvokedAs,
     signals: &Signals,
 ) -> CommandResult {
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(signals).await?;
 
     let labels = [format!("{}={name}", label::CLUSTER)];
+    // The removal goes on after the first Ctrl-C. Only the second one (`stop.hard`) ends it.
     let removal = cluster::remove_by_labels(
-        runtime.as_ref(),
+        engine.as_ref(),
         &labels,
         REMOVAL_TIMEOUT,
         &signals.stop.hard,
@@ -48,8 +50,7 @@ async fn remove_cluster(
         .await
         .context("the cluster was deleted, but not its entries in the kubeconfig")
         .map_err(|error| Exit::Leftovers.because(error));
-    signals.override_error_if_stopped(result)?;
-    Ok(signals.override_exit_if_stopped(Exit::Passed))
+    signals.finish_command(result.map(|()| Exit::Passed))
 }
 
 fn describe_removal(cluster_name: &str, removal: &RemovalReport) -> String {
@@ -76,7 +77,7 @@ pub(super) async fn delete_clusters(
         if signals.stop.soft.is_cancelled() {
             let remaining = names[index..].join(", ");
             stderr::print(&format!("stopped before deleting {remaining}"));
-            return signals.override_exit_if_stopped(overall_exit);
+            return signals.exit_code_or(overall_exit);
         }
 
         let result = remove_cluster(name, kubeconfig_file, invoked_as, &signals).await;
@@ -89,8 +90,8 @@ pub(super) async fn delete_clusters(
 }
 
 pub(super) async fn all_cluster_names() -> anyhow::Result<Vec<String>> {
-    let runtime = connect_runtime().await?;
-    let clusters = cluster::list_clusters(runtime.as_ref()).await?;
+    let engine = connect_runtime().await?;
+    let clusters = cluster::list_clusters(engine.as_ref()).await?;
     Ok(clusters.into_iter().map(|cluster| cluster.name).collect())
 }
 

@@ -175,6 +175,7 @@ async fn dispatch_test(command: Test) -> CommandResult {
 }
 
 async fn dispatch_get(command: Get, invoked_as: InvokedAs) -> CommandResult {
+    // If the program is called as `kinder`, the tool that it can replace, lists have only names by default.
     let is_kinder = invoked_as.is_kinder();
     match command {
         Get::Clusters(output) => get::list_clusters(output.format(is_kinder)).await,
@@ -183,8 +184,10 @@ async fn dispatch_get(command: Get, invoked_as: InvokedAs) -> CommandResult {
         }
         Get::Workflows {
             name: Some(name), ..
-        } => get::print_example(&name),
-        Get::Workflows { name: None, output } => get::print_examples(output.format(is_kinder)),
+        } => get::print_example_workflow(&name),
+        Get::Workflows { name: None, output } => {
+            get::list_example_workflows(output.format(is_kinder))
+        }
         Get::Runs { dir, output } => list_runs::list_runs(&dir, output.format(is_kinder)),
         Get::BuildArtifacts(args) => variant::get_artifacts(&args).await,
         Get::KubeconfigPath { cluster } => kinder::print_kubeconfig_path(&cluster.name),

@@ -17,6 +17,7 @@ pub(super) fn describe_plan(plan: &Plan, nodes: &NodeOptions) -> String {
     let mut text = format!("{}\n", title(plan));
     match &plan.language {
         Language::V2 => write_cluster(plan, nodes, &mut text),
+        // A workflow of version 1, the format of the tool kinder, describes no cluster. It only runs commands.
         Language::V1 { artifacts } => {
             let _ = writeln!(text, "  artifacts: {}", artifacts.display());
         }

@@ -9,6 +9,7 @@ use super::args::ExecArgs;
 use super::connect::attach_cluster;
 use super::exec_interactive::UNKNOWN_EXIT_CODE;
 use super::select_nodes::{SelectedNodes, select_container_without_agent, select_nodes};
+use super::signals::connect_engine_unless_stopped;
 use super::{
     CommandResult, EnvironmentError, Exit, InvokedAs, OutputError, Signals, UsageError,
     exec_interactive, stderr, stdout,
@@ -35,8 +36,7 @@ pub(super) async fn exec(args: &ExecArgs, invoked_as: InvokedAs) -> CommandResul
     if result.as_ref().is_err_and(is_broken_output_pipe) {
         return Ok(Exit::Unexpected);
     }
-    let exit = signals.override_error_if_stopped(result)?;
-    Ok(signals.override_exit_if_stopped(exit))
+    signals.finish_command(result)
 }
 
 fn is_broken_output_pipe(error: &anyhow::Error) -> bool {
@@ -52,14 +52,14 @@ async fn select_and_run(
     invoked_as: InvokedAs,
     signals: &Signals,
 ) -> anyhow::Result<Exit> {
-    let runtime = signals.connect_engine().await?.runtime;
-    let containers = cluster::find_cluster(runtime.as_ref(), &args.cluster.name).await?;
+    let engine = connect_engine_unless_stopped(signals).await?.runtime;
+    let containers = cluster::find_cluster(engine.as_ref(), &args.cluster.name).await?;
     if let Some(container) = select_container_without_agent(&containers, &args.node)? {
-        let code = run_through_engine(runtime.as_ref(), &container, args, &signals.stop).await?;
+        let code = run_through_engine(engine.as_ref(), &container, args, &signals.stop).await?;
         return Ok(Exit::Remote(code));
     }
 
-    let cluster = attach_cluster(&runtime, &args.cluster.name).await?;
+    let cluster = attach_cluster(&engine, &args.cluster.name).await?;
     let nodes = select_nodes(&cluster, &args.node).await?;
     if args.interactive {
         let node = only_node(&nodes, &args.node)?;
@@ -73,16 +73,17 @@ async fn select_and_run(
 /// Runs the command in a container as `docker exec` does, and returns its exit code. The engine cannot stop such a command, so it
 /// continues after Ctrl-C.
 async fn run_through_engine(
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     container: &str,
     args: &ExecArgs,
     stop: &Stop,
 ) -> anyhow::Result<u8> {
     if args.interactive {
-        return exec_interactive::run_interactively(container, args, BTreeMap::new(), stop).await;
+        let extra_env = BTreeMap::new();
+        return exec_interactive::run_interactively(container, args, extra_env, stop).await;
     }
-    let exec = runtime.exec(container, &args.command).await?;
-    exec_interactive::forward_output(runtime, &exec.id, exec.output, container, stop).await
+    let exec = engine.exec(container, &args.command).await?;
+    exec_interactive::forward_output(engine, &exec.id, exec.output, container, stop).await
 }
 
 /// Returns the single selected node, as `--interactive` requires. Fails if several nodes are selected, or if the only

@@ -260,6 +260,7 @@ fn classify_exit_code_of_pod(exit_code: u8) -> Exit {
 
 fn classify_explore_error(error: &ExploreError) -> Exit {
     match error {
+        // The user has named a task that cannot be explored, or a folder that belongs to another search.
         ExploreError::UnknownTask { .. }
         | ExploreError::UnsuitableTask { .. }
         | ExploreError::NoPoints { .. }
@@ -269,6 +270,7 @@ fn classify_explore_error(error: &ExploreError) -> Exit {
         | ExploreError::FolderInUse(_)
         | ExploreError::DamagedJournal { .. }
         | ExploreError::File { .. } => Exit::BadEnvironment,
+        // joinder has generated that workflow itself, so this is a bug in joinder.
         ExploreError::InvalidWorkflow(_) => Exit::Unexpected,
         ExploreError::Run(cause) => classify(cause),
     }

@@ -13,8 +13,9 @@ use super::arg_parsers::{parse_duration, parse_path, parse_patience};
 use super::args::{ClusterArgs, SelectArgs, VarArgs};
 use super::frontend::CliFrontend;
 use super::placement::{Placement, PlacementArgs, avoid_subnets_of, files_needed_by};
-use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
+use super::planned_addresses::{all_networks_if_subnet_is_taken, print_config_changes};
 use super::select_cases::load_selected_cases;
+use super::signals::connect_engine_unless_stopped;
 use super::stdout::Printout;
 use super::{CommandResult, Exit, Failure, OutputFormat, Signals, UsageError, stderr, stdout};
 use crate::explore::{
@@ -56,6 +57,9 @@ const CLUSTER_NAME: &str = "explore";
 const VERSION_VAR: &str = "kubernetes";
 /// In `explore/upgrade`.
 const OLD_VERSION_VAR: &str = "from";
+/// In the name of a search's folder.
+const MAX_TASK_NAME_LENGTH: usize = 40;
+const SHORT_FINGERPRINT_LENGTH: usize = 8;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
@@ -67,8 +71,8 @@ pub(super) struct ExploreArgs {
     target: String,
     /// The version of kubeadm, as in v1.37.3; an upgrade goes to it. A workflow gets it as the variable `kubernetes` [default: v1.36, for
     /// upgrade v1.37]
-    #[arg(value_name = "VERSION", value_parser = parse_version)]
-    kubernetes: Option<String>,
+    #[arg(id = "kubernetes", value_name = "VERSION", value_parser = parse_version)]
+    version: Option<String>,
     /// The task of the workflow that is explored; the tasks before it set up the cluster
     #[arg(long, value_name = "NAME")]
     task: Option<String>,
@@ -132,34 +136,36 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     let placement = args.placement.resolve()?;
     args.check_placement_flags()?;
 
-    // This first plan shows the workflow's mistakes and what is explored. Each job gets its own plan later.
+    // This plan only serves to report the workflow's mistakes and to see what is explored. The plans that run are made
+    // later, one for each cluster.
     let earlier_jobs = [];
-    let first_job = args.load_job(&Placement::Here, &earlier_jobs).await?;
-    let nodes = args.node_options(&first_job.tested)?;
-    if matches!(placement, Placement::OnPods) {
-        return explore_on_pods(args, &first_job, &nodes).await;
+    let preview = args.load_job(&Placement::Here, &earlier_jobs).await?;
+    let nodes = args.node_options(&preview.explored)?;
+    if matches!(placement, Placement::StartsPods) {
+        return explore_on_pods(args, &preview, &nodes).await;
     }
-    print_config_changes(&[&first_job.tested.plan]);
-    explore_here(args, &first_job, nodes, placement).await
+    print_config_changes(&[&preview.explored.plan]);
+    explore_here(args, &preview, nodes, placement).await
 }
 
 /// Runs the search with the container engine of this machine, with `--jobs` in several clusters at a time.
 async fn explore_here(
     args: &ExploreArgs,
-    first_job: &LoadedJob,
+    preview: &LoadedJob,
     nodes: NodeOptions,
     placement: Placement,
 ) -> CommandResult {
     let signals = Signals::listen();
-    let engine = signals.override_error_if_stopped(signals.connect_engine().await)?;
-    // The fingerprint identifies the search, so that a later call finds its folder and continues it.
-    let explored_task = first_job.tested.main_subject();
+    let connection = connect_engine_unless_stopped(&signals).await;
+    let engine = signals.set_exit_code_on_error(connection)?;
+    // This hash of the inputs identifies the search, so that a later call finds its folder and continues it.
+    let explored_task = preview.explored.main_task();
     let fingerprint = compute_fingerprint(explored_task, &nodes, Some(&engine), &signals).await;
-    let fingerprint = signals.override_error_if_stopped(fingerprint)?;
+    let fingerprint = signals.set_exit_code_on_error(fingerprint)?;
 
     let job_count = args
         .placement
-        .job_count(&engine.info, [&first_job.tested.plan.topology]);
+        .job_count(&engine.info, [&preview.explored.plan.topology]);
     let jobs = args.load_jobs(&placement, job_count).await?;
     let part = placement.part().unwrap_or(Part::WHOLE);
     let is_in_pod = placement.outbox_if_in_pod().is_some();
@@ -168,7 +174,7 @@ async fn explore_here(
     let runner = local_runner(nodes, &engine, &folder, &signals);
     // The version of `--against` runs as released, without the user's kubeadm or image.
     let release_runner = local_runner(NodeOptions::default(), &engine, &folder, &signals);
-    // The jobs divide this process's part of the trials among them.
+    // Each of the `--jobs` has its own cluster, and tries its share of the faults that this process is responsible for.
     let mut job_options = Vec::new();
     for (index, job) in jobs.iter().enumerate() {
         job_options.push(SearchOptions {
@@ -178,7 +184,7 @@ async fn explore_here(
     }
 
     let exit = list_or_search(args, &job_options, folder, is_in_pod, &signals).await?;
-    Ok(signals.override_exit_if_stopped(exit))
+    Ok(signals.exit_code_or(exit))
 }
 
 /// Creates a runner for trials on this machine, which appends their results to the ledger in `folder`.
@@ -212,26 +218,28 @@ async fn list_or_search<'a>(
 
     let mut search = Search::new(first_job, folder);
     if args.list {
-        let points = signals.override_error_if_stopped(search.list().await)?;
+        let points = signals.set_exit_code_on_error(search.list().await)?;
         return print_points(&points, args.output);
     }
 
-    // Trials that an earlier call has left undecided are tried again. For a pod, the user's machine has arranged that.
+    // Faults that got no clear result in an earlier call are tried again. A pod skips this, because the process that
+    // starts the pods has already done it.
     if !is_in_pod {
         search.reopen_undecided_trials()?;
     }
-    let result = signals.override_error_if_stopped(search.run_with_jobs(other_jobs).await)?;
+    let result = signals.set_exit_code_on_error(search.run_with_jobs(other_jobs).await)?;
     Ok(print_summary(&result))
 }
 
-/// Opens the folder that holds the journal and the results of the search with this fingerprint. In a pod, the folder
-/// is inside the pod's outbox, through which the results reach the process that started the Job.
+/// Opens the folder for the results of the search that `fingerprint` identifies. In a pod, each new result is also sent
+/// to the user's machine.
 fn open_folder(
     args: &ExploreArgs,
     fingerprint: &str,
     placement: Placement,
 ) -> Result<SearchFolder, ExploreError> {
-    let Placement::InPod(outbox) = placement else {
+    // The outbox is a pod's connection to the user's machine.
+    let Placement::InsidePod(outbox) = placement else {
         return SearchFolder::open(&args.folder(fingerprint), fingerprint);
     };
 
@@ -240,14 +248,14 @@ fn open_folder(
     Ok(folder)
 }
 
-/// Runs the search in the pods of a Kubernetes Job, collects their journals into the local folder, and writes the
-/// report page and the findings from them. With `--dry-run`, only prints the Job's manifest.
+/// Runs the search in the pods of a Kubernetes Job, collects their results into a local folder, and reports the bugs
+/// that they have found. With `--dry-run`, only prints the Job's manifest.
 async fn explore_on_pods(
     args: &ExploreArgs,
-    job: &LoadedJob,
+    preview: &LoadedJob,
     nodes: &NodeOptions,
 ) -> CommandResult {
-    let request = request_pods(args, nodes)?;
+    let request = describe_kubernetes_job(args, nodes)?;
     if args.dry_run {
         return stdout::print_yaml(&request.to_manifest()?);
     }
@@ -255,44 +263,46 @@ async fn explore_on_pods(
     let signals = Signals::listen();
     let local_engine = None;
     let fingerprint =
-        compute_fingerprint(job.tested.main_subject(), nodes, local_engine, &signals).await?;
+        compute_fingerprint(preview.explored.main_task(), nodes, local_engine, &signals).await?;
     let path = args.folder(&fingerprint);
     let ledger = None;
     args.placement
         .check_inputs_are_not_overwritten(&path, ledger)?;
 
-    // This process runs no trials with either version, and only merges the pods' results. It needs the number of
-    // parts to estimate the remaining time.
+    // This process only merges the pods' results, so one runner that runs nothing stands in for both versions of
+    // Kubernetes.
     let runner = RemoteRunner {
         nodes: nodes.clone(),
     };
     let release_runner = &runner;
     let search_options = SearchOptions {
+        // Only the count matters here: the number of pods is needed to estimate the remaining time.
         part: Part {
             index: 0,
             count: request.part_count,
         },
-        ..args.search_options(job, &runner, release_runner, &signals)
+        ..args.search_options(preview, &runner, release_runner, &signals)
     };
     let mut search = Search::new(&search_options, SearchFolder::open(&path, &fingerprint)?);
     search.reopen_undecided_trials()?;
 
     let result = collect_into_folder(request, &path, &mut search, &signals.stop).await;
-    let collected = signals.override_error_if_stopped(result)?;
+    let collected = signals.set_exit_code_on_error(result)?;
     let exit = print_summary(&search.conclude()?);
 
-    // A pod fails if it has a new finding, or if the task fails even without a fault. Only its output shows the latter.
+    // A pod fails if it finds a new bug, which the summary shows, or if the task fails even without a fault. Only the
+    // pod's output shows the latter.
     let has_new_finding = exit == Exit::Failed;
     if !has_new_finding && let Some(output) = collected.output_of_failure {
         let error = anyhow!("the search has failed in a pod:\n{output}");
         return Err(Exit::Failed.because(error));
     }
-    Ok(signals.override_exit_if_stopped(exit))
+    Ok(signals.exit_code_or(exit))
 }
 
 /// Describes the Kubernetes Job that runs the search, with the files that its pods need.
-fn request_pods(args: &ExploreArgs, nodes: &NodeOptions) -> Result<JobRequest, Failure> {
-    let options = args.plan_options(args.kubernetes.as_deref())?;
+fn describe_kubernetes_job(args: &ExploreArgs, nodes: &NodeOptions) -> Result<JobRequest, Failure> {
+    let options = args.plan_options(args.version.as_deref())?;
     let workflows = load_workflows(&[args.workflow()?], &options)?;
     let inputs = files_needed_by(&workflows, nodes, &options)?;
     let identity = RunIdentity {
@@ -300,31 +310,32 @@ fn request_pods(args: &ExploreArgs, nodes: &NodeOptions) -> Result<JobRequest, F
         // A search does not use this seed: all its trials run with a fixed one.
         seed: 0,
     };
-    args.placement.pods_request(inputs, MAX_PARTS, identity)
+    // The amount of work is not known yet, so it does not limit the number of pods.
+    args.placement.job_request(inputs, MAX_PARTS, identity)
 }
 
 /// What one of `--jobs` explores, in clusters of its own name.
 struct LoadedJob {
-    tested: LoadedVersion,
-    against: Option<ComparedRelease>,
+    explored: ExploredWorkflow,
+    compared_release: Option<ComparedRelease>,
 }
 
 /// The version of `--against`, and the explored tasks as planned with it.
 struct ComparedRelease {
     version: String,
-    subjects: Vec<Subject>,
+    tasks: Vec<Subject>,
 }
 
 /// The workflow, planned with one version of Kubernetes, and the tasks that are explored.
-struct LoadedVersion {
+struct ExploredWorkflow {
     plan: Plan,
-    subjects: Vec<Subject>,
+    tasks: Vec<Subject>,
 }
 
-impl LoadedVersion {
-    /// The task that the user has asked for. The other subjects are variants of it.
-    fn main_subject(&self) -> &Subject {
-        &self.subjects[0]
+impl ExploredWorkflow {
+    /// The task that the user has asked for. The others are variants of it.
+    fn main_task(&self) -> &Subject {
+        &self.tasks[0]
     }
 }
 
@@ -335,15 +346,16 @@ impl ExploreArgs {
         self.task.as_ref().unwrap_or(&self.target)
     }
 
-    /// Refuses a version that is set twice, and an `--against` that would compare a release with itself.
+    /// Refuses a version of Kubernetes that is set both as an argument and as a variable, and an `--against` that would
+    /// compare a release with itself.
     fn check_versions(&self) -> Result<(), UsageError> {
-        if self.kubernetes.is_some() && has_variable(&self.vars.vars, VERSION_VAR) {
+        if self.version.is_some() && has_variable(&self.vars.vars, VERSION_VAR) {
             return Err(UsageError(format!(
                 "VERSION and --var {VERSION_VAR} both set the version; remove one"
             )));
         }
 
-        let compares_with_same_version = self.against.is_some() && self.against == self.kubernetes;
+        let compares_with_same_version = self.against.is_some() && self.against == self.version;
         if compares_with_same_version && !self.has_own_build() {
             let message = "--against names the explored version; name another one, or your own build with --kubeadm or --image";
             return Err(UsageError(message.to_owned()));
@@ -351,16 +363,18 @@ impl ExploreArgs {
         Ok(())
     }
 
-    /// Refuses the flags for dividing work that a search does not support, and inputs that `--jobs` or `--on` cannot use.
+    /// Refuses the flags and inputs that do not work if a search is divided among clusters (`--jobs`) or pods (`--on`).
     fn check_placement_flags(&self) -> Result<(), UsageError> {
         if self.placement.part.is_some() || !self.placement.durations.is_empty() {
             return Err(UsageError(
                 "--part and --durations are for `run` and `qualify`; share a search with --jobs or --on".to_owned(),
             ));
         }
+        // This process cannot see which image a tag stands for in the pods.
         self.placement
             .check_image_is_pinned(self.image.as_deref())?;
 
+        // Each cluster reads these files again, which is impossible with a pipe.
         let workflow = self.workflow()?;
         let input_files = [&workflow].into_iter().chain(&self.cluster.config);
         self.placement.check_files_can_be_read_again(input_files)
@@ -395,8 +409,8 @@ impl ExploreArgs {
         Ok(self.target.clone().into())
     }
 
-    /// Builds the options for a search of all trials of `job`. `runner` runs the explored version, and
-    /// `release_runner` runs the version of `--against`.
+    /// Builds the options for a search that tries all faults on the tasks of `job`. `runner` runs the explored version
+    /// of Kubernetes, and `release_runner` the release that it is compared with (`--against`).
     fn search_options<'a>(
         &self,
         job: &'a LoadedJob,
@@ -404,14 +418,14 @@ impl ExploreArgs {
         release_runner: &'a dyn CaseRunner,
         signals: &'a Signals,
     ) -> SearchOptions<'a> {
-        let other_version = job.against.as_ref().map(|release| OtherVersion {
+        let other_version = job.compared_release.as_ref().map(|release| OtherVersion {
             version: release.version.clone(),
-            subjects: &release.subjects,
+            subjects: &release.tasks,
             runner: release_runner,
         });
 
         SearchOptions {
-            subjects: &job.tested.subjects,
+            subjects: &job.explored.tasks,
             is_deep: self.deep,
             is_own_build: self.has_own_build(),
             budget: self.budget.duration(),
@@ -436,27 +450,31 @@ impl ExploreArgs {
         Ok(jobs)
     }
 
-    /// Plans the workflow for one of the `--jobs`, with the explored version and with that of `--against`.
+    /// Plans the workflow for one of the `--jobs`, which each run a cluster of their own. It is planned with the
+    /// explored version of Kubernetes, and with that of `--against`.
     async fn load_job(
         &self,
         placement: &Placement,
         earlier_jobs: &[LoadedJob],
     ) -> Result<LoadedJob, Failure> {
         let options =
-            self.plan_options_for_job(self.kubernetes.as_deref(), placement, earlier_jobs)?;
-        let tested = self.load_version(options).await?;
+            self.plan_options_for_job(self.version.as_deref(), placement, earlier_jobs)?;
+        let explored = self.load_explored_tasks(options).await?;
 
-        let against = match &self.against {
+        let compared_release = match &self.against {
             Some(version) => {
                 let options = self.plan_options_for_job(Some(version), placement, earlier_jobs)?;
                 Some(ComparedRelease {
                     version: version.clone(),
-                    subjects: self.load_version(options).await?.subjects,
+                    tasks: self.load_explored_tasks(options).await?.tasks,
                 })
             }
             None => None,
         };
-        Ok(LoadedJob { tested, against })
+        Ok(LoadedJob {
+            explored,
+            compared_release,
+        })
     }
 
     /// Like [`Self::plan_options`], but the cluster gets a name and a subnet that differ from those of `earlier_jobs`.
@@ -468,7 +486,7 @@ impl ExploreArgs {
     ) -> Result<PlanOptions, Failure> {
         let base_name = self.name.as_deref().unwrap_or(CLUSTER_NAME);
         let job_index = earlier_jobs.len();
-        let earlier_plans = earlier_jobs.iter().map(|job| &job.tested.plan);
+        let earlier_plans = earlier_jobs.iter().map(|job| &job.explored.plan);
 
         let mut options = self.plan_options(version)?;
         placement.set_cluster_name(&mut options, Some(base_name), job_index);
@@ -476,26 +494,30 @@ impl ExploreArgs {
         Ok(options)
     }
 
-    /// Plans the workflow with these options, and picks out the task to explore. A deep search of `join` also
-    /// explores a second example, in which nodes join in parallel.
-    async fn load_version(&self, mut options: PlanOptions) -> Result<LoadedVersion, Failure> {
+    /// Plans the workflow with these options, and picks out the task to explore. `explore join --deep` also explores a
+    /// second example, in which nodes join in parallel.
+    async fn load_explored_tasks(
+        &self,
+        mut options: PlanOptions,
+    ) -> Result<ExploredWorkflow, Failure> {
         let workflow = self.workflow()?;
         let mut plan = self.load_plan(&workflow, &options)?;
         // If the planned subnet is already in use, plan again and avoid the engine's networks.
-        if let Some(networks) = find_networks_in_the_way(&[&plan]).await {
+        if let Some(networks) = all_networks_if_subnet_is_taken(&[&plan]).await {
             options.networks.extend(networks);
             plan = self.load_plan(&workflow, &options)?;
         }
 
-        let mut subjects = vec![Subject::new(&plan, self.task_name())?];
+        let mut tasks = vec![Subject::new(&plan, self.task_name())?];
         if self.deep && self.target == "join" {
             let parallel_join = self.load_plan(Path::new(PARALLEL_JOIN), &options)?;
-            subjects.push(Subject::new(&parallel_join, self.task_name())?);
+            tasks.push(Subject::new(&parallel_join, self.task_name())?);
         }
-        Ok(LoadedVersion { plan, subjects })
+        Ok(ExploredWorkflow { plan, tasks })
     }
 
-    /// Builds the options for planning the workflow with this `version` of Kubernetes, or else with its own.
+    /// Builds the options for planning the workflow. `version` is the version of Kubernetes; with `None`, the workflow
+    /// and `--var` decide.
     fn plan_options(&self, version: Option<&str>) -> Result<PlanOptions, Failure> {
         let vars = match version {
             Some(version) => self.variables_with_version(version),
@@ -504,7 +526,7 @@ impl ExploreArgs {
         Ok(PlanOptions {
             cluster_name: self.name.clone(),
             cluster: self.cluster.load()?,
-            cases: self.case.iter().cloned().collect(),
+            cases: Vec::from_iter(self.case.clone()),
             ..base_plan_options(&vars)
         })
     }
@@ -545,33 +567,32 @@ impl ExploreArgs {
         Ok(plans.remove(0))
     }
 
-    /// If loading has failed because the workflow lacks the variable that `VERSION` or `--against` sets, replaces the error
-    /// by one that says how to add it. Other errors are returned unchanged.
+    /// A version on the command line reaches the workflow as a variable. If `error` says that the workflow lacks this
+    /// variable, returns an error that says how to add it. Other errors are returned unchanged.
     fn explain_missing_version_variable(&self, error: anyhow::Error) -> anyhow::Error {
-        let sets_version = self.kubernetes.is_some() || self.against.is_some();
+        let sets_version = self.version.is_some() || self.against.is_some();
         let lacks_variable = match error.downcast_ref() {
             Some(LoadError::UnknownVariable { name, .. }) => name == VERSION_VAR,
             _ => false,
         };
-        if !sets_version || !lacks_variable {
-            return error;
+        if sets_version && lacks_variable {
+            let message = format!(
+                "{} has no variable `{VERSION_VAR}` that VERSION or --against could set; add it to `vars`, and use it in `cluster.kubernetes`",
+                self.target
+            );
+            return UsageError(message).into();
         }
-
-        UsageError(format!(
-            "{} has no variable `{VERSION_VAR}` that VERSION or --against could set; add it to `vars`, and use it in `cluster.kubernetes`",
-            self.target
-        ))
-        .into()
+        error
     }
 
     /// Returns the kubeadm and the image that the user has chosen for the nodes. If an upgrade is explored, `--image` is the
-    /// image that the upgrade goes to, and `--kubeadm` is refused.
-    fn node_options(&self, tested: &LoadedVersion) -> Result<NodeOptions, Failure> {
+    /// image that the upgrade goes to, and `--kubeadm` is refused. Fails too if that kubeadm cannot run in the nodes.
+    fn node_options(&self, explored: &ExploredWorkflow) -> Result<NodeOptions, Failure> {
         let mut nodes = NodeOptions {
             kubeadm: self.kubeadm.clone(),
             ..NodeOptions::default()
         };
-        if tested.main_subject().is_upgrade() {
+        if explored.main_task().is_upgrade() {
             if self.kubeadm.is_some() {
                 let message = "an upgrade runs the kubeadm of the new node image, not that of --kubeadm; build an image with it, and name that with --image";
                 return Err(UsageError(message.to_owned()).into());
@@ -581,12 +602,12 @@ impl ExploreArgs {
             nodes.image.clone_from(&self.image);
         }
 
-        check_replaced_programs(&tested.plan, &nodes)?;
+        check_replaced_programs(&explored.plan, &nodes)?;
         Ok(nodes)
     }
 
-    /// Returns the folder of the search: that of `--artifacts`, or else one that is named after the task and the
-    /// start of the fingerprint, so that the same search finds its folder again.
+    /// Returns the folder of the search: that of `--artifacts`, or else one that is named after the task and
+    /// `fingerprint`. That is a hash of the inputs, so the same search finds its folder again.
     fn folder(&self, fingerprint: &str) -> PathBuf {
         if let Some(folder) = &self.artifacts {
             return folder.clone();
@@ -595,7 +616,9 @@ impl ExploreArgs {
         let task = self
             .task_name()
             .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
-        Path::new(ARTIFACTS_ROOT).join(format!("explore-{task:.40}-{fingerprint:.8}"))
+        Path::new(ARTIFACTS_ROOT).join(format!(
+            "explore-{task:.MAX_TASK_NAME_LENGTH$}-{fingerprint:.SHORT_FINGERPRINT_LENGTH$}"
+        ))
     }
 }
 
@@ -618,20 +641,22 @@ async fn compute_fingerprint(
         let program = tokio::fs::read(path).await;
         hasher.update(program.with_context(|| format!("cannot read {}", path.display()))?);
     }
+    // `--image` sets only one of these two.
     if let Some(name) = nodes.image.as_ref().or(nodes.upgrade_image.as_ref()) {
         hasher.update(identify_image(name, engine, signals).await?);
     }
     Ok(format!("{:x}", hasher.finalize()))
 }
 
-/// Returns a text that changes if the node image `name` is rebuilt. `engine` is `None` if the search runs in pods.
+/// Returns a text that changes if the node image `name` is rebuilt. `local_engine` is `None` if the work is done in the
+/// pods of a Kubernetes Job.
 async fn identify_image(
     name: &str,
-    engine: Option<&ConnectedEngine>,
+    local_engine: Option<&ConnectedEngine>,
     signals: &Signals,
 ) -> anyhow::Result<String> {
-    let Some(engine) = engine else {
-        // Only the pods can inspect the image. Its name is enough, because `--on` requires a name with a digest.
+    let Some(engine) = local_engine else {
+        // Only the pods can inspect the image. Its name is enough, because for pods it must include a digest.
         return Ok(name.to_owned());
     };
 
@@ -641,6 +666,8 @@ async fn identify_image(
     Ok(json!(description).to_string())
 }
 
+/// Prints the calls and phases of kubeadm that can be disturbed (the points), each with its workflow and the faults to
+/// try there.
 fn print_points(points: &[ListedPoint], format: Option<OutputFormat>) -> CommandResult {
     let rows = points
         .iter()
@@ -660,8 +687,10 @@ fn print_points(points: &[ListedPoint], format: Option<OutputFormat>) -> Command
 /// search is incomplete or has shown nothing, and otherwise passed.
 fn print_summary(result: &SearchResult) -> Exit {
     stderr::print(&format!("\n{}", result.summary));
-    let has_open_trials = result.open > 0;
-    let is_incomplete = has_open_trials || result.lacks_points || result.has_unexplained_failure;
+    let has_undecided_faults = result.open > 0;
+    // `lacks_points` means that some of kubeadm's calls or phases could not be recorded, and so were not disturbed.
+    let is_incomplete =
+        has_undecided_faults || result.lacks_points || result.has_unexplained_failure;
     // Each finding, whether new or not, has a workflow that reproduces it.
     let has_findings = !result.workflows.is_empty();
     let has_no_results = result.passed == 0 && !has_findings;

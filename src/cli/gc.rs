@@ -1,29 +1,37 @@
 //! `joinder gc`: removes what crashed joinder processes left behind.
 
+use super::signals::open_engine_client;
 use super::{CommandResult, Signals, stderr};
 use crate::cluster::{self, GarbageReport, UncertainRun};
 use crate::runner::REMOVAL_TIMEOUT;
 use crate::sys::shell::quoted;
 
+/// Runs `joinder gc`: removes the containers and other objects of crashed runs.
 pub(super) async fn collect_garbage() -> CommandResult {
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(&signals).await?;
+    // The removal goes on after the first Ctrl-C. Only the second one (`stop.hard`) ends it.
     let result =
-        cluster::collect_garbage(runtime.as_ref(), REMOVAL_TIMEOUT, &signals.stop.hard).await;
-    let report = signals.override_error_if_stopped(result)?;
+        cluster::collect_garbage(engine.as_ref(), REMOVAL_TIMEOUT, &signals.stop.hard).await;
+    let report = signals.set_exit_code_on_error(result)?;
 
     stderr::print(&describe_report(&report));
-    Ok(stderr::report_leftovers(&report.left))
+    let exit = stderr::report_leftovers(&report.left);
+    Ok(exit)
 }
 
 /// Says what `joinder gc` has removed, and which runs it has left alone because they may still be going.
 fn describe_report(report: &GarbageReport) -> String {
+    // The caller reports the objects whose removal has failed.
+    let has_failed_removals = !report.left.is_empty();
+    let may_have_live_runs = !report.uncertain.is_empty();
+
     let result = if !report.removed.is_empty() {
         format!("removed {}", report.removed.join(", "))
-    } else if report.left.is_empty() && report.uncertain.is_empty() {
-        "nothing was left behind".to_owned()
-    } else {
+    } else if has_failed_removals || may_have_live_runs {
         "nothing was removed".to_owned()
+    } else {
+        "nothing was left behind".to_owned()
     };
 
     let mut paragraphs = vec![result];

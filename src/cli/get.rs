@@ -110,7 +110,7 @@ pub(super) async fn print_kubeconfig(name: &str, server: ServerAddress) -> Comma
     stdout::print_verbatim(&cluster.kubeconfig(server).await?)
 }
 
-pub(super) fn print_example(name: &Path) -> CommandResult {
+pub(super) fn print_example_workflow(name: &Path) -> CommandResult {
     match find_example(name) {
         Ok(text) => stdout::print_verbatim(&text),
         Err(hint) => {
@@ -141,13 +141,14 @@ impl Example {
     }
 }
 
-/// Lists the example workflows. If only their names are printed, what some of them need in addition goes to standard error.
-pub(super) fn print_examples(format: OutputFormat) -> CommandResult {
+/// Lists the example workflows, with what each needs besides the published node images.
+pub(super) fn list_example_workflows(format: OutputFormat) -> CommandResult {
     let examples = load_examples()?;
     let rows = examples.iter().map(Example::row).collect();
     let data = examples.iter().map(Example::json).collect();
     let print_result = Printout::table(["NAME", "SUMMARY", "NEEDS"], rows, data).print(format);
 
+    // A list of names has no column for the needs, so they go to standard error.
     let needs = summarize_needs(&examples);
     if format == OutputFormat::Name && !needs.is_empty() {
         stderr::print(&format!(

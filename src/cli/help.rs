@@ -48,17 +48,16 @@ struct CommandGroup {
 
 /// clap's definition of the whole command line, with a help text that lists the commands in groups.
 pub(super) fn grammar(invoked_as: InvokedAs) -> Command {
-    let grammar = with_compact_help(invoked_as.adapt_grammar(Cli::command()));
+    let definition = with_compact_help(invoked_as.adapt_grammar(Cli::command()));
 
     // The list is made from a built copy, because clap only adds its subcommand `help` when it builds a command.
-    let mut built = grammar.clone();
+    let mut built = definition.clone();
     built.build();
     let commands = list_commands_by_group(&built);
 
-    // Only `{commands}` is filled in here. The doubled braces become placeholders that clap fills in.
-    grammar.help_template(format!(
-        "{{about}}{{after-help}}\n\n{{usage-heading}} {{usage}}\n\n{commands}Options:\n{{options}}"
-    ))
+    // clap fills in the placeholders in braces.
+    let header = "{about}{after-help}\n\n{usage-heading} {usage}\n\n";
+    definition.help_template([header, &commands, "Options:\n{options}"].concat())
 }
 
 /// Changes the help of a command and of all its subcommands: the examples come first, and `--help` prints clap's short form,
@@ -73,6 +72,7 @@ pub(super) fn with_compact_help(command: Command) -> Command {
     command
         .disable_help_flag(true)
         .arg(help_flag)
+        // The examples are in `{after-help}`.
         .help_template("{about}{after-help}\n\n{usage-heading} {usage}\n\n{all-args}")
         .mut_subcommands(with_compact_help)
 }

@@ -48,29 +48,33 @@ impl From<JoinOrder> for Order {
 
 /// Plans a cluster that is described by command-line flags instead of a workflow. `spec` is the `cluster` section
 /// that a workflow would have for those flags. The returned plan has no tasks yet.
-pub(super) fn plan_kept_cluster(spec: ClusterSpec, options: &PlanOptions) -> Result<Plan, Failure> {
+pub(super) fn plan_cluster_without_workflow(
+    spec: ClusterSpec,
+    options: &PlanOptions,
+) -> Result<Plan, Failure> {
     let inputs = ClusterInputs {
         options,
         // Paths on the command line are relative to the current folder.
         folder: Path::new(""),
-        // A version on the command line overrides the one in the file of `--config`.
+        // `spec` takes the place of a workflow here, so a version on the command line overrides that of `--config`.
         version_source: VersionSource::PreferWorkflow,
         needs_addresses: false,
     };
     let ClusterPlan {
         mut topology,
-        config,
+        config: config_report,
     } = plan_cluster(spec, &inputs).map_err(cluster_error_to_failure)?;
     set_pod_subnets(&mut topology).map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?;
 
-    let config_file_warnings = match &config {
+    // Warnings about lines of the configuration file.
+    let line_warnings = match &config_report {
         Some(report) => report.warnings.clone(),
         None => Vec::new(),
     };
     Ok(Plan {
-        line_warnings: config_file_warnings,
+        line_warnings,
         changes_by_flags: options.cluster.describe(),
-        config,
+        config: config_report,
         ..plan_without_tasks(topology)
     })
 }
@@ -150,7 +154,7 @@ impl KeptClusterRun<'_> {
     pub(super) fn context_builder(&self) -> ContextBuilder<'_> {
         ContextBuilder {
             run_id: &self.run_id,
-            nodes: &self.node_options,
+            node_options: &self.node_options,
             lifetime: Lifetime::UntilDeleted,
             engine: &self.engine,
             events: &self.events,
@@ -196,8 +200,9 @@ impl KeptClusterRun<'_> {
         result: &CaseResult,
         started: Stamp,
     ) -> Exit {
+        // `None` stands for "no signal". A signal is taken into account in the next line.
         let exit_without_signal = Exit::of_case(result, None);
-        let exit = self.signals.override_exit_if_stopped(exit_without_signal);
+        let exit = self.signals.exit_code_or(exit_without_signal);
         recording
             .finish(exit.code(), Stamp::now().since(started))
             .await;

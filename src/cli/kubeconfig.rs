@@ -57,9 +57,10 @@ pub(super) async fn export(
     let admin_config = read_admin_config(cluster_name, server).await?;
     let context_name = invoked_as.context_name(cluster_name);
 
-    let path = file_to_merge_into(&user_files(file)?);
+    let path = file_to_merge_into(&given_or_default_files(file)?);
     edit_file(&path, |config| {
-        merge(config, &admin_config, &context_name).map(Some)
+        let config_to_write = merge(config, &admin_config, &context_name)?;
+        Ok(Some(config_to_write))
     })
     .await?;
     stderr::print(&format!(
@@ -80,7 +81,7 @@ async fn read_admin_config(cluster_name: &str, server: ServerAddress) -> anyhow:
 /// reads.
 pub(super) async fn remove_entries(context_name: &str, file: Option<&Path>) -> anyhow::Result<()> {
     // Without HOME there is no file to change.
-    let Ok(paths) = user_files(file) else {
+    let Ok(paths) = given_or_default_files(file) else {
         return Ok(());
     };
 
@@ -99,7 +100,7 @@ fn file_contains(path: &Path, text: &str) -> bool {
 }
 
 /// The files that kubectl reads.
-fn user_files(explicit: Option<&Path>) -> Result<Vec<PathBuf>, EnvironmentError> {
+fn given_or_default_files(explicit: Option<&Path>) -> Result<Vec<PathBuf>, EnvironmentError> {
     let path_list = env::var("KUBECONFIG");
     let home = env::var("HOME");
 
@@ -204,7 +205,8 @@ async fn edit_file(
     path: &Path,
     edit: impl FnOnce(Value) -> anyhow::Result<Option<Value>>,
 ) -> anyhow::Result<()> {
-    // Checked before the lock is created: otherwise /dev could get a lock file, or reading a FIFO would hold the lock forever.
+    // `path` may be a special file, such as `/dev/null` or a FIFO. That is refused before locking, which would create a
+    // lock file next to it.
     check_replaceable(path).with_context(|| format!("cannot write {}", path.display()))?;
     let _lock = LockFile::acquire(path).await?;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::args::{ClusterArgs, VarArgs};
-use super::kept_cluster::plan_kept_cluster;
+use super::kept_cluster::plan_cluster_without_workflow;
 use super::{CommandResult, stderr, stdout};
 use crate::config_file::Format;
 use crate::plan::PlanOptions;
@@ -57,11 +57,12 @@ fn lint_config_file(path: &Path) -> CommandResult {
         cluster: args.load()?,
         ..PlanOptions::default()
     };
-    let plan = plan_kept_cluster(ClusterSpec::default(), &options)?;
+    let plan = plan_cluster_without_workflow(ClusterSpec::default(), &options)?;
     for warning in plan.warnings() {
         stderr::warn(make_printable(warning));
     }
 
+    // The file is always there, because `args` names it.
     let format = match &options.cluster.config {
         Some(file) => file.format.describe(),
         None => "",
@@ -90,6 +91,7 @@ fn print_warnings(file: &WorkflowFile) {
 
 fn summarize_file(file: &WorkflowFile) -> String {
     let plans = &file.contents.plans;
+    // There is one plan for each case, and the first one stands for all.
     let tasks = plans.first().map_or(0, |plan| plan.all_tasks().count());
     format!(
         "{}: {}, {}\n",

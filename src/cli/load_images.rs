@@ -11,6 +11,7 @@ use futures_util::future::try_join_all;
 use super::args::NameArgs;
 use super::connect::attach_cluster;
 use super::select_nodes::select_nodes;
+use super::signals::open_engine_client;
 use super::{CommandResult, EnvironmentError, Exit, Signals, stderr};
 use crate::cluster::node::Node;
 use crate::engine::ContainerEngine;
@@ -53,29 +54,29 @@ impl LoadArgs {
     }
 }
 
-/// Runs `joinder load`: loads images into the selected nodes. A signal ends it at once.
+/// Runs `joinder load`: loads images into the selected nodes. The first signal (`stop.soft`) ends it at once.
 pub(super) async fn load_images(args: &LoadArgs) -> CommandResult {
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(&signals).await?;
 
     let result = tokio::select! {
-        result = load_each(args, &runtime) => result,
+        result = load_each(args, &engine) => result,
         () = signals.stop.soft.cancelled() => Err(anyhow!("stopped; some nodes may lack an image")),
     };
-    signals.override_error_if_stopped(result)?;
+    signals.set_exit_code_on_error(result)?;
     Ok(Exit::Passed)
 }
 
 /// Loads each image into all selected nodes, after checking that all images exist.
-async fn load_each(args: &LoadArgs, runtime: &Arc<dyn ContainerEngine>) -> anyhow::Result<()> {
-    let nodes = find_nodes(args, runtime).await?;
+async fn load_each(args: &LoadArgs, engine: &Arc<dyn ContainerEngine>) -> anyhow::Result<()> {
+    let nodes = find_nodes(args, engine).await?;
     for image in args.images() {
-        check_exists(image, runtime.as_ref()).await?;
+        check_exists(image, engine.as_ref()).await?;
     }
 
     let node_names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
     for image in args.images() {
-        load_image(image, &nodes, runtime.as_ref()).await?;
+        load_image(image, &nodes, engine.as_ref()).await?;
         stderr::print(&format!("loaded {image} into {}", node_names.join(", ")));
     }
     Ok(())
@@ -85,7 +86,7 @@ async fn load_each(args: &LoadArgs, runtime: &Arc<dyn ContainerEngine>) -> anyho
 async fn load_image(
     image: &str,
     nodes: &[Arc<Node>],
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
 ) -> anyhow::Result<()> {
     let path = Path::new(image);
     if path.is_file() {
@@ -93,12 +94,12 @@ async fn load_image(
     }
 
     let mut archive = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
-    runtime.save_image(image, archive.as_file_mut()).await?;
+    engine.save_image(image, archive.as_file_mut()).await?;
     import_into_each(nodes, archive.path(), image).await
 }
 
 /// Checks that `image` is the path of a file, or the name of an image in the container engine.
-async fn check_exists(image: &str, runtime: &dyn ContainerEngine) -> anyhow::Result<()> {
+async fn check_exists(image: &str, engine: &dyn ContainerEngine) -> anyhow::Result<()> {
     let path = Path::new(image);
     if path.is_file() {
         return Ok(());
@@ -109,7 +110,7 @@ async fn check_exists(image: &str, runtime: &dyn ContainerEngine) -> anyhow::Res
             "{image} is a folder; name an image, or a file of `docker save`"
         )));
     }
-    if runtime.inspect_image(image).await?.is_none() {
+    if engine.inspect_image(image).await?.is_none() {
         bail!(EnvironmentError(format!(
             "{image} is neither a file nor an image in the container engine; `docker images` lists those, with their tags"
         )));
@@ -121,9 +122,9 @@ async fn check_exists(image: &str, runtime: &dyn ContainerEngine) -> anyhow::Res
 /// alone.
 async fn find_nodes(
     args: &LoadArgs,
-    runtime: &Arc<dyn ContainerEngine>,
+    engine: &Arc<dyn ContainerEngine>,
 ) -> anyhow::Result<Vec<Arc<Node>>> {
-    let cluster = attach_cluster(runtime, &args.cluster.name).await?;
+    let cluster = attach_cluster(engine, &args.cluster.name).await?;
     if cluster.is_etcd_only() {
         bail!(EnvironmentError(format!(
             "cluster {:?} is etcd alone, and runs no images",

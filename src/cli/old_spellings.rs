@@ -24,7 +24,10 @@ const CLUSTER_NAME: &str = "cluster_name";
 
 /// Lets command lines of earlier releases keep working. `todays_result` is the result of parsing `words` by today's
 /// grammar. If that has failed, `words` are parsed again with the old names of commands and flags.
-pub(super) fn retry_with_old_spellings(
+///
+/// Two old forms are also valid today, with another meaning, and are translated:
+/// `get artifacts DIR` and `--etcd VERSION`.
+pub(super) fn accept_old_spellings(
     todays_result: Result<Cli, clap::Error>,
     words: &[OsString],
     invoked_as: InvokedAs,
@@ -33,11 +36,9 @@ pub(super) fn retry_with_old_spellings(
         return todays_result;
     }
 
-    // `get artifacts` used to mean `get runs`. It still does if it is invalid otherwise, or names a folder of runs.
-    // In kinder it always downloads a release.
-    if !invoked_as.is_kinder()
-        && let Some(get_runs) = parse_as_get_runs(words)
-        && (todays_result.is_err() || names_folder_of_runs(&get_runs))
+    // Under the name `kinder`, `get artifacts` has always downloaded a release.
+    if invoked_as == InvokedAs::Joinder
+        && let Some(get_runs) = translate_get_artifacts(&todays_result, words)
     {
         return Ok(get_runs);
     }
@@ -51,6 +52,17 @@ pub(super) fn retry_with_old_spellings(
         translate_old_etcd_flag(args);
     }
     Ok(cli)
+}
+
+/// Returns the command `get runs` if `words` use `get artifacts`, its old name. Today that name downloads a release, so
+/// the old meaning only applies if the command line is otherwise invalid, or names a folder of runs.
+fn translate_get_artifacts(
+    todays_result: &Result<Cli, clap::Error>,
+    words: &[OsString],
+) -> Option<Cli> {
+    let get_runs = parse_as_get_runs(words)?;
+    let has_old_meaning = todays_result.is_err() || names_folder_of_runs(&get_runs);
+    has_old_meaning.then_some(get_runs)
 }
 
 /// Adds the hidden commands, flags and aliases of earlier releases to clap's definition of the command line.
@@ -153,6 +165,7 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
 
     command
         .version(env!("CARGO_PKG_VERSION"))
+        // The hidden flag replaces clap's own, which the help would show.
         .disable_version_flag(true)
         .arg(flag)
         .mut_subcommands(add_version_flag)
@@ -161,7 +174,8 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
 /// Parses a command line by today's grammar, extended by the hidden commands and flags that earlier releases had.
 fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Error> {
     let mut grammar = add_old_spellings(help::grammar(invoked_as));
-    // `--version` only prints the version if it is the last word: `create cluster --version v1.36` must fail, not silently do nothing.
+    // Earlier releases accepted `--version` after a subcommand. It still works there, but only as the last word, so
+    // that `create cluster --version v1.36` fails instead of printing the version.
     if ends_with_version_flag(words) {
         grammar = grammar.mut_subcommands(add_version_flag);
     }
@@ -194,7 +208,8 @@ fn cli_from_old_matches(matches: &ArgMatches) -> Result<Cli, clap::Error> {
     Ok(cli)
 }
 
-/// Copies the values of arguments that only the old spellings have from clap's matches into the parsed command.
+/// Fills in the deprecated arguments that `Command` does not parse by itself: `report --compare DIR`, and the name in
+/// `watch NAME` and `advise NAME`.
 fn apply_old_arguments(command: &mut Command, arguments: &ArgMatches) {
     match command {
         Command::Report { compare, .. } => *compare = arguments.get_one(COMPARE).cloned(),

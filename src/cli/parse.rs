@@ -17,5 +17,5 @@ pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
 
     let todays_result = pflag::parse_matches(help::grammar(invoked_as), words)
         .and_then(|matches| Cli::from_arg_matches(&matches));
-    old_spellings::retry_with_old_spellings(todays_result, words, invoked_as)
+    old_spellings::accept_old_spellings(todays_result, words, invoked_as)
 }

@@ -6,11 +6,8 @@ use anyhow::bail;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-/// Parses a command line, and also accepts two forms that kinder does: flags before the action of `do`, and switches with a
-/// value, as in `--verbose=false`.
-///
-/// Switches only get values in a second, lenient attempt after the normal one has failed, so that the help and most errors show
-/// them as plain switches.
+/// Parses a command line, and also accepts two forms that the Go tool kinder accepts: a flag before a subcommand of
+/// `do`, as in `do --name=x kubeadm-init`, and a switch with a value, as in `--verbose=false`.
 pub(super) fn parse_matches(
     grammar: Command,
     words: &[OsString],
@@ -22,6 +19,7 @@ pub(super) fn parse_matches(
         Err(error) => error,
     };
 
+    // Switches only take values in this second attempt, so that the help and most errors show them as plain switches.
     match with_lenient_switches(grammar).try_get_matches_from(&words) {
         Ok(matches) => Ok(matches),
         // Both attempts have found the same kind of mistake, and the strict one words it better.

@@ -93,26 +93,26 @@ pub(super) enum Placement {
     /// It does the part of the work that `--part` names.
     PartHere(Part),
     /// It lets the pods of a Job do the work.
-    OnPods,
+    StartsPods,
     /// It is one of those pods, and was started with the same command line.
-    InPod(Outbox),
+    InsidePod(Outbox),
 }
 
 impl Placement {
     /// Returns the part of the work that this process runs, or `None` if it is responsible for all of it.
     pub(super) fn part(&self) -> Option<Part> {
         match self {
-            Self::Here | Self::OnPods => None,
+            Self::Here | Self::StartsPods => None,
             Self::PartHere(part) => Some(*part),
-            Self::InPod(outbox) => Some(outbox.assignment.part),
+            Self::InsidePod(outbox) => Some(outbox.assignment.part),
         }
     }
 
     /// Returns the outbox through which this process delivers its results if it runs in a pod, and otherwise `None`.
     pub(super) fn outbox_if_in_pod(&self) -> Option<&Outbox> {
         match self {
-            Self::InPod(outbox) => Some(outbox),
-            Self::Here | Self::PartHere(_) | Self::OnPods => None,
+            Self::InsidePod(outbox) => Some(outbox),
+            Self::Here | Self::PartHere(_) | Self::StartsPods => None,
         }
     }
 
@@ -121,13 +121,14 @@ impl Placement {
     ///
     /// Returns `None` if the clusters can keep `base_name`, as those of the first job outside a pod do.
     pub(super) fn cluster_name(&self, base_name: &str, job_index: usize) -> Option<String> {
-        let part_number = self
+        let pod_number = self
             .outbox_if_in_pod()
             .map(|outbox| outbox.assignment.part.number());
-        name_with_suffixes(base_name, part_number, job_index)
+        name_with_suffixes(base_name, pod_number, job_index)
     }
 
-    /// Changes `options` so that the clusters of one of the `--jobs` get a name of their own, derived from `base_name`.
+    /// Sets a cluster name in `options` that no other job or pod uses, by adding their numbers to `base_name`. For the
+    /// first job outside a pod, `options` are left unchanged.
     pub(super) fn set_cluster_name(
         &self,
         options: &mut PlanOptions,
@@ -161,19 +162,20 @@ fn planned_network(plan: &Plan) -> Option<Network> {
     })
 }
 
-/// Appends the numbers of a pod's part and of a job to a cluster's name, as in `joinder-p2-j3`. The first job gets no
-/// number. Returns `None` if there is nothing to append.
+/// Appends the numbers of a pod and of one of its `--jobs` to a cluster's name: pod 2 and the job with index 2 give
+/// `joinder-p2-j3`. The first job gets no number. Returns `None` if there is nothing to append.
 fn name_with_suffixes(
     base_name: &str,
-    part_number: Option<usize>,
+    pod_number: Option<usize>,
     job_index: usize,
 ) -> Option<String> {
     let mut suffix = String::new();
-    if let Some(number) = part_number {
+    if let Some(number) = pod_number {
         let _ = write!(suffix, "-p{number}");
     }
     if job_index > 0 {
-        let _ = write!(suffix, "-j{}", job_index + 1);
+        let job_number = job_index + 1;
+        let _ = write!(suffix, "-j{job_number}");
     }
 
     if suffix.is_empty() {
@@ -188,27 +190,34 @@ impl PlacementArgs {
     /// as one of those pods.
     pub(super) fn resolve(&self) -> Result<Placement, Failure> {
         self.check_flags_fit_together()?;
-        if self.on.is_none() {
+        if !self.uses_pods() {
             return match self.part {
                 Some(part) => Ok(Placement::PartHere(part)),
                 None => Ok(Placement::Here),
             };
         }
 
-        // A pod is started with the user's command line, including `--on`, but only a pod has an outbox.
+        // A pod is started with the user's command line, so the flags do not tell the two apart. Only a pod has an
+        // outbox, through which it sends its results.
         match Outbox::of_this_process()? {
-            Some(outbox) => Ok(Placement::InPod(outbox)),
-            None => Ok(Placement::OnPods),
+            Some(outbox) => Ok(Placement::InsidePod(outbox)),
+            None => Ok(Placement::StartsPods),
         }
     }
 
+    /// Whether the work is done in the pods of a Kubernetes Job (`--on`).
+    pub(super) fn uses_pods(&self) -> bool {
+        self.on.is_some()
+    }
+
     fn check_flags_fit_together(&self) -> Result<(), UsageError> {
-        let is_divided_into_parts = self.part.is_some() || self.on.is_some();
-        if !self.durations.is_empty() && !is_divided_into_parts {
+        let is_divided_into_parts = self.part.is_some() || self.uses_pods();
+        let has_durations = !self.durations.is_empty();
+        if has_durations && !is_divided_into_parts {
             let message = "--durations only has an effect with --part or --on";
             return Err(UsageError(message.to_owned()));
         }
-        if self.on.is_some() && self.jobs == Some(JobCount::Auto) {
+        if self.uses_pods() && self.jobs == Some(JobCount::Auto) {
             let message = "in a pod, --jobs auto would count the whole machine; write a number that fits the pod";
             return Err(UsageError(message.to_owned()));
         }
@@ -221,7 +230,7 @@ impl PlacementArgs {
         &'a self,
         files: impl IntoIterator<Item = &'a PathBuf>,
     ) -> Result<(), UsageError> {
-        let reads_files_repeatedly = self.asks_for_jobs() || self.on.is_some();
+        let reads_files_repeatedly = self.asks_for_jobs() || self.uses_pods();
         if !reads_files_repeatedly {
             return Ok(());
         }
@@ -247,8 +256,9 @@ impl PlacementArgs {
         name_with_suffixes(base.unwrap_or(DEFAULT_CLUSTER_NAME), self.parts, last_job)
     }
 
-    /// Fails if this command would write into a path of `--durations` or `--send`, which must be the same for all
-    /// parts. The command writes to the folder `artifacts` and to the file `ledger`.
+    /// Fails if this command would write into a path of `--durations` or `--send`. All processes that share the work
+    /// must see the same contents there. The command writes to the folder `artifacts` and to the file of results
+    /// `ledger`.
     pub(super) fn check_inputs_are_not_overwritten(
         &self,
         artifacts: &Path,
@@ -257,13 +267,13 @@ impl PlacementArgs {
         let mut outputs = vec![resolve_path(artifacts)];
         outputs.extend(ledger.map(resolve_path));
 
-        if let Some(path) = find_input_with_output(&self.durations, &outputs) {
+        if let Some(path) = find_input_containing_output(&self.durations, &outputs) {
             return Err(UsageError(format!(
                 "--durations {}: this command appends to that ledger, so its parts would be divided differently; name a copy",
                 path.display()
             )));
         }
-        if let Some(path) = find_input_with_output(&self.send, &outputs) {
+        if let Some(path) = find_input_containing_output(&self.send, &outputs) {
             return Err(UsageError(format!(
                 "--send {}: the artifacts of this command go into that folder; name the files that the pods need",
                 path.display()
@@ -272,10 +282,10 @@ impl PlacementArgs {
         Ok(())
     }
 
-    /// With `--on`, fails unless the node image is named by its digest. Results of earlier calls are matched by the
+    /// If the work is done in pods, refuses an image that is named without a digest. Stored results are reused by the
     /// image's name, and this process cannot see which image a tag stands for in the pods.
     pub(super) fn check_image_is_pinned(&self, image: Option<&str>) -> Result<(), UsageError> {
-        if self.on.is_some()
+        if self.uses_pods()
             && let Some(name) = image
             && !name.contains("@sha256:")
         {
@@ -317,7 +327,7 @@ impl PlacementArgs {
     /// `inputs`, and of those of `--send` and `--durations`.
     ///
     /// `work_item_count` is the number of pieces of work, such as cases. The Job gets no more pods than that.
-    pub(super) fn pods_request(
+    pub(super) fn job_request(
         &self,
         mut inputs: Vec<PathBuf>,
         work_item_count: usize,
@@ -327,8 +337,9 @@ impl PlacementArgs {
         inputs.extend_from_slice(&self.send);
         inputs.extend_from_slice(&self.durations);
 
-        let requested_parts = self.parts.unwrap_or(1);
-        let max_parts = work_item_count.max(1);
+        let requested_pods = self.parts.unwrap_or(1);
+        let max_pods = work_item_count.max(1);
+        // `--pod-timeout` limits how long the pods may wait for a machine.
         let scheduling_limit = match self.pod_timeout {
             Some(limit) => limit.duration(),
             None => DEFAULT_POD_TIMEOUT,
@@ -338,7 +349,7 @@ impl PlacementArgs {
             arguments: arguments_for_pods()?,
             current_dir: std::env::current_dir().context("cannot find the current folder")?,
             inputs,
-            part_count: requested_parts.min(max_parts),
+            part_count: requested_pods.min(max_pods),
             template: PodTemplate::load(self.pod_template.as_deref(), self.pod_image.as_deref())
                 .map_err(PodsError::from)?,
             scheduling_limit,
@@ -365,7 +376,10 @@ fn is_stream(path: &Path) -> bool {
 }
 
 /// Finds the first of `inputs` that is one of the `outputs`, or a folder above one. The `outputs` must be resolved.
-fn find_input_with_output<'a>(inputs: &'a [PathBuf], outputs: &[PathBuf]) -> Option<&'a PathBuf> {
+fn find_input_containing_output<'a>(
+    inputs: &'a [PathBuf],
+    outputs: &[PathBuf],
+) -> Option<&'a PathBuf> {
     for input in inputs {
         let resolved_input = resolve_path(input);
         if outputs
@@ -432,7 +446,8 @@ pub(super) fn files_needed_by(
     Ok(paths)
 }
 
-/// Lists the configuration file of a plan, and the local files that its `cmd` and `copy` steps name.
+/// Lists the configuration file of a plan, and the local files that its `cmd` and `copy` steps name, so that they can
+/// be sent to pods. Fails if a `copy` step uses a path that a pod would not find.
 fn files_named_by_plan(plan: &Plan, options: &PlanOptions) -> Result<Vec<PathBuf>, PodsError> {
     let mut paths = Vec::new();
     if let Some(config) = &plan.config {
@@ -462,9 +477,10 @@ fn files_named_by_command(cmd: &Cmd) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Fails if `source`, which a task copies, is an existing absolute path that is written in the workflow. A pod keeps its
-/// copy of the file elsewhere, and only paths on the command line, such as values of `--var`, are changed to point there.
+/// Refuses a file of this machine that a workflow names by its absolute path, because that path will not exist in a
+/// pod.
 fn check_pod_can_find(source: &Path, options: &PlanOptions) -> Result<(), PodsError> {
+    // A path on the command line is fine: it is rewritten to point to the pod's copy of the file.
     let is_from_command_line = options
         .vars
         .iter()

@@ -11,12 +11,9 @@ use crate::engine::Network;
 use crate::plan::Plan;
 use crate::text::make_printable;
 
-/// Checks whether a subnet that one of the plans has chosen is already used by a network of the container engine. If
-/// so, returns all the engine's networks, so that the caller can plan again and avoid them.
-///
-/// Returns `None` if there is no conflict. It also does so if the engine does not answer, which is reported later,
-/// when the cluster is created.
-pub(super) async fn find_networks_in_the_way(plans: &[&Plan]) -> Option<Vec<Network>> {
+/// If a subnet that one of the plans has chosen is already in use, returns all networks of the container engine, so
+/// that the caller can plan again and avoid them.
+pub(super) async fn all_networks_if_subnet_is_taken(plans: &[&Plan]) -> Option<Vec<Network>> {
     let subnets: Vec<_> = plans
         .iter()
         .filter_map(|plan| plan.topology.subnet)
@@ -25,6 +22,7 @@ pub(super) async fn find_networks_in_the_way(plans: &[&Plan]) -> Option<Vec<Netw
         return None;
     }
 
+    // An engine that does not answer is reported later, when the cluster is created.
     let runtime = connect_runtime().await.ok()?;
     let networks = runtime.list_networks(&[]).await.ok()?;
     let has_conflict = subnets.iter().any(|subnet| !is_free(*subnet, &networks));

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::arg_parsers::{Partition, parse_duration};
 use super::args::CountAs;
 use super::placement::{Placement, PlacementArgs};
+use super::signals::{connect_engine_unless_stopped, open_engine_client};
 use super::stdout::Printout;
 use super::{
     CommandResult, Exit, Failure, OutputFormat, Signals, UsageError, doctor, stderr, stdout,
@@ -118,22 +119,25 @@ impl QualifyArgs {
         self.output.unwrap_or_else(OutputFormat::default_for_stdout)
     }
 
-    /// The tests that this process is responsible for. `--partition` selects them by position, and `--part` or a pod's
-    /// part by how long they take.
-    fn load_tests(&self, placement: &Placement) -> Result<Vec<Test>, Failure> {
+    /// The tests that this process is responsible for. `role` says whether it runs all of them, or shares them with
+    /// other processes.
+    fn load_tests(&self, role: &Placement) -> Result<Vec<Test>, Failure> {
         let mut tests = qualify::load_tests(self.versions(), &self.placement.load_durations()?)?;
 
-        let is_work_divided = !matches!(placement, Placement::Here)
+        let is_work_divided = !matches!(role, Placement::Here)
             || self.partition.is_some()
             || self.placement.asks_for_jobs();
         if is_work_divided {
-            // A test whose times are compared needs a machine to itself, and would keep the other tests waiting.
+            // A test that compares durations needs a machine to itself. It is repeated less often, so that the others
+            // wait less.
             qualify::limit_timed_rounds(&mut tests);
         }
+        // `--partition` selects tests by their position in the list.
         if let Some(partition) = self.partition {
             tests = partition.select(tests);
         }
-        if let Some(part) = placement.part() {
+        // `--part` and pods select them by their durations, so that all shares take equally long.
+        if let Some(part) = role.part() {
             tests = qualify::select_part(&tests, part);
         }
         Ok(tests)
@@ -158,9 +162,9 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     args.check_images_are_pinned()?;
     let tests = args.load_tests(&placement)?;
     // clap requires the two versions, except with `--list`.
-    let versions = match args.versions() {
-        Some(versions) if !args.list => versions,
-        _ => return list_tests(&tests, args.list_format()),
+    let versions_to_compare = if args.list { None } else { args.versions() };
+    let Some(versions) = versions_to_compare else {
+        return list_tests(&tests, args.list_format());
     };
 
     let mut comparison = new_comparison(args, versions, tests)?;
@@ -172,9 +176,10 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     args.placement
         .check_inputs_are_not_overwritten(folder.path(), Some(&folder.ledger_path()))?;
 
-    // Add the results of earlier calls to the comparison, so that those tests are not repeated.
+    // Add the results of earlier calls to the comparison, so that those tests are not repeated. A real run reads
+    // them again later, so only a dry run prints the warnings from here.
     let warnings = folder.read_rounds(&mut comparison)?;
-    if matches!(placement, Placement::OnPods) {
+    if matches!(placement, Placement::StartsPods) {
         return compare_on_pods(args, comparison, &folder).await;
     }
     if args.dry_run {
@@ -184,8 +189,7 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     run_missing_tests(args, comparison, &folder, &placement).await
 }
 
-/// Chooses the folder for the results. In a pod that is the outbox, whose ledger is first filled with the results
-/// that the user's machine already has.
+/// Chooses the folder for the results. A pod uses the folder whose contents are sent to the user's machine, its outbox.
 fn prepare_folder(
     args: &QualifyArgs,
     placement: &Placement,
@@ -194,6 +198,7 @@ fn prepare_folder(
     let Some(outbox) = placement.outbox_if_in_pod() else {
         return Ok(args.folder(new_version));
     };
+    // Start with the results that the user's machine already has, so that those tests are not repeated.
     outbox.continue_ledger()?;
     Ok(ComparisonFolder::new(outbox.artifacts()))
 }
@@ -258,7 +263,7 @@ async fn run_missing_tests(
     let started = Instant::now();
     let signals = Signals::listen();
     // An image that the user names may have been rebuilt since the stored results, so it is looked at even if no test is missing.
-    let needs_images = has_missing_rounds(&comparison) || args.names_an_image();
+    let needs_images = has_tests_to_run(&comparison) || args.names_an_image();
     let images = if needs_images {
         Some(provide_images(&mut comparison, &signals).await?)
     } else {
@@ -267,10 +272,11 @@ async fn run_missing_tests(
 
     // Read the results again under the lock: another call may have added some in the meantime.
     let lock_result = folder.lock(&signals.stop, stderr::print).await;
-    let _lock = signals.override_error_if_stopped(lock_result)?;
+    let _lock = signals.set_exit_code_on_error(lock_result)?;
     let warnings = folder.read_rounds(&mut comparison)?;
     stderr::warn_each(&warnings);
 
+    // Without images, no test was missing.
     if let Some(images) = &images {
         let runner = RoundRunner {
             images,
@@ -287,9 +293,9 @@ async fn run_missing_tests(
     }
 
     let finding = write_and_announce_page(&comparison, folder)?;
-    let is_finished_part = placement.part().is_some() && !has_missing_rounds(&comparison);
-    let exit = exit_code_of_local_run(finding, args.inconclusive, is_finished_part);
-    Ok(signals.override_exit_if_stopped(exit))
+    let has_finished_own_share = placement.part().is_some() && !has_tests_to_run(&comparison);
+    let exit = exit_code_of_local_run(finding, args.inconclusive, has_finished_own_share);
+    Ok(signals.exit_code_or(exit))
 }
 
 /// Writes the page with all results, tells the user where it is, and returns what the comparison has found.
@@ -308,78 +314,85 @@ fn write_and_announce_page(
 /// Returns a cluster name for each of the `--jobs`.
 async fn name_clusters(
     args: &QualifyArgs,
-    placement: &Placement,
+    role: &Placement,
     signals: &Signals,
 ) -> Result<Vec<String>, Failure> {
-    let engine = signals.override_error_if_stopped(signals.connect_engine().await)?;
+    let connection = connect_engine_unless_stopped(signals).await;
+    let engine = signals.set_exit_code_on_error(connection)?;
     let job_count = args
         .placement
         .job_count(&engine.info, &qualify::largest_cluster()?);
 
     let mut names = Vec::new();
     for job_index in 0..job_count {
-        let name = placement.cluster_name(CLUSTER_NAME, job_index);
+        let name = role.cluster_name(CLUSTER_NAME, job_index);
         names.push(name.unwrap_or_else(|| CLUSTER_NAME.to_owned()));
     }
     Ok(names)
 }
 
-/// Lets the pods of a Job run the tests that have no result in `folder` yet.
+/// Lets the pods of a Kubernetes Job run the tests that have no result in `folder` yet. Then writes the page that
+/// compares the two versions, and returns the exit code.
 async fn compare_on_pods(
     args: &QualifyArgs,
     mut comparison: Comparison,
     folder: &ComparisonFolder,
 ) -> CommandResult {
-    let request = request_pods(args, &comparison)?;
+    let request = describe_kubernetes_job(args, &comparison)?;
     if args.dry_run {
         return stdout::print_yaml(&request.to_manifest()?);
     }
 
     let signals = Signals::listen();
     let lock_result = folder.lock(&signals.stop, stderr::print).await;
-    let _lock = signals.override_error_if_stopped(lock_result)?;
+    let _lock = signals.set_exit_code_on_error(lock_result)?;
+    // The pods' results are stored in `folder` as they arrive.
     let mut receiver = RoundReceiver {
         comparison: &mut comparison,
         folder,
         show_message: &stderr::print,
     };
     let result = collect_into_folder(request, folder.path(), &mut receiver, &signals.stop).await;
-    let collected = signals.override_error_if_stopped(result)?;
+    let collected = signals.set_exit_code_on_error(result)?;
 
+    // The page is made from all results in the folder, old and new.
     let warnings = folder.read_rounds(&mut comparison)?;
     stderr::warn_each(&warnings);
     let finding = write_and_announce_page(&comparison, folder)?;
     let exit = exit_code_of_pods(finding, args.inconclusive, collected.is_complete);
-    Ok(signals.override_exit_if_stopped(exit))
+    Ok(signals.exit_code_or(exit))
 }
 
 /// Describes the Kubernetes Job that runs the comparison. Each test runs with both versions, and needs no local files.
-fn request_pods(args: &QualifyArgs, comparison: &Comparison) -> Result<JobRequest, Failure> {
+fn describe_kubernetes_job(
+    args: &QualifyArgs,
+    comparison: &Comparison,
+) -> Result<JobRequest, Failure> {
     let identity = RunIdentity {
         run_id: random::run_id()?,
-        // A comparison does not use the Job's seed.
+        // Only `joinder run` uses this seed for random choices, so any value will do.
         seed: 0,
     };
     let input_files = Vec::new();
     let work_item_count = comparison.tests().len() * Side::BOTH.len();
     args.placement
-        .pods_request(input_files, work_item_count, identity)
+        .job_request(input_files, work_item_count, identity)
 }
 
-/// Checks the machine, and finds, pulls or builds the node images of both versions. Tells `comparison` about them, so that it
-/// ignores stored results of other images.
+/// Checks the machine, and finds, pulls or builds the node images of the old and the new version of Kubernetes, which
+/// are the two sides of `comparison`.
 async fn provide_images(
     comparison: &mut Comparison,
     signals: &Signals,
 ) -> Result<ImagePair, Failure> {
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(signals).await?;
     if let Some(topology) = qualify::largest_cluster()? {
-        doctor::preflight(runtime.as_ref(), &topology).await?;
+        doctor::preflight(engine.as_ref(), &topology).await?;
     }
 
-    let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::print)?;
-    let images =
-        signals.override_error_if_stopped(ImagePair::provide(comparison, &provider).await)?;
+    let provider = ImageProvider::new(engine.as_ref(), &signals.stop, &stderr::print)?;
+    let images = signals.set_exit_code_on_error(ImagePair::provide(comparison, &provider).await)?;
+    // From now on, the comparison ignores stored results of other images.
     for side in Side::BOTH {
         comparison.use_image(side, images.get(side));
     }
@@ -444,20 +457,20 @@ fn describe_next_round(comparison: &Comparison) -> String {
 }
 
 /// Whether some test still has to run with one of the two versions.
-fn has_missing_rounds(comparison: &Comparison) -> bool {
+fn has_tests_to_run(comparison: &Comparison) -> bool {
     let excluded_rounds = [];
     next_round(comparison, &excluded_rounds).is_some()
 }
 
-/// The exit code of a comparison that has run on this machine. `is_finished_part` is set if this process was given only
-/// a part of the tests, and has run them all.
+/// The exit code of a comparison that has run on this machine. `inconclusive_flag` is the value of `--inconclusive`.
 fn exit_code_of_local_run(
     finding: Finding,
     inconclusive_flag: Option<CountAs>,
-    is_finished_part: bool,
+    has_finished_own_share: bool,
 ) -> Exit {
-    // A part has only some of the results. Whether any are really missing only shows when the parts are merged.
-    if is_finished_part && matches!(finding, Finding::Unknown | Finding::Incomplete) {
+    // A process that was given only a share of the tests has only some results. Whether any are really missing only
+    // shows when the shares are merged.
+    if has_finished_own_share && matches!(finding, Finding::Unknown | Finding::Incomplete) {
         return Exit::Passed;
     }
 
@@ -470,9 +483,9 @@ fn exit_code_of_local_run(
 fn exit_code_of_pods(
     finding: Finding,
     inconclusive_flag: Option<CountAs>,
-    have_all_parts_ended: bool,
+    has_results_of_all_pods: bool,
 ) -> Exit {
-    if have_all_parts_ended {
+    if has_results_of_all_pods {
         // Tests can only be missing because they did not fit into `--budget`, which is no reason to fail.
         let if_incomplete = Exit::Passed;
         return exit_code(finding, inconclusive_flag, if_incomplete);

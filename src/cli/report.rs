@@ -62,15 +62,18 @@ fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RecordError> {
 /// The folder of a run, which the user may name by the folder itself or by the events file in it. Any other file, and `-` for
 /// standard input, is refused.
 fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
-    let names_a_file = path == Path::new("-") || path.is_file();
-    if !names_a_file {
+    let is_stdin = path == Path::new("-");
+    let may_be_folder = !is_stdin && !path.is_file();
+    if may_be_folder {
         return Ok(path);
     }
 
+    // The parent of a bare file name is the empty path.
     let folder = match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
         _ => Path::new("."),
     };
+    // The name of the events file depends on whether the folder has it compressed.
     let is_events_file = path.file_name() == events_file(folder).file_name();
     if is_events_file {
         return Ok(folder);

@@ -28,7 +28,8 @@ pub(super) fn plan_failed_cases(
 
     let mut cases = Vec::new();
     for (index, case) in failed_cases.iter().enumerate() {
-        // Cases that differ only in a masked secret are all planned with the first of them.
+        // Secrets are masked in the record, so cases that differ only in a secret look the same. Planning the first of
+        // them already gives them all.
         let earlier_cases = &failed_cases[..index];
         if !is_planned_with_earlier_case(case, earlier_cases) {
             cases.extend(plan_again(case, dir, plan_options)?);
@@ -89,9 +90,8 @@ fn looks_the_same(case: &FailedCase, other: &FailedCase) -> bool {
     case.file == other.file && case.matrix_values == other.matrix_values && case.seed == other.seed
 }
 
-/// Plans a recorded case again from its workflow file, with its variables and seed. Usually that gives one case. It gives several
-/// if secrets in its matrix values were masked, and several cases fit what is left. `dir` is the earlier run's folder, for
-/// errors.
+/// Plans a failed case again from its workflow file, with its recorded variables and seed. If the record has masked a
+/// secret among its matrix values, returns all cases that fit. `dir` is the earlier run's folder, for errors.
 fn plan_again(
     case: &FailedCase,
     dir: &Path,
@@ -105,6 +105,7 @@ fn plan_again(
     };
     let files = load_workflows(&[path.to_owned()], &case_options)?;
 
+    // The filter above has ignored the masked values, so all values are compared now.
     let plans = files.into_iter().flat_map(|file| file.contents.plans);
     let cases: Vec<SeededCase> = plans
         .filter(|plan| has_matrix_values(plan, &case.matrix_values))

@@ -10,20 +10,21 @@ use super::args::{CountAs, NodeFlag, RunArgs};
 use super::frontend::CliFrontend;
 use super::kinder::workflow_output::{self, KinderConsole};
 use super::placement::{JobCount, Placement, avoid_subnets_of, files_needed_by};
-use super::planned_addresses::{find_networks_in_the_way, print_config_changes};
+use super::planned_addresses::{all_networks_if_subnet_is_taken, print_config_changes};
 use super::select_cases::load_selected_cases;
+use super::signals::connect_engine_unless_stopped;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, UsageError, dry_run,
     list_cases, rerun, stderr, stdout,
 };
-use crate::plan::{ArtifactsLocation, Language, Plan, PlanOptions};
+use crate::plan::{ArtifactsLocation, Plan, PlanOptions};
 use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
 use crate::report::ArtifactsError;
 use crate::runner::{
     ConnectedEngine, EndedRun, ExtraJob, FolderLayout, InconclusivePolicy, LATEST_LINK, LoadError,
     NodeOptions, Recording, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSummary,
-    ScheduledCase, SeededCase, base_plan_options, check_replaced_programs, load_workflows,
-    renumber, schedule_rounds,
+    ScheduledCase, SeededCase, base_plan_options, check_replaced_programs, is_kinder_workflow,
+    load_workflows, renumber, schedule_rounds,
 };
 use crate::state::Bus;
 use crate::sys::clock::Stamp;
@@ -55,6 +56,7 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     check_outputs_leave_inputs_alone(args, &options, &identity.run_id)?;
 
     let cases = plan_cases(args, &mut options.plan_options, identity.seed, &placement).await?;
+    // With `--repeat`, each case is scheduled several times. This process may get only a share of that schedule.
     let all_rounds = schedule_rounds(&cases, &options.rounds)?;
     let schedule = select_part(all_rounds, args, &placement)?;
     let plans = scheduled_plans(&cases, &schedule);
@@ -69,12 +71,17 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     }
 
     warn_of_flags_without_effect(args, &plans);
-    let pods_request = match placement {
-        Placement::OnPods => Some(request_pods(args, &options, &schedule, identity.clone())?),
-        Placement::Here | Placement::PartHere(_) | Placement::InPod(_) => None,
+    let job_request = match placement {
+        Placement::StartsPods => Some(describe_kubernetes_job(
+            args,
+            &options,
+            &schedule,
+            identity.clone(),
+        )?),
+        Placement::Here | Placement::PartHere(_) | Placement::InsidePod(_) => None,
     };
     if args.dry_run {
-        return match pods_request {
+        return match job_request {
             Some(request) => stdout::print_yaml(&request.to_manifest()?),
             None => print_dry_run(&plans, &options.nodes, style),
         };
@@ -89,14 +96,15 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         cases,
         signals: Signals::listen(),
     };
-    let result = match pods_request {
+    let result = match job_request {
         Some(request) => command.execute_on_pods(request).await,
         None => command.execute_here(schedule, &identity).await,
     };
-    command.signals.override_error_if_stopped(result)
+    command.signals.set_exit_code_on_error(result)
 }
 
-/// Fails if the run would write its artifacts or its ledger into a path of `--durations` or `--send`.
+/// Fails if the run would overwrite its own inputs: the recorded times of `--durations`, or the files that `--send`
+/// gives to pods. The run writes its artifacts, and perhaps a file of results (the ledger).
 fn check_outputs_leave_inputs_alone(
     args: &RunArgs,
     options: &RunOptions,
@@ -119,9 +127,9 @@ async fn plan_cases(
     let cases = load_cases(args, plan_options, seed)?;
 
     let creates_clusters_here =
-        !args.list && !args.dry_run && !matches!(placement, Placement::OnPods);
+        !args.list && !args.dry_run && !matches!(placement, Placement::StartsPods);
     if creates_clusters_here
-        && let Some(networks) = find_networks_in_the_way(&plans_of(&cases)).await
+        && let Some(networks) = all_networks_if_subnet_is_taken(&plans_of(&cases)).await
     {
         plan_options.networks = networks;
         return load_cases(args, plan_options, seed);
@@ -129,9 +137,10 @@ async fn plan_cases(
     Ok(cases)
 }
 
-/// Refuses `--retain`, and inputs that can be read only once, if they are combined with `--jobs` or `--on`.
+/// If several clusters run at once (`--jobs`) or in pods (`--on`), refuses `--retain`, and input files that can be read
+/// only once.
 fn check_flags_suit_jobs_and_pods(args: &RunArgs) -> Result<(), UsageError> {
-    if args.nodes.retain && (args.placement.asks_for_jobs() || args.placement.on.is_some()) {
+    if args.nodes.retain && (args.placement.asks_for_jobs() || args.placement.uses_pods()) {
         return Err(UsageError(
             "--retain keeps one cluster on this machine; remove --jobs and --on".to_owned(),
         ));
@@ -141,8 +150,9 @@ fn check_flags_suit_jobs_and_pods(args: &RunArgs) -> Result<(), UsageError> {
     args.placement.check_files_can_be_read_again(input_files)
 }
 
-/// Chooses the run's ID and seed. A pod takes both from its assignment, because all pods of a Job belong to one run.
+/// Chooses the run's ID and seed. In a pod they are given, because all pods of a Job belong to one run.
 fn identify_run(args: &RunArgs, placement: &Placement) -> std::io::Result<RunIdentity> {
+    // A pod's outbox also holds what the user's machine has told the pod to do.
     if let Some(outbox) = placement.outbox_if_in_pod() {
         return Ok(outbox.assignment.identity.clone());
     }
@@ -160,16 +170,16 @@ fn identify_run(args: &RunArgs, placement: &Placement) -> std::io::Result<RunIde
 fn select_part(
     schedule: Vec<ScheduledCase>,
     args: &RunArgs,
-    placement: &Placement,
+    role: &Placement,
 ) -> Result<Vec<ScheduledCase>, Failure> {
-    let Some(part) = placement.part() else {
+    let Some(part) = role.part() else {
         return Ok(schedule);
     };
     let durations = args.placement.load_durations()?;
     let total = schedule.len();
     let mut selected = part.select(schedule, |case| durations.expected_time_of(&case.plan));
 
-    match placement.outbox_if_in_pod() {
+    match role.outbox_if_in_pod() {
         // A pod skips the cases that already have a result. Its cases keep their numbers, because the results of all
         // pods are merged into one run.
         Some(outbox) => {
@@ -187,7 +197,7 @@ fn select_part(
 
 /// Describes the Kubernetes Job that runs `schedule` for `--on`. It first makes the checks that each pod would make,
 /// so that a mistake is reported before any pod starts.
-fn request_pods(
+fn describe_kubernetes_job(
     args: &RunArgs,
     options: &RunOptions,
     schedule: &[ScheduledCase],
@@ -196,6 +206,7 @@ fn request_pods(
     // Only the pods use the durations. They are loaded here to check that they can be read.
     args.placement.load_durations()?;
 
+    // Pods add numbers to a cluster's name, so the longest resulting name must still be valid.
     let options_in_pods = PlanOptions {
         cluster_name: args
             .placement
@@ -204,14 +215,14 @@ fn request_pods(
     };
     let workflows = load_workflows(&args.files, &options_in_pods)?;
     for plan in workflows.iter().flat_map(|file| &file.contents.plans) {
-        if plan.language == Language::V2 {
+        // A kinder workflow only runs commands, and has no nodes whose programs could be replaced.
+        if !is_kinder_workflow(plan) {
             check_replaced_programs(plan, &options.nodes)?;
         }
     }
 
     let inputs = files_needed_by(&workflows, &options.nodes, &options.plan_options)?;
-    args.placement
-        .pods_request(inputs, schedule.len(), identity)
+    args.placement.job_request(inputs, schedule.len(), identity)
 }
 
 fn plans_of(cases: &[SeededCase]) -> Vec<&Plan> {
@@ -232,8 +243,7 @@ fn is_scheduled(plan: &Plan, schedule: &[ScheduledCase]) -> bool {
         .any(|case| std::ptr::eq(case.plan.as_ref(), plan))
 }
 
-/// Converts the command line into the options of a run. In a pod, the artifacts and the ledger go into the pod's outbox
-/// instead of where the command line says, and the cluster gets a name that is unique to the pod.
+/// Converts the command line into the options of a run.
 fn run_options(
     args: &RunArgs,
     style: OutputStyle,
@@ -246,6 +256,7 @@ fn run_options(
             fast: args.nodes.fast,
             cluster: args.cluster.load()?,
             cases: args.select.cases.clone(),
+            // The folder that a workflow's own commands see.
             artifacts: artifacts_for_templates(args, style, run_id),
             ..base_plan_options(&args.vars.vars)
         },
@@ -262,6 +273,8 @@ fn run_options(
         is_quiet: false,
     };
 
+    // A pod writes its results into the folder that is sent to the user's machine (its outbox), and needs a cluster
+    // name that no other pod uses.
     if let Some(outbox) = placement.outbox_if_in_pod() {
         redirect_outputs_to_outbox(&mut options, outbox);
 
@@ -344,7 +357,7 @@ fn warn_of_flags_without_effect(args: &RunArgs, plans: &[&Plan]) {
             continue;
         }
 
-        if plan.language != Language::V2 {
+        if is_kinder_workflow(plan) {
             warn_of_flags_ignored_by_kinder_workflow(args, &plan.file);
         } else if plan.topology.is_etcd_only() {
             let ignored = ["--config", "--endpoint", "--fast"];
@@ -377,10 +390,12 @@ fn warn_if_given(args: &RunArgs, ignored_flags: &[&str], file: &str, reason: &st
 /// Says why there is no case to run.
 fn explain_empty_selection(args: &RunArgs, placement: &Placement) -> String {
     if let Some(part) = placement.part() {
+        // `--part`, or a pod, takes a share of the cases by their durations.
         format!("part {part} has no cases left; nothing to run")
     } else if let Some(dir) = &args.rounds.rerun_failed {
         format!("no case of {} failed; nothing to run", dir.display())
     } else if let Some(partition) = args.select.partition {
+        // `--partition` takes a share of the cases by their position.
         format!("partition {partition} contains no cases; nothing to run")
     } else {
         "nothing to run".to_owned()
@@ -393,14 +408,13 @@ fn explain_empty_selection(args: &RunArgs, placement: &Placement) -> String {
 fn print_dry_run(plans: &[&Plan], node_options: &NodeOptions, style: OutputStyle) -> CommandResult {
     let mut text = String::new();
     for plan in plans {
-        let is_kinder_workflow = plan.language != Language::V2;
-        if !is_kinder_workflow {
+        if !is_kinder_workflow(plan) {
             check_replaced_programs(plan, node_options)?;
         }
 
-        if is_kinder_workflow && style == OutputStyle::Kinder {
+        if is_kinder_workflow(plan) && style == OutputStyle::Kinder {
             plan.warnings().for_each(stderr::warn);
-            text += &workflow_output::describe_plan(plan);
+            text += &workflow_output::describe_plan_as_kinder(plan);
         } else {
             text += &make_printable(&dry_run::describe_plan(plan, node_options));
         }
@@ -427,6 +441,7 @@ impl RunCommand<'_> {
         identity: &RunIdentity,
     ) -> CommandResult {
         let engine = self.connect_if_needed(&schedule).await?;
+        // `--jobs` may ask for more jobs than the first one.
         let extra_jobs = match &engine {
             Some(engine) => {
                 self.plan_extra_jobs(engine, schedule.len(), identity.seed)
@@ -435,13 +450,14 @@ impl RunCommand<'_> {
             None => Vec::new(),
         };
         let outbox = self.placement.outbox_if_in_pod();
-        // A pod sends each case to the user's machine by itself, even if it has only one job.
-        let records_cases_separately = !extra_jobs.is_empty() || outbox.is_some();
+        // Only a pod has an outbox. It sends each case to the user's machine as a separate record, which
+        // `execute_in_jobs` writes even for a single job.
+        let needs_jobs = !extra_jobs.is_empty() || outbox.is_some();
 
         let run_id = &identity.run_id;
         let clusters = cluster_names(&schedule);
         self.execute_and_report(run_id, engine.as_ref(), &clusters, async |run| {
-            if records_cases_separately {
+            if needs_jobs {
                 run.execute_in_jobs(schedule, &extra_jobs, outbox).await
             } else {
                 run.execute(schedule).await
@@ -466,8 +482,9 @@ impl RunCommand<'_> {
         let first_plans = plans_of(&self.cases);
         let base_name = self.args.nodes.name.as_deref();
         let mut options = self.options.plan_options.clone();
+        // `options` collects the subnets that are taken: those of all existing networks, and those of the earlier jobs.
         options.networks = engine.runtime.list_networks(&[]).await?;
-        avoid_subnets_of(plans_of(&self.cases), &mut options);
+        avoid_subnets_of(first_plans.iter().copied(), &mut options);
 
         let mut jobs = Vec::new();
         for job_index in 1..job_count {
@@ -508,11 +525,12 @@ impl RunCommand<'_> {
         let local_engine = None;
         let local_clusters = BTreeSet::new();
         self.execute_and_report(run_id, local_engine, &local_clusters, async |run| {
-            let ended_run = run.collect_from_pods(&schedule, &job).await;
-            if ended_run.is_err() {
+            let result = run.collect_from_pods(&schedule, &job).await;
+            if result.is_err() {
+                // Nobody would collect the results, so the Job is deleted if this process has created it.
                 job.abandon().await;
             }
-            ended_run
+            result
         })
         .await
     }
@@ -558,11 +576,14 @@ impl RunCommand<'_> {
         if let Some(failure) = setup_failure {
             return Err(failure);
         }
-        if exit == Exit::Passed {
-            check_artifacts_are_complete(artifacts_error)?;
-            if is_first_run && !ended_run.summary.has_inconclusive_case {
-                print_first_steps();
-            }
+        if exit != Exit::Passed {
+            return Ok(exit);
+        }
+
+        // Incomplete artifacts only change the exit code of a run that would otherwise pass.
+        check_artifacts_are_complete(artifacts_error)?;
+        if is_first_run && !ended_run.summary.has_inconclusive_case {
+            print_first_steps();
         }
         Ok(exit)
     }
@@ -600,11 +621,9 @@ impl RunCommand<'_> {
         &self,
         schedule: &[ScheduledCase],
     ) -> anyhow::Result<Option<ConnectedEngine>> {
-        let needs_engine = schedule
-            .iter()
-            .any(|case| case.plan.language == Language::V2);
+        let needs_engine = schedule.iter().any(|case| !is_kinder_workflow(&case.plan));
         if needs_engine {
-            Ok(Some(self.signals.connect_engine().await?))
+            Ok(Some(connect_engine_unless_stopped(&self.signals).await?))
         } else {
             Ok(None)
         }
@@ -616,7 +635,7 @@ impl RunCommand<'_> {
             Some(failure) => failure.exit,
             None => summary.conclusion.into(),
         };
-        let exit = self.signals.override_exit_if_stopped(exit_without_signal);
+        let exit = self.signals.exit_code_or(exit_without_signal);
 
         match self.style {
             OutputStyle::Joinder => exit,

@@ -11,6 +11,7 @@ use clap::Args;
 use super::arg_parsers::parse_path;
 use super::args::NameArgs;
 use super::connect::attach_cluster;
+use super::signals::open_engine_client;
 use super::{CommandResult, Exit, Failure, InvokedAs, Signals, doctor, kubeconfig, stderr};
 use crate::cluster::node::FileOverrides;
 use crate::cluster::{self, CreateOptions, ForkPlan, SavedCluster, ServerAddress};
@@ -54,27 +55,29 @@ pub(super) struct ForkArgs {
 pub(super) async fn save(args: &SaveArgs) -> CommandResult {
     let name = &args.cluster.name;
     let dir = args.dir.display().to_string();
-    if args.dir.symlink_metadata().is_ok() {
+    // Unlike `exists`, this also notices a broken link.
+    let is_path_taken = args.dir.symlink_metadata().is_ok();
+    if is_path_taken {
         return Err(Exit::BadCommandLine.because(anyhow!(
             "{dir} already exists; remove it, or name another folder"
         )));
     }
 
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
-    let cluster = attach_cluster(&runtime, name).await?;
-    let saved = SavedCluster::describe(&cluster, runtime.as_ref()).await?;
+    let engine = open_engine_client(&signals).await?;
+    let cluster = attach_cluster(&engine, name).await?;
+    let description = SavedCluster::describe(&cluster, engine.as_ref()).await?;
 
-    let unfinished =
-        create_private_folder(&args.dir).with_context(|| format!("cannot create {dir}"))?;
+    let temp_folder =
+        create_temp_folder_beside(&args.dir).with_context(|| format!("cannot create {dir}"))?;
     stderr::print(&format!(
         "restarting the nodes of cluster {name} to copy their files"
     ));
-    let result = saved
-        .write(&cluster, runtime.as_ref(), unfinished.path(), &signals.stop)
+    let result = description
+        .write(&cluster, engine.as_ref(), temp_folder.path(), &signals.stop)
         .await;
-    signals.override_error_if_stopped(result)?;
-    std::fs::rename(&unfinished, &args.dir).with_context(|| format!("cannot create {dir}"))?;
+    signals.set_exit_code_on_error(result)?;
+    std::fs::rename(&temp_folder, &args.dir).with_context(|| format!("cannot create {dir}"))?;
 
     stderr::print(&format!(
         "cluster {name} is saved and runs again. To return to this state:\n"
@@ -88,7 +91,7 @@ pub(super) async fn save(args: &SaveArgs) -> CommandResult {
 
 /// Creates a temporary folder that only this user can read. It is next to `dir`, so that it can be renamed to `dir`
 /// once it is complete.
-fn create_private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
+fn create_temp_folder_beside(dir: &Path) -> std::io::Result<tempfile::TempDir> {
     let parent = dir.parent().unwrap_or(dir);
     std::fs::create_dir_all(parent)?;
     tempfile::Builder::new()
@@ -104,11 +107,11 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
 
     let started = Stamp::now();
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
-    let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::print)?;
+    let engine = open_engine_client(&signals).await?;
+    let provider = ImageProvider::new(engine.as_ref(), &signals.stop, &stderr::print)?;
     saved.restore_node_image(&provider).await?;
-    let ForkPlan { topology, images } = saved.plan_fork(runtime.as_ref()).await?;
-    doctor::preflight(runtime.as_ref(), &topology).await?;
+    let ForkPlan { topology, images } = saved.plan_fork(engine.as_ref()).await?;
+    doctor::preflight(engine.as_ref(), &topology).await?;
 
     stderr::print(&format!(
         "starting a fork of cluster {}, Kubernetes {}, saved at {:.0}",
@@ -119,19 +122,22 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
     let options = CreateOptions {
         topology: &topology,
         images: &images,
+        // The nodes start with the saved files.
         overrides: &FileOverrides {
             saved_cluster: Some(args.dir.clone()),
             ..FileOverrides::default()
         },
         run_id: &run_id,
         lifetime: Lifetime::UntilDeleted,
+        // The user's kubeconfig is written at the end instead.
         kubeconfig: None,
-        engine: &runtime,
+        engine: &engine,
+        // Nothing listens to these events.
         events: &Bus::new(),
         stop: &signals.stop,
     };
-    let result = start_or_remove_fork(&saved, &options).await;
-    let api_ready_at = signals.override_error_if_stopped(result)?;
+    let start_result = start_or_remove_fork(&saved, &options).await;
+    let api_ready_at = signals.set_exit_code_on_error(start_result)?;
 
     stderr::print(&format!(
         "the fork is ready after {}; its API answered after {}",
@@ -168,13 +174,14 @@ async fn start_fork(saved: &SavedCluster, options: &CreateOptions<'_>) -> anyhow
     Ok(saved.wait_until_ready(&cluster, options.stop).await?)
 }
 
-async fn remove_failed_fork(runtime: &dyn ContainerEngine, run_id: &str, stop: &Stop) {
+async fn remove_failed_fork(engine: &dyn ContainerEngine, run_id: &str, stop: &Stop) {
     let labels = [format!("{}={run_id}", label::RUN)];
-    let removal = cluster::remove_by_labels(runtime, &labels, REMOVAL_TIMEOUT, &stop.hard).await;
+    let removal = cluster::remove_by_labels(engine, &labels, REMOVAL_TIMEOUT, &stop.hard).await;
     stderr::report_leftovers(&removal.left);
 }
 
-/// Adds the fork to the user's kubeconfig. If that fails, the error says that the fork runs nevertheless.
+/// Adds the cluster that `joinder fork` has started to the user's kubeconfig. If that fails, the error says that the
+/// cluster runs nevertheless.
 async fn export_kubeconfig(
     name: &str,
     file: Option<&Path>,

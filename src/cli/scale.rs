@@ -11,6 +11,7 @@ use super::connect::attach_cluster;
 use super::kept_cluster::{
     JoinOrder, KeptClusterRun, number_tasks, plan_without_tasks, ready_task,
 };
+use super::signals::connect_engine_unless_stopped;
 use super::{CommandResult, EnvironmentError, Exit, Failure, Signals, stderr};
 use crate::cluster::node::Role;
 use crate::cluster::{self, Cluster, ExistingCluster, Topology};
@@ -66,13 +67,13 @@ pub(super) async fn scale(args: &ScaleArgs) -> CommandResult {
     set_patience_factor(args.patience);
     let signals = Signals::listen();
     let result = plan_and_run(args, &signals).await;
-    signals.override_error_if_stopped(result)
+    signals.set_exit_code_on_error(result)
 }
 
 /// Does the work of `joinder scale`: reads the cluster's current size, plans the change, and carries it out. If that
 /// fails, prints the command that returns to the previous size.
 async fn plan_and_run(args: &ScaleArgs, signals: &Signals) -> CommandResult {
-    let engine = signals.connect_engine().await?;
+    let engine = connect_engine_unless_stopped(signals).await?;
     let name = &args.cluster.name;
     let containers = cluster::find_cluster(engine.runtime.as_ref(), name).await?;
     let cluster = attach_cluster(&engine.runtime, name).await?;
@@ -169,6 +170,8 @@ fn plan_scaling(args: &ScaleArgs, topology: Topology) -> Result<Option<Plan>, Fa
 
 /// Runs the planned tasks on an existing cluster, records them in an artifacts folder, and returns the exit code. The
 /// cluster is kept whatever the result.
+///
+/// `containers` is what the engine lists for the cluster, and `cluster` has the connections to its nodes.
 async fn run_on_cluster(
     run: &KeptClusterRun<'_>,
     args: &ScaleArgs,
@@ -182,16 +185,17 @@ async fn run_on_cluster(
         ..CasePaths::in_folder(folder.path())
     };
     let mut context = run.context_builder().build(&run.case, paths).await?;
-    runner::adopt_cluster(&mut context, containers, cluster).await?;
+    runner::put_cluster_into_context(&mut context, containers, cluster).await?;
     // New nodes get copies of the first node's programs. This temporary folder holds them until the function returns.
     let _programs_folder = if args.adds_nodes_to(&context.topology) {
-        Some(runner::adopt_programs(&mut context).await?)
+        Some(runner::reuse_programs_of_first_node(&mut context).await?)
     } else {
         None
     };
 
     let started = Stamp::now();
     let recording = run.start_recording(Some(&folder), &context.images)?;
+    // The nodes were created by another process, so the events do not mention them yet.
     context.cluster()?.announce_nodes(&run.events);
     let keeps_cluster = true;
     let result = runner::run_case(

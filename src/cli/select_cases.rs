@@ -65,13 +65,15 @@ fn check_matrix_value(axis: &str, value: &str, files: &[WorkflowFile]) -> Result
         return Ok(());
     }
 
-    let message = if !known_values.is_empty() {
+    let is_known_axis = !known_values.is_empty();
+    let message = if is_known_axis {
         let sorted_values: Vec<&str> = known_values.into_iter().collect();
         format!(
             "--case {axis}={value}: {axis} can be {}",
             sorted_values.join(", ")
         )
     } else if value.is_empty() {
+        // A word without `=`, such as the `b` in `--case x=a,b`, arrives as an axis without a value.
         format!("--case: {axis:?} is not AXIS=VALUE; for several values of one axis, repeat --case")
     } else {
         let hint = suggest_name(axis, &axis_names(files));

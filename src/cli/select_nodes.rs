@@ -154,12 +154,13 @@ fn find_node_name<'a>(cluster: &'a Cluster, word: &str) -> Option<&'a String> {
         .find(|name| *name == word || **name == with_cluster_name)
 }
 
-/// Parses one word of a selector. A word with `@` is in kinder's style, where case does not matter.
+/// Parses one word of a selector. A word with `@` is in the style of the tool kinder, where case does not matter.
 fn parse_term(word: &str) -> Result<SelectorTerm, UsageError> {
-    // kinder lacks `leader`, `followers` and `learner`, but they may be written with `@` too.
     let lowercase = word.to_ascii_lowercase();
     let normalized: &str = match lowercase.strip_prefix('@') {
+        // `@Leader` becomes `leader`, because the parser knows these three only without `@`.
         Some(joinder_name @ ("leader" | "followers" | "learner")) => joinder_name,
+        // `@CP1` becomes `@cp1`.
         Some(_) => &lowercase,
         None => word,
     };

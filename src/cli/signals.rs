@@ -6,7 +6,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::connect::connect_engine;
-use super::{EnvironmentError, Exit, Failure, stderr};
+use super::{CommandResult, EnvironmentError, Exit, Failure, stderr};
 use crate::engine::ContainerEngine;
 use crate::runner::ConnectedEngine;
 use crate::sys::signal::{CaughtSignal, SignalHandlers};
@@ -43,21 +43,6 @@ impl Signals {
         }
     }
 
-    /// Connects to the engine, unless a signal arrives first.
-    pub(super) async fn connect_engine(&self) -> anyhow::Result<ConnectedEngine> {
-        tokio::select! {
-            biased;
-            () = self.stop.soft.cancelled() => anyhow::bail!("cannot reach the container engine: stopped"),
-            engine = connect_engine() => Ok(engine?),
-        }
-    }
-
-    /// Connects to the engine, and returns its client. If a signal arrives first, fails with the signal's exit code.
-    pub(super) async fn connect_runtime(&self) -> Result<Arc<dyn ContainerEngine>, Failure> {
-        let engine = self.override_error_if_stopped(self.connect_engine().await)?;
-        Ok(engine.runtime)
-    }
-
     /// Fails if the command was aborted, which means that the environment has turned out to be unusable.
     pub(super) fn check_not_aborted(&self) -> Result<(), Failure> {
         if let Some(abort_reason) = self.stop.abort.reason() {
@@ -69,7 +54,7 @@ impl Signals {
 
     /// Passes on the result of a command's work. After a signal, an error gets the signal's exit code. After an abort,
     /// this fails even if the work has succeeded.
-    pub(super) fn override_error_if_stopped<T, E: Into<Failure>>(
+    pub(super) fn set_exit_code_on_error<T, E: Into<Failure>>(
         &self,
         result: Result<T, E>,
     ) -> Result<T, Failure> {
@@ -79,13 +64,13 @@ impl Signals {
 
     fn override_failure_exit(&self, failure: Failure) -> Failure {
         Failure {
-            exit: self.override_exit_if_stopped(failure.exit),
+            exit: self.exit_code_or(failure.exit),
             message: failure.message,
         }
     }
 
     /// Returns `exit`, unless the command was interrupted: then the exit code of the signal, or that for an unusable environment.
-    pub(super) fn override_exit_if_stopped(&self, exit: Exit) -> Exit {
+    pub(super) fn exit_code_or(&self, exit: Exit) -> Exit {
         let signal = *self.first_signal.borrow();
         match signal {
             Some(signal) => Exit::Signal(signal),
@@ -94,8 +79,38 @@ impl Signals {
         }
     }
 
+    /// Turns the result of a command's work into the command's result. After a signal or an abort, the exit code tells
+    /// of that, whether the work has succeeded or not.
+    pub(super) fn finish_command<E: Into<Failure>>(
+        &self,
+        result: Result<Exit, E>,
+    ) -> CommandResult {
+        let exit = self.set_exit_code_on_error(result)?;
+        Ok(self.exit_code_or(exit))
+    }
+
     /// Whether the command was stopped because its environment is unusable.
     pub(super) fn is_aborted(&self) -> bool {
         self.stop.abort.reason().is_some()
     }
+}
+
+/// Connects to the container engine, unless a signal arrives first.
+pub(super) async fn connect_engine_unless_stopped(
+    signals: &Signals,
+) -> anyhow::Result<ConnectedEngine> {
+    tokio::select! {
+        biased;
+        () = signals.stop.soft.cancelled() => anyhow::bail!("cannot reach the container engine: stopped"),
+        engine = connect_engine() => Ok(engine?),
+    }
+}
+
+/// Connects to the container engine, and returns its client. If a signal arrives first, fails with the signal's exit code.
+pub(super) async fn open_engine_client(
+    signals: &Signals,
+) -> Result<Arc<dyn ContainerEngine>, Failure> {
+    let result = connect_engine_unless_stopped(signals).await;
+    let engine = signals.set_exit_code_on_error(result)?;
+    Ok(engine.runtime)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::case_facts::LastingFault;
+use super::case_facts::UnhealedFault;
 use super::decision::{CaseResult, Decision, decide_case};
 use super::invariant_monitor::{InvariantMonitor, invariant_event};
 use super::task::{self, RunningCase, TaskResult, stop_for_cleanup};
@@ -51,8 +51,8 @@ pub async fn run_case(
         tasks_stop: &tasks_stop,
         retain,
     };
-    let may_have_nodes = sequence.run_all(&plan.tasks, context).await;
-    heal_lasting_faults(context, stop, &case).await;
+    let SequenceEnd { may_have_nodes } = sequence.run_all(&plan.tasks, context).await;
+    heal_remaining_faults(context, stop, &case).await;
 
     let mut facts = case.facts.into_inner();
     // Nodes remain if the workflow has no `delete` task, or if that failed or was skipped.
@@ -66,6 +66,11 @@ pub async fn run_case(
     facts.record_signal_if_any(stop);
 
     publish_final_verdicts(decide_case(plan, &facts), &context.events)
+}
+
+/// What the tasks of a case have left behind.
+struct SequenceEnd {
+    may_have_nodes: bool,
 }
 
 /// What is needed to run the top-level tasks of a case one after the other.
@@ -83,15 +88,13 @@ struct TaskSequence<'a> {
 impl TaskSequence<'_> {
     /// Runs or skips each task in order. After the first failure, the nodes' logs are saved, and
     /// only tasks with `force: true` still run.
-    ///
-    /// Returns whether the cluster's nodes may still exist afterwards.
-    async fn run_all(&self, tasks: &[Task], context: &mut CaseContext) -> bool {
+    async fn run_all(&self, tasks: &[Task], context: &mut CaseContext) -> SequenceEnd {
         let mut first_failure: Option<String> = None;
         let mut may_have_nodes = false;
         for task in tasks {
             // Faults can only be healed and judged while their nodes exist.
             if matches!(task.step, Step::Delete(_)) {
-                heal_lasting_faults(context, self.run_stop, self.case).await;
+                heal_remaining_faults(context, self.run_stop, self.case).await;
             }
 
             let result = self
@@ -105,13 +108,13 @@ impl TaskSequence<'_> {
                 first_failure = Some(failure);
                 save_diagnostics(context, self.run_stop).await;
             }
-            // Record a Ctrl-C now: if a later task fails because of it, the case counts as stopped.
+            // Note after each task whether Ctrl-C was pressed, so that later failures are put down to it.
             self.case
                 .facts
                 .borrow_mut()
                 .record_signal_if_any(self.run_stop);
         }
-        may_have_nodes
+        SequenceEnd { may_have_nodes }
     }
 
     /// Runs a task, or reports it as skipped if there is a reason for that, such as the failure of
@@ -154,7 +157,7 @@ impl TaskSequence<'_> {
 
 /// Like [`run_case`], but removes the cluster in spite of `retain` if the run was aborted. An abort
 /// means that the environment has turned out to be unusable, so the nodes are of no use.
-pub(super) async fn run_and_clean_up_after_abort(
+pub(super) async fn run_case_and_delete_if_aborted(
     plan: &Plan,
     context: &mut CaseContext,
     stop: &Stop,
@@ -177,19 +180,21 @@ pub(crate) struct CreationResult {
 /// Runs the tasks of `joinder create cluster`, and keeps the cluster if none of them has failed or
 /// was interrupted.
 ///
-/// An incomplete cluster is removed, unless the user wants to inspect it (`retain`). If the run was
+/// An incomplete cluster is removed, unless the user wants to inspect it (`keep_on_failure`). If the run was
 /// aborted because the environment is unusable, it is removed even then.
 pub(crate) async fn run_and_keep_on_success(
     plan: &Plan,
     context: &mut CaseContext,
     stop: &Stop,
-    retain: bool,
+    keep_on_failure: bool,
 ) -> CreationResult {
-    let retain_until_result_is_known = true;
-    let mut result = run_case(plan, context, stop, retain_until_result_is_known).await;
+    let keep_until_result_is_known = true;
+    let mut result = run_case(plan, context, stop, keep_until_result_is_known).await;
 
-    let is_complete = result.first_failure.is_none() && !stop.soft.is_cancelled();
-    let keeps_cluster = is_complete || (retain && !is_aborted(stop));
+    let was_interrupted = stop.soft.is_cancelled();
+    let is_complete = result.first_failure.is_none() && !was_interrupted;
+    let may_be_inspected = keep_on_failure && !is_aborted(stop);
+    let keeps_cluster = is_complete || may_be_inspected;
     if !keeps_cluster {
         result.has_leftovers = clean_up(context, stop).await.is_err();
     }
@@ -228,16 +233,16 @@ fn reason_to_skip_later_tasks(
         .map(|invariant| format!("{invariant} does not hold"))
 }
 
-/// Heals the faults that `fault` steps have injected and no `heal` step has removed. Then publishes
-/// the verdict on each, and adds it to the facts of the case.
-async fn heal_lasting_faults(context: &CaseContext, stop: &Stop, case: &RunningCase<'_>) {
+/// Ends the faults that `fault` steps have injected and no `heal` step has removed. Then records for each whether it
+/// has had its effect.
+async fn heal_remaining_faults(context: &CaseContext, stop: &Stop, case: &RunningCase<'_>) {
     let healing = context.faults.heal_remaining().await;
     for error in healing.leftovers {
         context.events.warn(format!(
             "a fault of an earlier task may still be active: {error}"
         ));
     }
-    // After a stop the verdicts are dropped: a fault may not have had the time to trigger.
+    // After Ctrl-C, a fault may not have had the time to take effect, so that is not judged.
     if stop.soft.is_cancelled() {
         return;
     }
@@ -247,8 +252,9 @@ async fn heal_lasting_faults(context: &CaseContext, stop: &Stop, case: &RunningC
     }
 }
 
+/// Stores and publishes whether a fault that no `heal` step has removed has had its effect.
 fn record_fault_verdict(verdict: TaskVerdict, case: &RunningCase<'_>, events: &Bus) {
-    case.facts.borrow_mut().lasting_faults.push(LastingFault {
+    case.facts.borrow_mut().unhealed_faults.push(UnhealedFault {
         task_index: verdict.task_index,
         judgement: verdict.judgement.clone(),
     });
@@ -297,10 +303,11 @@ async fn clean_up(context: &mut CaseContext, stop: &Stop) -> Result<(), StepErro
     step::delete_cluster(context, &stop_for_cleanup(stop)).await
 }
 
-/// Publishes the verdicts that could only be given at the end of the case, and returns its result.
+/// Publishes the verdicts that could only be given at the end of the case: on the invariants, and on the known bugs
+/// that the workflow expected but that did not occur. Returns the result of the case.
 fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
-    for verdict in decision.invariants {
-        events.publish(invariant_event(verdict.judgement));
+    for invariant in decision.invariants {
+        events.publish(invariant_event(invariant.judgement));
     }
     for bug in decision.absent_bugs {
         events.publish(Event::Judged {

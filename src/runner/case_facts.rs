@@ -10,11 +10,11 @@ use crate::sys::stop::Stop;
 pub(super) struct CaseFacts {
     /// The tasks that ran, in the order of their ends. Those of a group come before the group.
     pub(super) tasks: Vec<TaskFacts>,
-    pub(super) lasting_faults: Vec<LastingFault>,
+    pub(super) unhealed_faults: Vec<UnhealedFault>,
     /// The first invariant that was reported as violated while the tasks ran.
-    pub(super) first_violation: Option<String>,
+    pub(super) first_violation_during_tasks: Option<String>,
     /// The verdicts on invariants that have waited for the end of the case.
-    pub(super) invariants: Vec<InvariantVerdict>,
+    pub(super) invariant_verdicts: Vec<InvariantVerdict>,
     /// How many tasks had ended when a signal was noticed.
     pub(super) tasks_before_signal: Option<usize>,
     /// Whether something could not be removed.
@@ -37,7 +37,7 @@ impl CaseFacts {
 
 /// The verdict on a fault that a `fault` step has injected and no `heal` step has removed.
 #[derive(Clone, Debug)]
-pub(super) struct LastingFault {
+pub(super) struct UnhealedFault {
     /// The task that injected it.
     pub(super) task_index: usize,
     pub(super) judgement: Judgement,
@@ -48,7 +48,8 @@ pub(super) struct LastingFault {
 pub(super) struct TaskFacts {
     pub(super) index: usize,
     pub(super) step: StepResult,
-    pub(super) builds: Builds,
+    /// The builds of kubeadm and etcd that ran when the step ended.
+    pub(super) running_versions: Builds,
     /// `None` if the task was stopped before its expectations were judged.
     pub(super) assessment: Option<Assessment>,
     pub(super) fault_verdicts: Vec<Judgement>,

@@ -58,6 +58,7 @@ impl ConnectedEngine {
         own_cluster: &str,
         work: impl Future<Output = T>,
     ) -> WithNeighbours<T> {
+        // While this guard lives, other cases of this process count this one as their neighbour.
         let _running = RunningCaseGuard::new(&self.running_cases);
 
         let at_start = self.count_neighbours(own_cluster).await;
@@ -140,7 +141,7 @@ impl CasePaths {
 /// What the contexts of all cases of a run have in common.
 pub(crate) struct ContextBuilder<'a> {
     pub(crate) run_id: &'a str,
-    pub(crate) nodes: &'a NodeOptions,
+    pub(crate) node_options: &'a NodeOptions,
     pub(crate) lifetime: Lifetime,
     pub(crate) engine: &'a ConnectedEngine,
     pub(crate) events: &'a Bus,
@@ -163,17 +164,18 @@ impl ContextBuilder<'_> {
         } else {
             ClusterImages::default()
         };
-        check_replaced_programs(plan, self.nodes)?;
-        let kubeadm_overrides = KubeadmOverrides::from_documents(plan.cluster.kubeadm.as_deref())
-            .map_err(|reason| SetupError::KubeadmDocuments { reason })?;
+        check_replaced_programs(plan, self.node_options)?;
+        let kubeadm_config_overrides =
+            KubeadmOverrides::from_documents(plan.cluster.kubeadm.as_deref())
+                .map_err(|reason| SetupError::KubeadmDocuments { reason })?;
 
         Ok(CaseContext {
             topology: plan.topology.clone(),
             images,
             overrides: FileOverrides {
-                kubeadm: self.nodes.kubeadm.clone(),
-                kubelet: self.nodes.kubelet.clone(),
-                etcd: self.nodes.etcd.clone(),
+                kubeadm: self.node_options.kubeadm.clone(),
+                kubelet: self.node_options.kubelet.clone(),
+                etcd: self.node_options.etcd.clone(),
                 ..FileOverrides::default()
             },
             run_id: self.run_id.to_owned(),
@@ -191,7 +193,7 @@ impl ContextBuilder<'_> {
             observer: None,
             inspects_nodes: plan.invariants.need_inspections(),
             faults: FaultManager::default(),
-            kubeadm_overrides,
+            kubeadm_overrides: kubeadm_config_overrides,
         })
     }
 
@@ -226,13 +228,14 @@ impl ContextBuilder<'_> {
         let _image_lock = self.engine.image_lock.lock().await;
         let show_progress = |text: &str| self.frontend.show_message(text);
         let provider = ImageProvider::new(runtime, self.stop, &show_progress)?;
-        let mut images = provide_images(plan, self.nodes, &provider).await?;
+        let mut images = provide_images(plan, self.node_options, &provider).await?;
         check_images_support_plan(&images, plan)?;
 
-        // Nodes start faster from an unpacked copy of their image. kinder's workflows build a new image for each
-        // cluster, so there the copy would never be used again.
-        let is_for_kinder = plan.topology.kinder.add_kind_labels;
-        if !plan.topology.is_etcd_only() && !is_for_kinder {
+        // Nodes start faster from an unpacked copy of their image. Clusters with kind's labels are created for the
+        // workflows of the tool kinder, which build a new image each time, so their copy would never be used again.
+        let is_image_used_once = plan.topology.kinder.add_kind_labels;
+        let skips_unpacking = plan.topology.is_etcd_only() || is_image_used_once;
+        if !skips_unpacking {
             images.unpacked_node = provider.unpacked_node_image(&images.node).await?;
         }
         Ok(images)

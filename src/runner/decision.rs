@@ -85,7 +85,7 @@ pub(super) struct TaskDecision {
     pub(super) failure: TaskFailure,
     pub(super) inconclusive: bool,
     /// The verdicts on entries of `knownBad`.
-    pub(super) known_bugs: Vec<Judgement>,
+    pub(super) known_bug_verdicts: Vec<Judgement>,
 }
 
 impl TaskDecision {
@@ -94,7 +94,7 @@ impl TaskDecision {
             outcome,
             failure: TaskFailure::None,
             inconclusive: false,
-            known_bugs: Vec::new(),
+            known_bug_verdicts: Vec::new(),
         }
     }
 }
@@ -117,24 +117,25 @@ pub(super) enum TaskFailure {
 pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decision<'plan> {
     let tasks = decide_tasks(plan, facts);
     let invariants: Vec<InvariantVerdict> = facts
-        .invariants
+        .invariant_verdicts
         .iter()
-        .map(|verdict| excuse_known_violation(verdict, &tasks))
+        .map(|verdict| excuse_if_caused_by_known_bug(verdict, &tasks))
         .collect();
 
     let stopped = signal_came_before_any_failure(plan, facts, &tasks);
     let failure = find_first_failure(plan, facts, &tasks, &invariants);
-    let has_hit_known_bug = tasks.iter().any(DecidedTask::has_known_failure);
+    let has_hit_known_bug = tasks.iter().any(DecidedTask::has_hit_known_bug);
 
     // Only a case that ran to its end without any failure shows that a known bug did not occur.
-    let absent_bugs = if failure.is_none() && !stopped && !has_hit_known_bug {
-        judge_absent_bugs(&plan.known_bad, &tasks)
-    } else {
+    let has_ended_badly = failure.is_some() || stopped || has_hit_known_bug;
+    let absent_bugs = if has_ended_badly {
         Vec::new()
+    } else {
+        judge_absent_bugs(&plan.known_bad, &tasks)
     };
 
     let result = CaseResult {
-        first_failure: failure.or_else(|| first_unexpected_pass(&absent_bugs)),
+        first_failure: failure.or_else(|| first_task_that_should_have_failed(&absent_bugs)),
         inconclusive: is_case_inconclusive(&tasks, facts, &invariants),
         has_leftovers: facts.has_leftovers,
         stopped,
@@ -156,10 +157,10 @@ fn find_first_failure(
     if let Some(task) = first_failed_task(plan, tasks) {
         return Some(task);
     }
-    if let Some(task) = task_of_failed_lasting_fault(plan, facts) {
+    if let Some(task) = task_of_failed_unhealed_fault(plan, facts) {
         return Some(task.name.clone());
     }
-    if let Some(invariant) = &facts.first_violation {
+    if let Some(invariant) = &facts.first_violation_during_tasks {
         return Some(invariant.clone());
     }
 
@@ -168,7 +169,7 @@ fn find_first_failure(
     if facts.has_seen_signal() {
         return None;
     }
-    first_failed_invariant(final_invariants)
+    first_violation_at_end(final_invariants)
 }
 
 /// Whether the evidence was insufficient for any verdict of the case: on a task, on a fault that
@@ -179,7 +180,7 @@ fn is_case_inconclusive(
     invariants: &[InvariantVerdict],
 ) -> bool {
     tasks.iter().any(|task| task.decision.inconclusive)
-        || any_inconclusive(facts.lasting_faults.iter().map(|fault| &fault.judgement))
+        || any_inconclusive(facts.unhealed_faults.iter().map(|fault| &fault.judgement))
         || any_inconclusive(invariants.iter().map(|verdict| &verdict.judgement))
 }
 
@@ -188,6 +189,7 @@ fn is_case_inconclusive(
 ///
 /// With the workflow key `ignoreError`, no failure of the task counts, not even a timeout.
 pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> TaskDecision {
+    // Without the verdicts that it depends on, a task has neither passed nor failed.
     if facts.was_stopped_before_judging() && needs_verdicts_to_decide(task, facts, known_bad) {
         return TaskDecision::without_failure(Outcome::Stopped);
     }
@@ -201,13 +203,13 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
     } else {
         decide_failed_task(task, facts, &failures, known_bad)
     };
+    // Whether it has failed or not, the task is also inconclusive if any of its checks lacked evidence.
     decision.inconclusive |= any_inconclusive(facts.judgements());
     decision
 }
 
-/// Decides a task that has `failures`, by comparing them with the bugs that the workflow lists as
-/// known (`known_bad`). The task fails its case unless such bugs explain all failures, or may do
-/// so.
+/// Decides whether the `failures` of a task fail its case. They do not if the bugs that the workflow lists as known
+/// (`known_bad`) explain them all. If it is unclear whether they do, the task is inconclusive.
 fn decide_failed_task(
     task: &Task,
     facts: &TaskFacts,
@@ -218,12 +220,14 @@ fn decide_failed_task(
     let failed_task = FailedTask {
         name: &task.name,
         failures,
+        // What failed joins have left in etcd's member list.
         residues: &assessment.residues,
         expectation_count: task.expect.by_key().count(),
     };
-    let explanation = failed_task.explain(known_bad, &facts.builds);
+    let explanation = failed_task.explain(known_bad, &facts.running_versions);
 
     let is_unexplained = explanation.verdict == Verdict::Fail;
+
     let failure = if is_unexplained {
         TaskFailure::FailsCase
     } else {
@@ -235,21 +239,24 @@ fn decide_failed_task(
         outcome: facts.step.outcome.clone(),
         failure,
         inconclusive: explanation.verdict == Verdict::Inconclusive,
-        known_bugs: explanation.judgements,
+        known_bug_verdicts: explanation.judgements,
     }
 }
 
-/// Whether the verdicts on a task's expectations and faults could overturn the outcome of its step.
+/// Whether the outcome of a task's step is not enough to tell if the task has passed, so that the checks after the step
+/// are needed too.
 fn needs_verdicts_to_decide(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> bool {
     if !facts.step.has_failed() {
         // The task may still miss an expectation, or have a fault that did not work.
-        return !task.expect.is_empty() || !facts.fault_verdicts.is_empty();
+        let has_expectations = !task.expect.is_empty();
+        let has_faults = !facts.fault_verdicts.is_empty();
+        return has_expectations || has_faults;
     }
 
-    // The workflow may expect this failure.
-    let may_be_known_bug = known_bad
-        .iter()
-        .any(|bug| bug.fails.step == task.name && bug.affects(&facts.builds) == Affected::Yes);
+    // The workflow may expect this failure. In a known bug, `fails.step` is the name of a task.
+    let may_be_known_bug = known_bad.iter().any(|bug| {
+        bug.fails.step == task.name && bug.affects(&facts.running_versions) == Affected::Yes
+    });
     may_be_known_bug || task.allows_failed_joins(facts.step.failed_joins)
 }
 
@@ -257,16 +264,18 @@ fn needs_verdicts_to_decide(task: &Task, facts: &TaskFacts, known_bad: &[KnownBa
 /// workflow expects.
 fn unexpected_failures(facts: &TaskFacts) -> Vec<Failure> {
     let mut failures: Vec<Failure> = facts.step.failures.iter().map(Failure::from_step).collect();
-    let Some(assessment) = &facts.assessment else {
+    let Some(expectations) = &facts.assessment else {
         // The task was stopped before it was judged, so only its step counts.
         return failures;
     };
-    failures.retain(|failure| !is_on_one_of(failure, &assessment.failed_as_expected));
+    let nodes_meant_to_fail = &expectations.failed_as_expected;
+    failures.retain(|failure| !concerns_any_node(failure, nodes_meant_to_fail));
 
     // The expectation `joins` also reports each failed join. Skip those that the step has reported.
     let reported_nodes = nodes_named_by(&failures);
-    for failure in &assessment.failures {
-        if !is_on_one_of(failure, &reported_nodes) {
+    for failure in &expectations.failures {
+        let is_duplicate = concerns_any_node(failure, &reported_nodes);
+        if !is_duplicate {
             failures.push(failure.clone());
         }
     }
@@ -278,7 +287,7 @@ fn unexpected_failures(facts: &TaskFacts) -> Vec<Failure> {
     failures
 }
 
-fn is_on_one_of(failure: &Failure, nodes: &BTreeSet<String>) -> bool {
+fn concerns_any_node(failure: &Failure, nodes: &BTreeSet<String>) -> bool {
     failure
         .node
         .as_ref()
@@ -310,16 +319,16 @@ struct DecidedTask<'plan, 'facts> {
 }
 
 impl DecidedTask<'_, '_> {
-    fn has_known_failure(&self) -> bool {
+    fn has_hit_known_bug(&self) -> bool {
         matches!(self.decision.failure, TaskFailure::Known { .. })
     }
 
-    fn has_known_failure_on(&self, node: &str) -> bool {
+    fn has_hit_known_bug_on(&self, node: &str) -> bool {
         matches!(&self.decision.failure, TaskFailure::Known { nodes } if nodes.contains(node))
     }
 }
 
-/// Decides each task that has run, in the order in which the tasks ended.
+/// Determines for each task that has run whether it has passed or failed, in the order in which the tasks ended.
 fn decide_tasks<'plan, 'facts>(
     plan: &'plan Plan,
     case: &'facts CaseFacts,
@@ -366,22 +375,25 @@ fn signal_came_before_any_failure(
     let Some(count) = facts.tasks_before_signal else {
         return false;
     };
-    // These two kinds of failure are only recorded before a signal.
-    if task_of_failed_lasting_fault(plan, facts).is_some() || facts.first_violation.is_some() {
+    // A failed fault or a violated invariant is ignored after a signal. If one is recorded, it therefore came first.
+    if task_of_failed_unhealed_fault(plan, facts).is_some()
+        || facts.first_violation_during_tasks.is_some()
+    {
         return false;
     }
 
+    // `tasks` only has the tasks that were found in the plan, so it may be shorter than `count`.
     let tasks_before_signal = &tasks[..count.min(tasks.len())];
     first_failed_task(plan, tasks_before_signal).is_none()
 }
 
 /// Among the faults that have outlived their tasks, finds the first with a failed verdict, and returns its task.
-fn task_of_failed_lasting_fault<'plan>(
+fn task_of_failed_unhealed_fault<'plan>(
     plan: &'plan Plan,
     facts: &CaseFacts,
 ) -> Option<&'plan Task> {
     let failed_fault = facts
-        .lasting_faults
+        .unhealed_faults
         .iter()
         .find(|fault| fault.judgement.verdict == Verdict::Fail)?;
     find_task(plan, failed_fault.task_index)
@@ -389,7 +401,7 @@ fn task_of_failed_lasting_fault<'plan>(
 
 /// The name of the first violated invariant. `NothingLeft` is passed over, because objects that the
 /// cleanup leaves behind have their own exit code and do not fail the case.
-fn first_failed_invariant(invariants: &[InvariantVerdict]) -> Option<String> {
+fn first_violation_at_end(invariants: &[InvariantVerdict]) -> Option<String> {
     let failed = invariants.iter().find(|verdict| {
         verdict.judgement.verdict == Verdict::Fail && verdict.invariant != Invariant::NothingLeft
     })?;
@@ -397,31 +409,30 @@ fn first_failed_invariant(invariants: &[InvariantVerdict]) -> Option<String> {
 }
 
 /// The name of the first task that passed although a known bug should have made it fail.
-fn first_unexpected_pass(absent_bugs: &[AbsentBug<'_>]) -> Option<String> {
+fn first_task_that_should_have_failed(absent_bugs: &[AbsentBug<'_>]) -> Option<String> {
     let bug = absent_bugs
         .iter()
         .find(|bug| bug.judgement.verdict == Verdict::Fail)?;
     Some(bug.task.name.clone())
 }
 
-/// Returns the verdict on an invariant, changed from `Fail` to `KnownFailure` if a known bug
-/// explains it: the invariant is one that a failed join violates, and a task has failed on the same
-/// node as that bug describes.
-fn excuse_known_violation(
-    verdict: &InvariantVerdict,
+/// Returns the result for an invariant. A violation is changed to `KnownFailure` if it can follow from a failed join,
+/// and a known bug has made a task fail on that node.
+fn excuse_if_caused_by_known_bug(
+    result: &InvariantVerdict,
     tasks: &[DecidedTask<'_, '_>],
 ) -> InvariantVerdict {
-    let mut verdict = verdict.clone();
-    let may_follow_from_failed_join = verdict.judgement.verdict == Verdict::Fail
-        && verdict.invariant.info().excused_by_known_join_failure;
+    let mut result = result.clone();
+    let may_follow_from_failed_join = result.judgement.verdict == Verdict::Fail
+        && result.invariant.info().excused_by_known_join_failure;
 
     if may_follow_from_failed_join
-        && let Some(node) = &verdict.node
-        && tasks.iter().any(|task| task.has_known_failure_on(node))
+        && let Some(node) = &result.node
+        && tasks.iter().any(|task| task.has_hit_known_bug_on(node))
     {
-        verdict.judgement.verdict = Verdict::KnownFailure;
+        result.judgement.verdict = Verdict::KnownFailure;
     }
-    verdict
+    result
 }
 
 /// Gives a verdict on each of the workflow's known bugs, in a case where none of them has occurred. A bug that
@@ -432,17 +443,17 @@ fn judge_absent_bugs<'plan>(
 ) -> Vec<AbsentBug<'plan>> {
     let mut absent_bugs = Vec::new();
     for bug in known_bad {
-        // A task that was skipped is not in `tasks`, and proves nothing about its bug.
+        // `fails.step` names the task. One that was skipped is not in `tasks`, and proves nothing about its bug.
         let Some(task) = find_decided_task(tasks, &bug.fails.step) else {
             continue;
         };
 
-        let pass = if task.decision.inconclusive {
+        let how_it_passed = if task.decision.inconclusive {
             TaskPass::Inconclusive
         } else {
             TaskPass::Conclusive
         };
-        if let Some(judgement) = bug.judge_pass(&task.facts.builds, pass) {
+        if let Some(judgement) = bug.judge_pass(&task.facts.running_versions, how_it_passed) {
             absent_bugs.push(AbsentBug {
                 task: task.planned,
                 judgement,

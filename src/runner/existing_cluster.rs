@@ -19,6 +19,8 @@ const KUBEADM_CONFIG_MAP: &str = "/api/v1/namespaces/kube-system/configmaps/kube
 
 /// Reconstructs the topology of a cluster that another process has created: its current nodes, and the settings that it
 /// was created with. The subnets of the pods are read from kubeadm's `ConfigMap` in the cluster.
+///
+/// `containers` is what the engine lists for the cluster, and `cluster` has the connections to its nodes.
 pub(crate) async fn read_topology(
     containers: &ExistingCluster,
     cluster: &Cluster,
@@ -32,6 +34,7 @@ pub(crate) async fn read_topology(
             .context("cannot read kubeadm's configuration from the cluster")?,
         discovery: spec.discovery,
         kinder: KinderOptions {
+            // New nodes get the labels of the tool kind if the existing ones have them.
             add_kind_labels: label::has_kind_labels(&first_node.labels),
             external_etcd_image: None,
         },
@@ -53,7 +56,9 @@ async fn read_pod_subnets(cluster: &Cluster) -> anyhow::Result<PodSubnets> {
 
 /// Puts a cluster that another process has created into `context`, so that steps can run on it. Nodes that the steps
 /// add get the image of the cluster's first node, and the ID of the run that created the cluster.
-pub(crate) async fn adopt_cluster(
+///
+/// `containers` is what the engine lists for the cluster, and `cluster` has the connections to its nodes.
+pub(crate) async fn put_cluster_into_context(
     context: &mut CaseContext,
     containers: &ExistingCluster,
     mut cluster: Cluster,
@@ -80,10 +85,13 @@ fn etcd_version_of_tag(tag: &str) -> String {
 /// Makes new nodes use the same kubeadm, kubelet and etcd as the cluster's first node, where the user may have replaced
 /// them. The programs are copied into the returned temporary folder, which the caller must keep until the new nodes
 /// have been created.
-pub(crate) async fn adopt_programs(context: &mut CaseContext) -> anyhow::Result<TempDir> {
+pub(crate) async fn reuse_programs_of_first_node(
+    context: &mut CaseContext,
+) -> anyhow::Result<TempDir> {
     let first = context.cluster()?.first_node().clone();
     let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
 
+    // An upgrade replaces the programs by symbolic links, which cannot be read in this way.
     context.overrides = copy_programs(&first, folder.path())
         .await
         .with_context(|| {

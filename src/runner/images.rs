@@ -105,6 +105,7 @@ fn unpublished_needs_of_plan(plan: &Plan, published: &PublishedImages) -> Vec<St
         needs.push(format!("image {name}"));
     }
     if let Some(version) = step_images::cluster_api_version(plan) {
+        // The user has to build this image, so the entry is the command that does it.
         needs.push(local_images::cluster_api_build_command(version));
     }
     needs
@@ -164,22 +165,22 @@ async fn provide_initial_image(
     let requested_name = requested_image_name(plan, options);
     let image = find_cluster_image(plan, options, provider).await?;
 
-    let mut images = if plan.topology.is_etcd_only() {
+    let mut cluster_images = if plan.topology.is_etcd_only() {
         inspect_etcd_image(&image)
     } else {
         inspect_node_image(&image, provider).await?
     };
-    images.is_custom_build = is_custom_build(&image, requested_name);
+    cluster_images.is_custom_build = is_custom_build(&image, requested_name);
 
     // Unless the image is labelled with its own version of etcd, the nodes pull the one that the workflow asks for.
     let has_own_etcd = image.labels.contains_key(label::ETCD);
     if !has_own_etcd && let Some(version) = &plan.cluster.etcd.version {
-        images.etcd = Some(version.clone());
+        cluster_images.etcd = Some(version.clone());
     }
 
-    let description_for_record = describe_image(&image, requested_name, &images);
-    images.used = Some(description_for_record);
-    Ok(images)
+    let description_for_record = describe_image(&image, requested_name, &cluster_images);
+    cluster_images.used = Some(description_for_record);
+    Ok(cluster_images)
 }
 
 /// The image that the command line names, else the one that the workflow names.
@@ -276,7 +277,8 @@ async fn add_upgrade_images(
 ) -> Result<(), SetupError> {
     let upgrades = step_images::upgrades(plan);
     let final_target = upgrades.last().map(|upgrade| upgrade.target);
-    // The versions that the cluster will run when it gets to the next upgrade.
+    // Only the versions in this copy are used. They are those that the cluster will run when it gets to the next
+    // upgrade.
     let mut versions_before = images.clone();
 
     for upgrade in &upgrades {
@@ -310,13 +312,13 @@ fn check_upgrade_is_possible(
         })
 }
 
-/// Gets the node image for one upgrade, adds it to `images`, and returns the versions that it
-/// contains. If the user has named the image (`requested_name`), fails unless those are the
+/// Gets the node image for one upgrade, and adds it to `all_images`. Returns the image's own entry, which has its
+/// versions of Kubernetes and etcd. If the user has named the image (`requested_name`), fails unless those are the
 /// upgrade's target.
 async fn add_upgrade_image(
     upgrade: &PlannedUpgrade<'_>,
     requested_name: Option<&str>,
-    images: &mut ClusterImages,
+    all_images: &mut ClusterImages,
     provider: &ImageProvider<'_>,
 ) -> Result<ClusterImages, SetupError> {
     let image = find_upgrade_image(upgrade.target, requested_name, provider)
@@ -325,18 +327,18 @@ async fn add_upgrade_image(
             task: upgrade.task.name.clone(),
             source: Box::new(source),
         })?;
-    let contents = inspect_node_image(&image, provider).await?;
+    let entry = inspect_node_image(&image, provider).await?;
 
-    let description = describe_image(&image, requested_name, &contents);
+    let for_record = describe_image(&image, requested_name, &entry);
     if requested_name.is_some() {
-        check_upgrade_image(&description, upgrade.target, &upgrade.task.name)?;
-        images.is_custom_build |= is_custom_build(&image, requested_name);
+        check_upgrade_image(&for_record, upgrade.target, &upgrade.task.name)?;
+        all_images.is_custom_build |= is_custom_build(&image, requested_name);
     }
-    images.last_upgrade = Some(description);
-    images
+    all_images.last_upgrade = Some(for_record);
+    all_images
         .upgrades
-        .insert(upgrade.target.key(), contents.clone());
-    Ok(contents)
+        .insert(upgrade.target.key(), entry.clone());
+    Ok(entry)
 }
 
 /// Whether the task's `when` condition excludes a cluster that runs these versions.

@@ -24,7 +24,7 @@ pub(super) fn invariant_event(judgement: Judgement) -> Event {
 
 /// Checks the invariants against each event while a case runs.
 pub(super) struct InvariantMonitor {
-    events: Bus,
+    bus: Bus,
     shared: Arc<Mutex<MonitorState>>,
 }
 
@@ -37,13 +37,13 @@ struct MonitorState {
     /// Ends the case's tasks, except those with `force: true`; `None` without `failFast`.
     fail_fast_token: Option<CancellationToken>,
     /// Does the workflow list known failures?
-    lists_known_bugs: bool,
+    workflow_has_known_bugs: bool,
     /// The first invariant that was reported as violated before any signal.
-    first_violation: Option<String>,
+    first_violation_during_tasks: Option<String>,
     /// The invariant whose violation has stopped the tasks.
     fatal_violation: Option<String>,
     /// Violations that a known failure may explain; their verdicts are published when the case ends.
-    postponed: Vec<InvariantVerdict>,
+    postponed_verdicts: Vec<InvariantVerdict>,
 }
 
 impl InvariantMonitor {
@@ -63,7 +63,7 @@ impl InvariantMonitor {
             }));
         }
         Self {
-            events: events.clone(),
+            bus: events.clone(),
             shared,
         }
     }
@@ -78,22 +78,21 @@ impl InvariantMonitor {
     pub(super) fn finish(self, facts: &mut CaseFacts) {
         let mut shared = lock(&self.shared);
         let checker = shared.checker.take();
-        facts.first_violation = shared.first_violation.take();
-        facts.invariants = std::mem::take(&mut shared.postponed);
-        // Unlock before using the bus: it takes this lock while it holds its own, which could
-        // deadlock.
+        facts.first_violation_during_tasks = shared.first_violation_during_tasks.take();
+        facts.invariant_verdicts = std::mem::take(&mut shared.postponed_verdicts);
+        // The bus locks `shared` while it holds its own lock. Taking the two in the opposite order could deadlock.
         drop(shared);
 
         if let Some(checker) = checker {
-            let verdicts = self
-                .events
-                .read_state(|state| checker.finish(&state.cluster));
-            facts.invariants.extend(verdicts);
+            let verdicts = self.bus.read_state(|state| checker.finish(&state.cluster));
+            facts.invariant_verdicts.extend(verdicts);
         }
     }
 }
 
 impl MonitorState {
+    /// `run_stop` tells of a signal such as Ctrl-C, and `tasks_stop` is the means to end the case's tasks. Of each,
+    /// `soft` is the request to stop that still lets the cleanup run.
     fn new(plan: &Plan, run_stop: &Stop, tasks_stop: &Stop) -> Self {
         let fail_fast_token = if plan.invariants.fail_fast {
             Some(tasks_stop.soft.clone())
@@ -104,10 +103,10 @@ impl MonitorState {
             checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
             signal_token: run_stop.soft.clone(),
             fail_fast_token,
-            lists_known_bugs: !plan.known_bad.is_empty(),
-            first_violation: None,
+            workflow_has_known_bugs: !plan.known_bad.is_empty(),
+            first_violation_during_tasks: None,
             fatal_violation: None,
-            postponed: Vec::new(),
+            postponed_verdicts: Vec::new(),
         }
     }
 
@@ -120,16 +119,16 @@ impl MonitorState {
 
         let mut events = Vec::new();
         for violation in violations {
-            // A violation that the workflow asks for has the verdict `Pass`.
+            // A workflow may expect an invariant to be violated. That violation then has the verdict `Pass`.
             let is_expected = violation.judgement.verdict == Verdict::Pass;
-            let may_be_known_bug =
-                self.lists_known_bugs && violation.invariant.info().excused_by_known_join_failure;
+            let may_be_known_bug = self.workflow_has_known_bugs
+                && violation.invariant.info().excused_by_known_join_failure;
 
             if is_expected {
                 events.push(invariant_event(violation.judgement));
             } else if may_be_known_bug {
                 // Whether a known bug explains it can only be decided at the end of the case.
-                self.postponed.push(violation);
+                self.postponed_verdicts.push(violation);
             } else {
                 self.record_violation(&violation);
                 events.push(invariant_event(violation.judgement));
@@ -146,7 +145,8 @@ impl MonitorState {
         // case.
         let has_seen_signal = self.signal_token.is_cancelled();
         if !has_seen_signal {
-            self.first_violation.get_or_insert_with(|| name.to_string());
+            self.first_violation_during_tasks
+                .get_or_insert_with(|| name.to_string());
         }
 
         if violation.invariant.info().ends_tasks {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 
 use super::decision::CaseResult;
+use super::kinder_case::is_kinder_workflow;
 use super::merge::own_record_folder;
 use super::recording::Recording;
 use super::run::{EndedRun, Run, RunError, RunSummary};
@@ -17,7 +18,7 @@ use super::run_folder::RunFolder;
 use super::schedule::{ScheduledCase, SeededCase};
 use super::setup_error::SetupError;
 use crate::event::Event;
-use crate::plan::{Language, Plan};
+use crate::plan::Plan;
 use crate::pods::{IN_PROGRESS_FOLDER, Outbox};
 use crate::record::EVENTS_FILE;
 use crate::report::{Activities, ArtifactsWriter, Reporter};
@@ -32,12 +33,13 @@ pub(crate) struct ExtraJob {
 }
 
 impl ExtraJob {
-    /// Creates a job that can run those of `own_cases` whose clusters can exist beside those of the first job.
-    /// `first_plans` are the first job's plans of the same cases, in the same order.
+    /// Creates an additional job. `own_cases` are the run's cases as planned for this job, and `first_plans` are the
+    /// same cases as planned for the first job, in the same order.
     pub(crate) fn new(first_plans: &[&Plan], own_cases: Vec<SeededCase>) -> Self {
         let mut plans = Vec::new();
         for (first_plan, own_case) in first_plans.iter().zip(own_cases) {
             if clusters_would_clash(first_plan, &own_case.plan) {
+                // `None` marks a case that only the first job may run.
                 plans.push(None);
             } else {
                 plans.push(Some(own_case.plan));
@@ -72,7 +74,7 @@ impl ExtraJob {
 /// the same time.
 fn clusters_would_clash(first: &Plan, second: &Plan) -> bool {
     // kinder's workflows name their clusters themselves.
-    let has_same_name = second.language != Language::V2;
+    let has_same_name = is_kinder_workflow(second);
     let has_same_subnet =
         second.topology.subnet.is_some() && second.topology.subnet == first.topology.subnet;
     has_same_name || has_same_subnet
@@ -87,9 +89,9 @@ enum Job<'a> {
 }
 
 /// What all jobs of a run share.
-struct Jobs<'a> {
+struct SharedState<'a> {
     run: &'a Run<'a>,
-    folder: &'a RunFolder,
+    run_folder: &'a RunFolder,
     ledger: Option<&'a Path>,
     /// Gets each case, if this process is a part of a Job.
     outbox: Option<&'a Outbox>,
@@ -116,18 +118,20 @@ impl Run<'_> {
         outbox: Option<&Outbox>,
     ) -> Result<EndedRun, RunError> {
         let folder = self.prepare_folder(&mut schedule)?;
+        // If cases are repeated, the ledger file gets one line for each result.
         let ledger = folder.ledger_path(&self.options.rounds);
         if let Some(ledger) = &ledger {
             ArtifactsWriter::check_ledger(ledger)?;
         }
 
+        // What each job is doing, for the progress display.
         let activities = Activities::new(schedule.len());
         let recording = self.start_merged_recording(&folder, &activities)?;
         self.collect_garbage().await;
 
-        let jobs = Jobs {
+        let shared = SharedState {
             run: self,
-            folder: &folder,
+            run_folder: &folder,
             ledger: ledger.as_deref(),
             outbox,
             activities,
@@ -139,12 +143,13 @@ impl Run<'_> {
         let all_jobs = std::iter::once(Job::First).chain(extra_jobs.iter().map(Job::Extra));
         let running_jobs = all_jobs
             .enumerate()
-            .map(|(index, job)| Box::pin(jobs.run_waiting_cases(index, job)));
+            .map(|(index, job)| Box::pin(shared.run_waiting_cases(index, job)));
         join_all(running_jobs).await;
-        // This only removes an empty folder, so the record of a case that could not be merged is kept.
+        // The cases have kept their separate records in this folder. It is only removed if it is empty, so that a
+        // record which could not be merged is kept.
         let _ = fs::remove_dir(folder.path().join(IN_PROGRESS_FOLDER));
 
-        let progress = jobs.progress.into_inner();
+        let progress = shared.progress.into_inner();
         Ok(EndedRun {
             summary: progress.summary,
             setup_error: progress.first_error,
@@ -154,7 +159,7 @@ impl Run<'_> {
     }
 }
 
-impl Jobs<'_> {
+impl SharedState<'_> {
     /// Runs waiting cases one after the other, as long as there are any for this job. `job_index` selects the job's
     /// line in the progress display.
     async fn run_waiting_cases(&self, job_index: usize, job: Job<'_>) {
@@ -175,6 +180,7 @@ impl Jobs<'_> {
         }
 
         match job {
+            // The schedule was planned for the first job, so that job can run every case.
             Job::First => progress.waiting.pop_front(),
             Job::Extra(job) => job.take_first_runnable(&mut progress.waiting),
         }
@@ -187,9 +193,9 @@ impl Jobs<'_> {
         case: &ScheduledCase,
         job_index: usize,
     ) -> Result<(), SetupError> {
-        let record_folder = own_record_folder(self.folder.path(), case);
+        let record_folder = own_record_folder(self.run_folder.path(), case);
         let result = self
-            .run_with_own_record(case, job_index, &record_folder)
+            .run_and_record_separately(case, job_index, &record_folder)
             .await;
         let result = match result {
             Ok(result) => result,
@@ -208,8 +214,9 @@ impl Jobs<'_> {
         }
 
         let summary = &mut self.progress.borrow_mut().summary;
+        // This reads the record from `record_folder`.
         self.run
-            .merge_case(case, self.folder, summary)
+            .merge_case(case, self.run_folder, summary)
             .map_err(SetupError::Artifacts)?;
         fs::remove_dir_all(&record_folder).map_err(SetupError::Artifacts)
     }
@@ -223,13 +230,14 @@ impl Jobs<'_> {
     ) -> io::Result<()> {
         let mut artifacts = self.artifacts_of(case)?;
         artifacts.push(record_folder.to_owned());
+        // Only `joinder explore` keeps a journal.
         let journal_lines = Vec::new();
         outbox.send(&case.number.to_string(), journal_lines, &artifacts)
     }
 
     /// Runs a case with its own event bus, so that its events do not mix with those of other jobs, and records them in
     /// `record_folder`. The case's logs and JUnit file are written to their usual place.
-    async fn run_with_own_record(
+    async fn run_and_record_separately(
         &self,
         case: &ScheduledCase,
         job_index: usize,
@@ -237,7 +245,7 @@ impl Jobs<'_> {
     ) -> Result<CaseResult, SetupError> {
         let events = Bus::new();
         let recording = self
-            .start_own_recording(&events, record_folder)
+            .start_case_recording(&events, record_folder)
             .map_err(SetupError::Artifacts)?;
         self.show_tasks(&events, case, job_index);
 
@@ -249,18 +257,21 @@ impl Jobs<'_> {
             events: &events,
             ..*self.run
         };
-        let result = run.run_one_case(case, self.folder).await;
+        let result = run.run_one_case(case, self.run_folder).await;
 
-        match recording.close().await {
+        let write_error = recording.close().await;
+        match write_error {
             Some(error) => Err(SetupError::Artifacts(io::Error::other(error))),
             None => result,
         }
     }
 
-    /// Starts to write the events of a single case into `record_folder`, and its result into the run's ledger
-    /// if there is one. Nothing is printed, because the case is shown when it is merged into the run.
-    fn start_own_recording(&self, events: &Bus, record_folder: &Path) -> io::Result<Recording> {
-        let mut artifacts = ArtifactsWriter::for_case_to_merge(self.folder.path(), record_folder)?;
+    /// Starts to write the events of a single case into `record_folder`. If the run has a file of results (`ledger`),
+    /// the case's result is appended to it. Nothing is printed until the case has ended and its events are added to the
+    /// run's.
+    fn start_case_recording(&self, events: &Bus, record_folder: &Path) -> io::Result<Recording> {
+        let mut artifacts =
+            ArtifactsWriter::for_case_to_merge(self.run_folder.path(), record_folder)?;
         if let Some(ledger) = self.ledger {
             artifacts.open_ledger(ledger)?;
         }
@@ -291,12 +302,13 @@ impl Jobs<'_> {
 
     /// Lists the files and folders that a case has written.
     fn artifacts_of(&self, case: &ScheduledCase) -> io::Result<Vec<PathBuf>> {
-        let case_folder = self.folder.path().join(case.folder_name());
+        let case_folder = self.run_folder.path().join(case.folder_name());
 
         let mut paths = Vec::new();
         for entry in fs::read_dir(case_folder)? {
             let path = entry?.path();
-            // The only case of a run writes directly into the run's folder.
+            // If the run has only one case, the case's folder is the run's folder. The run's own files in it are
+            // skipped.
             if !self.belongs_to_whole_run(&path) {
                 paths.push(path);
             }
@@ -306,7 +318,7 @@ impl Jobs<'_> {
 
     /// Whether `path` is the run's record, the folder with the records in progress, or the ledger.
     fn belongs_to_whole_run(&self, path: &Path) -> bool {
-        let run_folder = self.folder.path();
+        let run_folder = self.run_folder.path();
         path == run_folder.join(EVENTS_FILE)
             || path == run_folder.join(IN_PROGRESS_FOLDER)
             || Some(path) == self.ledger

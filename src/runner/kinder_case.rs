@@ -14,7 +14,7 @@ use super::decision::CaseResult;
 use super::task::{TaskResult, publish_task_end, publish_task_start, stop_for_cleanup};
 use crate::event::{Event, Outcome};
 use crate::image::is_executable_file;
-use crate::plan::{Plan, Step, Task};
+use crate::plan::{Language, Plan, Step, Task};
 use crate::state::Bus;
 use crate::step::Cmd;
 use crate::sys::env;
@@ -24,6 +24,11 @@ use crate::sys::stop::Stop;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
+
+/// Whether the workflow is in the language of the tool kinder (`version: 1`), and so only runs commands.
+pub(crate) fn is_kinder_workflow(plan: &Plan) -> bool {
+    matches!(plan.language, Language::V1 { .. })
+}
 
 /// Runs the tasks of a workflow in kinder's language one after the other, and reports each exactly
 /// once. After a failure, a timeout or a signal, only tasks with `force: true` still run.
@@ -46,8 +51,10 @@ pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> C
         case.run_or_skip(task).await;
     }
 
+    // A failure takes precedence over a Ctrl-C, which cancels `stop.soft`.
+    let is_only_stopped = case.first_failed_task.is_none() && stop.soft.is_cancelled();
     CaseResult {
-        stopped: case.first_failed_task.is_none() && stop.soft.is_cancelled(),
+        stopped: is_only_stopped,
         first_failure: case.first_failed_task,
         ..CaseResult::default()
     }
@@ -88,6 +95,7 @@ struct KinderCase<'a> {
 
 impl KinderCase<'_> {
     async fn run_or_skip(&mut self, task: &Task) {
+        // After Ctrl-C, `skip_reason` finds this interruption, and skips the tasks that are not forced.
         if self.stop.soft.is_cancelled() {
             self.record_interruption(Interruption::Canceled);
         }
@@ -131,10 +139,8 @@ impl KinderCase<'_> {
             },
         };
 
-        // The first Ctrl-C asks the running task to end, and the second one (`stop.hard`) kills it.
-        // That must not also cancel the tasks with `force: true`, which clean up after it.
-        let was_killed_by_user = !task.force && self.stop.hard.is_cancelled();
-        if was_killed_by_user {
+        // If a second Ctrl-C (`stop.hard`) has killed a task that is not forced, the forced ones must still clean up.
+        if !task.force && self.stop.hard.is_cancelled() {
             self.let_forced_tasks_run_until_third_signal();
         }
 
@@ -206,8 +212,10 @@ impl KinderCase<'_> {
     async fn run_command(&mut self, task: &Task, command: &TaskCommand) -> Outcome {
         let events = self.events;
         let timeout = task.timeout.duration();
+        // A child, so that the timeout stops only this program, and not the run.
         let program_stop = self.stop_for(task).child();
         let redactor = Redactor::default();
+        // This one keeps state between the pieces of the output.
         let mut line_redactor = redactor.lines();
 
         // Processes that the command leaves in the background keep running, and `output_readers`
@@ -320,17 +328,17 @@ fn warn_of_remaining_processes(
     events: &Bus,
 ) {
     if !result.leaked.is_empty() {
-        let processes = result.leaked.join(", ");
+        let left_running = result.leaked.join(", ");
         events.warn(format!(
             "{program} leaves processes running: {}",
-            redactor.redact(&processes)
+            redactor.redact(&left_running)
         ));
     }
     if !result.survivors.is_empty() {
-        let processes = result.survivors.join(", ");
+        let unkillable = result.survivors.join(", ");
         events.warn(format!(
             "{program} LEFT processes that could not be ended: {}",
-            redactor.redact(&processes)
+            redactor.redact(&unkillable)
         ));
     }
 }

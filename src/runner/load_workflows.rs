@@ -67,6 +67,7 @@ pub(crate) fn load_workflows(
     let mut problems = Vec::new();
     let mut files = Vec::new();
     for path in expand_folders(paths, &mut problems) {
+        // This plans files in joinder's own language as well as those in kinder's.
         match kinder::plan_workflow_file(&path, options) {
             Ok(contents) => files.push(WorkflowFile { path, contents }),
             Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),

@@ -24,15 +24,15 @@ pub(super) fn own_record_folder(run_folder: &Path, case: &ScheduledCase) -> Path
 }
 
 impl Run<'_> {
-    /// Starts to show and write the events of a run whose cases run separately and are merged into it afterwards.
-    ///
-    /// This recording writes no ledger. A line of the ledger describes the machine on which its round ran, so the job
-    /// or pod that runs the round writes the line.
+    /// Starts to show and write the events of a run whose cases run separately, in jobs or in pods, and are added to it
+    /// when they have ended. `activities` says what each job or pod is doing, for the progress display.
     pub(super) fn start_merged_recording(
         &self,
         folder: &RunFolder,
         activities: &Activities,
     ) -> Result<Recording, RunError> {
+        // No file of results (ledger) is opened here. Its lines describe the machine, so each job or pod writes its
+        // own.
         let artifacts = ArtifactsWriter::create(folder.path())?;
         let reporter = Reporter::new(Some(artifacts), self.options.verbose)
             .for_merged_cases(activities.clone());
@@ -61,6 +61,8 @@ impl Run<'_> {
             )));
         };
 
+        // `cut_from` makes `CaseStarted` the first event. The record may come from a pod, so its paths are replaced by
+        // local ones.
         let case_started = &mut events[0];
         check_matches_schedule(case_started, case)?;
         self.use_local_file_and_command(case_started, case);
@@ -70,14 +72,15 @@ impl Run<'_> {
             }
         }
 
+        // `_artifacts/latest` points at this run as soon as it has a case.
         folder.update_latest_link();
         self.events.append_case(events);
         summary.add(&result, self.options.inconclusive);
         Ok(())
     }
 
-    /// Puts this process's workflow path and repeat command into a `CaseStarted` event, because a pod has the user's
-    /// files under other paths.
+    /// A `CaseStarted` event may come from a pod, which has the user's files under other paths. This puts in the local
+    /// path of the workflow, and the local command that runs the case again.
     fn use_local_file_and_command(&self, start: &mut EventRecord, case: &ScheduledCase) {
         if let Event::CaseStarted {
             file,

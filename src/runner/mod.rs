@@ -37,10 +37,13 @@ pub(crate) use case_setup::{
     CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, check_replaced_programs,
 };
 pub(crate) use decision::{Conclusion, InconclusivePolicy};
-pub(crate) use existing_cluster::{adopt_cluster, adopt_programs, read_topology};
+pub(crate) use existing_cluster::{
+    put_cluster_into_context, read_topology, reuse_programs_of_first_node,
+};
 pub(crate) use frontend::{Frontend, PreflightError};
 pub(crate) use images::{describe_node_image, external_etcd_image, unpublished_needs};
 pub(crate) use jobs::ExtraJob;
+pub(crate) use kinder_case::is_kinder_workflow;
 pub(crate) use load_workflows::{
     LoadError, WorkflowFile, base_plan_options, load_workflows, suggest_name,
 };

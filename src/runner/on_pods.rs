@@ -13,11 +13,13 @@ use crate::pods::{Delivery, Inbox, PodJob, Receiver};
 use crate::report::{Activities, ArtifactsWriter};
 
 impl RunOptions {
-    /// Checks that the run's artifacts folder and ledger can be written. This is done before the Kubernetes Job is
-    /// started, so that no pod works on results that cannot be stored.
+    /// Checks that the run's artifacts folder and its file of results (the ledger) can be written. This is done before
+    /// the Kubernetes Job is started, so that no pod works on results that cannot be stored.
     pub(crate) fn check_outputs(&self, run_id: &str) -> Result<(), RunError> {
         let folder = RunFolder::choose(self.artifacts.as_deref(), run_id);
         folder.create_root()?;
+        // The check creates the folder. The default one is left out, because its name has the ID of the run, which
+        // changes if the Job turns out to be running already.
         if let Some(named_folder) = &self.artifacts {
             ArtifactsWriter::check_folder(named_folder)?;
         }
@@ -29,7 +31,8 @@ impl RunOptions {
 }
 
 impl Run<'_> {
-    /// Like [`Self::execute`], but the cases run in the pods of `job`. A case that no pod reports makes the run inconclusive.
+    /// Collects the results of the scheduled cases from the pods of `job`, and records them as one run. A case that no
+    /// pod reports makes the run inconclusive. The caller must finish the returned recording.
     pub(crate) async fn collect_from_pods(
         &self,
         schedule: &[ScheduledCase],
@@ -38,14 +41,16 @@ impl Run<'_> {
         let folder = RunFolder::choose(self.options.artifacts.as_deref(), self.id);
         folder.create_root()?;
         let ledger = folder.ledger_path(&self.options.rounds);
+        // The inbox stores what the pods deliver: their files in the folder, and their lines of results in the ledger.
         let inbox = Inbox::open(folder.path(), self.id, ledger.as_deref())?;
 
+        // What each pod is doing, for the progress display.
         let activities = Activities::new(schedule.len());
         let recording = self.start_merged_recording(&folder, &activities)?;
         let mut merger = CaseMerger {
             run: self,
             schedule,
-            folder: &folder,
+            run_folder: &folder,
             activities,
             merged_case_numbers: BTreeSet::new(),
             summary: RunSummary::default(),
@@ -68,7 +73,7 @@ impl Run<'_> {
 struct CaseMerger<'a> {
     run: &'a Run<'a>,
     schedule: &'a [ScheduledCase],
-    folder: &'a RunFolder,
+    run_folder: &'a RunFolder,
     activities: Activities,
     merged_case_numbers: BTreeSet<usize>,
     summary: RunSummary,
@@ -76,7 +81,7 @@ struct CaseMerger<'a> {
 
 impl<'a> CaseMerger<'a> {
     /// Finds the case that a pod has delivered. `unit` is the case's number, counted from 1, such as `"3"`.
-    fn find_case(&self, unit: &str) -> Option<&'a ScheduledCase> {
+    fn find_case_by_number(&self, unit: &str) -> Option<&'a ScheduledCase> {
         let number: usize = unit.parse().ok()?;
         let index = number.checked_sub(1)?;
         self.schedule.get(index)
@@ -91,7 +96,8 @@ impl<'a> CaseMerger<'a> {
                 "{missing} of {} cases have no result",
                 self.schedule.len()
             ));
-            self.summary.add_missing_case(self.run.options.inconclusive);
+            self.summary
+                .account_for_missing_result(self.run.options.inconclusive);
         }
     }
 }
@@ -109,13 +115,14 @@ impl Receiver for CaseMerger<'_> {
     /// Merges the case that a pod has delivered into the run. Ends the Job early once `--until-fail` has found a
     /// failure.
     fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
-        let Some(case) = self.find_case(&delivery.unit) else {
+        let Some(case) = self.find_case_by_number(&delivery.unit) else {
             return Err(io::Error::other(
                 "a pod has reported a case that this run does not have",
             ));
         };
 
-        self.run.merge_case(case, self.folder, &mut self.summary)?;
+        self.run
+            .merge_case(case, self.run_folder, &mut self.summary)?;
         self.merged_case_numbers.insert(case.number);
 
         if self.run.has_found_wanted_failure(self.summary) {

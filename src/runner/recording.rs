@@ -145,7 +145,8 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, nodes: &NodeOptions) -> 
         has_custom_image: images.is_custom_build,
         node_image: images.used.clone().map(Box::new),
         upgrade_image: images.last_upgrade.clone().map(Box::new),
-        // This tells a replay that the record has all evidence. Those of old releases have less.
+        // This version records all observations that the checks need, so a replay may insist on them. Old releases
+        // recorded fewer.
         requires_evidence: true,
         workflow: plan.workflow.clone(),
     }

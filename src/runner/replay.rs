@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::case_facts::{CaseFacts, CustomPrograms, LastingFault, StepResult, TaskFacts};
+use super::case_facts::{CaseFacts, CustomPrograms, StepResult, TaskFacts, UnhealedFault};
 use super::decision::{CaseResult, decide_case, find_task};
 use super::recording::recorded_result;
 use crate::event::{
@@ -36,12 +36,8 @@ impl Replay {
         }
     }
 
-    /// Takes the next event of a recorded run, which is being judged again. If the event is a
-    /// verdict or the result of a case, and this version of joinder comes to another one, returns a
-    /// sentence about the difference.
-    ///
-    /// Verdicts on faults are taken as they were recorded, because their proofs were read in the
-    /// nodes.
+    /// Takes the next event of a recorded run, which is being judged again. If the event is a verdict or the result of
+    /// a case, and this version of joinder comes to another one, returns a sentence about the difference.
     pub fn apply(&mut self, entry: &EventRecord) -> Option<String> {
         self.state.apply(entry);
 
@@ -52,17 +48,19 @@ impl Replay {
             etcd,
             ..
         } = &entry.event
-            && let Err(problems) = self.start_case(name, plan, Path::new(file), etcd)
         {
-            return Some(format!("case {name} cannot be judged again: {problems}"));
+            let start_result = self.start_case(name, plan, Path::new(file), etcd);
+            if let Err(problems) = start_result {
+                return Some(format!("case {name} cannot be judged again: {problems}"));
+            }
         }
 
         let case = self.case.as_mut()?;
         case.replay_event(entry, &self.state.cluster)
     }
 
-    /// Replaces the current case by the one that starts in the record. A case without a stored workflow has nothing to
-    /// judge, and is not followed.
+    /// Prepares to judge the case that starts at this point of the recorded events. If no workflow was stored with it,
+    /// there is nothing to judge, and its events are ignored.
     fn start_case(
         &mut self,
         name: &str,
@@ -71,7 +69,7 @@ impl Replay {
         etcd_version: &str,
     ) -> Result<(), Problems> {
         self.case = None;
-        if let Some(plan) = plan_again(recorded_plan, file)? {
+        if let Some(plan) = plan_stored_workflow(recorded_plan, file)? {
             let case = ReplayedCase::new(
                 name,
                 plan,
@@ -85,9 +83,9 @@ impl Replay {
     }
 }
 
-/// Plans the workflow that a record has stored for a case. Returns `None` if it has not stored one:
-/// the case ran without a workflow file, or with one in kinder's language.
-fn plan_again(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>, Problems> {
+/// Plans the workflow that was stored with the events of a case. Returns `None` if no workflow was stored: the case ran
+/// without a workflow file, or with one in the format of the tool kinder.
+fn plan_stored_workflow(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>, Problems> {
     if recorded.workflow.is_null() {
         return Ok(None);
     }
@@ -97,8 +95,14 @@ fn plan_again(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>, Problems
         fast: recorded.is_fast,
         ..PlanOptions::default()
     };
-    let other_language = None;
-    let loaded = plan_text(file, &recorded.workflow_text(), &options, other_language)?;
+    // Only workflows in joinder's own format are stored.
+    let parser_for_kinder_format = None;
+    let loaded = plan_text(
+        file,
+        &recorded.workflow_text(),
+        &options,
+        parser_for_kinder_format,
+    )?;
     Ok(loaded.plans.into_iter().next())
 }
 
@@ -115,13 +119,14 @@ struct ReplayedCase {
     /// The tasks that have started and not ended, by index.
     running_tasks: BTreeMap<usize, ReplayedTask>,
     /// Invariants that are not violated yet; `None` once the case has ended.
-    invariants: Option<InvariantChecker>,
+    invariant_checker: Option<InvariantChecker>,
     facts: CaseFacts,
 }
 
 impl ReplayedCase {
-    /// Prepares to judge a recorded case again. `plan` is its workflow as planned today, and `etcd`
-    /// the version that it started with, or empty if that is unknown.
+    /// Prepares to judge a recorded case again. `recorded_plan` is what the run has stored about it, and `plan` is its
+    /// workflow as planned today. `etcd` is the version that it started with, or empty if that is unknown. With
+    /// `compares_wording`, a verdict that is only explained differently counts as changed.
     fn new(
         name: &str,
         plan: Plan,
@@ -131,7 +136,7 @@ impl ReplayedCase {
     ) -> Self {
         Self {
             name: name.to_owned(),
-            invariants: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
+            invariant_checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
             plan,
             initial_etcd: if etcd.is_empty() {
                 None
@@ -142,6 +147,7 @@ impl ReplayedCase {
                 kubeadm: is_custom_program(recorded_plan, "kubeadm"),
                 etcd: is_custom_program(recorded_plan, "etcd"),
             },
+            // Old releases did not set this flag, and recorded fewer observations.
             is_old_record: !recorded_plan.requires_evidence,
             compares_wording,
             running_tasks: BTreeMap::new(),
@@ -169,7 +175,7 @@ impl ReplayedCase {
                 self.compare_result(&recorded, state)
             }
             _ => {
-                self.update_facts(entry, state);
+                self.track_tasks_and_invariants(entry, state);
                 None
             }
         }
@@ -177,7 +183,7 @@ impl ReplayedCase {
 
     /// Follows the tasks of a recorded case from their start to their end, and checks the
     /// invariants against the event, as a live run does.
-    fn update_facts(&mut self, entry: &EventRecord, state: &ClusterState) {
+    fn track_tasks_and_invariants(&mut self, entry: &EventRecord, state: &ClusterState) {
         match &entry.event {
             Event::TaskStarted { index, .. } => {
                 self.running_tasks.insert(*index, ReplayedTask::default());
@@ -190,9 +196,9 @@ impl ReplayedCase {
             _ => {}
         }
 
-        if let Some(checker) = &mut self.invariants {
+        if let Some(checker) = &mut self.invariant_checker {
             let violations = checker.apply(entry, state);
-            self.facts.invariants.extend(violations);
+            self.facts.invariant_verdicts.extend(violations);
         }
     }
 
@@ -207,13 +213,12 @@ impl ReplayedCase {
         }
     }
 
-    /// Whether `evidence` is the last piece that the expectations of this task need.
+    /// Whether `evidence`, an observation of the recorded run, is the last one that this task's expectations need.
     fn completes_evidence(&self, task_index: usize, evidence: &Evidence) -> bool {
         match evidence {
-            // The run has stopped observing the cluster for this task. With `only_for`, that would
-            // apply to just one of its expectations.
+            // This marks the end of the observations for all expectations of the task.
             Evidence::Window { only_for: None, .. } => true,
-            // A task without expectations may never get a window.
+            // A task without expectations may never get that mark, so the end of its step has to do.
             Evidence::StepEnded { .. } => !self.has_expectations(task_index),
             _ => false,
         }
@@ -241,10 +246,11 @@ impl ReplayedCase {
             kubernetes: step.versions.kubernetes,
             etcd: step.versions.etcd.or(self.initial_etcd.as_deref()),
         };
-        // The expectations are about the time from the step's start until the last wait for them.
+        // The expectations are about the time from the step's start until the run stopped observing the cluster for
+        // them.
         let window = TimeRange {
             start: step.began,
-            end: task.window_end().unwrap_or(step.ended),
+            end: task.end_of_observation().unwrap_or(step.ended),
         };
         let assessment = planned.expect.assess(&JudgeContext {
             state,
@@ -255,12 +261,16 @@ impl ReplayedCase {
             evidence: &task.evidence,
         });
 
+        // A task can be judged several times as more evidence is read. What has passed by then stays passed.
         task.assessment = Some(keep_earlier_passes(task.assessment.take(), assessment));
         task.assessed_evidence_count = task.evidence.len();
     }
 
-    /// If the recorded verdict is about an expectation, describes how the new verdict differs from it, if at all. A
-    /// verdict about a fault cannot be judged again, so it is only stored for the result of the case.
+    /// Takes a recorded verdict of a task. If it is about an expectation, describes how the new verdict differs from
+    /// it, if at all.
+    ///
+    /// Whether a fault has had its effect was checked in the nodes, which a replay cannot repeat. Such a verdict is
+    /// only stored for the result of the case.
     fn compare_task_verdict(
         &mut self,
         task_index: usize,
@@ -272,11 +282,11 @@ impl ReplayedCase {
         if matches!(recorded.name, CheckId::KnownBad { .. }) {
             return None;
         }
-        self.assess_new_evidence(task_index, state);
+        self.rejudge_if_evidence_was_added(task_index, state);
 
         let Some(task) = self.running_tasks.get_mut(&task_index) else {
             // After a task's end, only a fault that has outlived it gets a verdict.
-            self.facts.lasting_faults.push(LastingFault {
+            self.facts.unhealed_faults.push(UnhealedFault {
                 task_index,
                 judgement: recorded.clone(),
             });
@@ -291,7 +301,7 @@ impl ReplayedCase {
     }
 
     /// Judges a running task again if more evidence has come since it was last judged.
-    fn assess_new_evidence(&mut self, task_index: usize, state: &ClusterState) {
+    fn rejudge_if_evidence_was_added(&mut self, task_index: usize, state: &ClusterState) {
         let task = self.running_tasks.get(&task_index);
         if task.is_some_and(ReplayedTask::has_unassessed_evidence) {
             self.assess_task(task_index, state);
@@ -308,12 +318,13 @@ impl ReplayedCase {
         // Known bugs are matched against the versions that ran when the step ended.
         let versions = task.versions_at_step_end(outcome);
         let etcd = versions.etcd.or(self.initial_etcd.as_deref());
-        let builds = self.custom_programs.builds(versions.kubernetes, etcd);
+        // A program that the user has built is identified as such, and not by its version.
+        let running_versions = self.custom_programs.builds(versions.kubernetes, etcd);
 
         self.facts.tasks.push(TaskFacts {
             index,
             step: task.step_result(outcome),
-            builds,
+            running_versions,
             assessment: task.assessment,
             fault_verdicts: task.fault_verdicts,
         });
@@ -322,16 +333,16 @@ impl ReplayedCase {
     /// Compares the verdict that a run's record has on an invariant with the one that judging the
     /// events again gives. Describes the difference; `None` if they agree.
     fn compare_invariant(&mut self, recorded: &Judgement, state: &ClusterState) -> Option<String> {
-        // Invariants that are not violated only get their verdicts at the end of the case.
-        let is_end_of_case = self.invariant_judgement(&recorded.name).is_none();
-        if is_end_of_case {
+        // A violation is found as soon as it happens. Any other verdict is only given at the end of the case, so if the
+        // replay has no verdict yet, the case has ended.
+        if self.invariant_judgement(&recorded.name).is_none() {
             self.finish_invariants(state);
         }
 
-        // This version of joinder may no longer have the invariant.
+        // If there is still no verdict, this version of joinder no longer has the invariant.
         let replayed = self.invariant_judgement(&recorded.name)?;
         let recorded = self.adjust_if_record_is_old(recorded.clone());
-        // A known bug is no difference: the replay only excuses its violations later, when it decides the case.
+        // The replay changes `Fail` to `KnownFailure` only later, when it decides the case, so these two agree.
         if recorded.verdict == Verdict::KnownFailure && replayed.verdict == Verdict::Fail {
             return None;
         }
@@ -340,7 +351,7 @@ impl ReplayedCase {
 
     fn invariant_judgement(&self, name: &CheckId) -> Option<&Judgement> {
         self.facts
-            .invariants
+            .invariant_verdicts
             .iter()
             .map(|verdict| &verdict.judgement)
             .find(|judgement| judgement.name == *name)
@@ -359,12 +370,12 @@ impl ReplayedCase {
     /// Gives the final verdict on each invariant that has not been violated, and adds it to the
     /// facts. Only the first call has an effect.
     fn finish_invariants(&mut self, state: &ClusterState) {
-        let Some(invariants) = self.invariants.take() else {
+        let Some(checker) = self.invariant_checker.take() else {
             return;
         };
-        for mut verdict in invariants.finish(state) {
+        for mut verdict in checker.finish(state) {
             verdict.judgement = self.adjust_if_record_is_old(verdict.judgement);
-            self.facts.invariants.push(verdict);
+            self.facts.invariant_verdicts.push(verdict);
         }
     }
 
@@ -490,16 +501,17 @@ impl ReplayedTask {
         if !recorded.failures.is_empty() {
             result.failures = recorded.failures.to_vec();
         } else if let Some(assessment) = &self.assessment {
-            // Old records do not list the failures of single nodes.
+            // Old records do not list the failures of single nodes. The judged expectations tell which nodes have
+            // failed.
             split_failure_by_node(&mut result, assessment);
         }
         result
     }
 
-    /// When the observation of all of the task's expectations ended; `None` if that is not
-    /// recorded. Windows for a single expectation (`only_for`) do not count.
-    fn window_end(&self) -> Option<Stamp> {
+    /// When the run stopped observing the cluster for this task; `None` if that is not recorded.
+    fn end_of_observation(&self) -> Option<Stamp> {
         for evidence in self.evidence.iter().rev() {
+            // With `only_for`, the time would apply to a single expectation, and not to the whole task.
             if let Evidence::Window {
                 only_for: None,
                 end,
@@ -527,27 +539,27 @@ impl ReplayedTask {
         }
     }
 
-    /// Finds the new judgement that corresponds to a recorded one. Returns `None` if no new judgement has its name.
+    /// Finds the new verdict that corresponds to a recorded one. Returns `None` if no new verdict has its name.
     fn counterpart_of(&self, recorded: &Judgement) -> Option<&Judgement> {
         let mut candidates: Vec<&Judgement> = self.assessment.as_ref()?.judgements.iter().collect();
         candidates.retain(|new| new.name == recorded.name);
 
-        // An expectation can give several judgements with one name. Choose the most similar one.
-        if candidates
-            .iter()
-            .any(|new| new.expected == recorded.expected)
-        {
-            candidates.retain(|new| new.expected == recorded.expected);
-        }
-        if candidates.iter().any(|new| new.verdict == recorded.verdict) {
-            candidates.retain(|new| new.verdict == recorded.verdict);
-        }
+        // Several verdicts can have one name. Prefer those with the same expected value, and then the same result.
+        prefer(&mut candidates, |new| new.expected == recorded.expected);
+        prefer(&mut candidates, |new| new.verdict == recorded.verdict);
         candidates.first().copied()
     }
 }
 
-/// Returns the `latest` verdicts on a task's expectations, except that an expectation which has passed for good in
-/// the `earlier` ones stays passed.
+/// Keeps only the preferred candidates, unless no candidate is preferred.
+fn prefer(candidates: &mut Vec<&Judgement>, is_preferred: impl Fn(&Judgement) -> bool) {
+    if candidates.iter().any(|candidate| is_preferred(candidate)) {
+        candidates.retain(|candidate| is_preferred(candidate));
+    }
+}
+
+/// Combines two rounds of judging a task's expectations. The `latest` results count, except that an `earlier` pass
+/// stays if later evidence cannot undo it.
 fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> Assessment {
     let earlier_judgements = earlier.unwrap_or_default().judgements;
     for pass in earlier_judgements.into_iter().filter(is_final_pass) {
@@ -584,11 +596,11 @@ fn is_of_failed_expectation(failure: &Failure, judgements: &[Judgement]) -> bool
         .any(|judgement| judgement.name.is_expectation(key) && judgement.verdict == Verdict::Fail)
 }
 
-/// Gives `step` one failure for each node that failed to join. Records of joinder 0.2.0 and older
-/// have only one error for all of them, so each node gets that error. Does nothing if the step has
-/// not failed, or `assessment` does not name as many nodes as joins have failed.
+/// Records of joinder 0.2.0 and older have only one error for all nodes that failed to join. This gives each of those
+/// nodes its own copy of that error in `step`.
 fn split_failure_by_node(step: &mut StepResult, assessment: &Assessment) {
-    // `residues` says for each node whose join failed what it has left in etcd.
+    // `residues` has an entry for each node whose join has failed. If their number is not the recorded one, the names
+    // cannot be trusted.
     let failed_nodes = assessment.residues.keys();
     if step.failed_joins != Some(failed_nodes.len()) {
         return;
@@ -615,17 +627,19 @@ fn describe_result(result: &CaseResult) -> &'static str {
     }
 }
 
-/// Says how the new verdict differs from the recorded one; `None` if they agree. With
-/// `compares_wording`, another text about what was seen is a difference too.
+/// Says how the new verdict differs from the recorded one; `None` if they agree. With `compares_wording`, their
+/// descriptions of what happened (`actual`) must agree too.
 fn describe_difference(
     recorded: &Judgement,
     replayed: &Judgement,
     compares_wording: bool,
 ) -> Option<String> {
     // The reason for "not applicable" is never compared, because old records word it differently.
-    let is_reworded =
-        replayed.actual != recorded.actual && recorded.verdict != Verdict::NotApplicable;
-    let differs = replayed.verdict != recorded.verdict || (compares_wording && is_reworded);
+    let compares_text = compares_wording && recorded.verdict != Verdict::NotApplicable;
+    let has_other_text = compares_text && replayed.actual != recorded.actual;
+    let has_other_verdict = replayed.verdict != recorded.verdict;
+
+    let differs = has_other_verdict || has_other_text;
     if !differs {
         return None;
     }

@@ -4,13 +4,13 @@ use std::io;
 use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
-use super::case::run_and_clean_up_after_abort;
+use super::case::run_case_and_delete_if_aborted;
 use super::case_setup::{
     CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, WithNeighbours,
 };
 use super::decision::{CaseResult, Conclusion, InconclusivePolicy};
 use super::frontend::Frontend;
-use super::kinder_case::run_kinder_case;
+use super::kinder_case::{is_kinder_workflow, run_kinder_case};
 use super::options::{FolderLayout, RunOptions};
 use super::recording::{CaseStart, Recording, case_finished_event};
 use super::run_folder::{CreateRootError, RunFolder};
@@ -79,7 +79,7 @@ impl RunSummary {
 
     /// Counts a case that has no result as inconclusive, or as failed if `policy` says so. The case never counts as
     /// passed, because `--inconclusive pass` is only meant for cases that have run.
-    pub(super) fn add_missing_case(&mut self, policy: InconclusivePolicy) {
+    pub(super) fn account_for_missing_result(&mut self, policy: InconclusivePolicy) {
         let conclusion = match policy {
             InconclusivePolicy::CountAsFailed => Conclusion::Failed,
             InconclusivePolicy::Report | InconclusivePolicy::CountAsPassed => {
@@ -135,8 +135,8 @@ impl Run<'_> {
         }
     }
 
-    /// If the run's only case is in kinder's language, returns the folder that its tasks write to, which the run
-    /// then shares.
+    /// A workflow in the format of the tool kinder has a folder that its commands write to. If it is the run's only
+    /// case, returns that folder, so that the run uses it too. With `None`, the run chooses its folder as usual.
     fn folder_of_only_kinder_case<'s>(&self, schedule: &'s [ScheduledCase]) -> Option<&'s Path> {
         let [only_case] = schedule else {
             return None;
@@ -145,7 +145,7 @@ impl Run<'_> {
             return None;
         };
 
-        // The plan has the default folder as an absolute path, but only its relative path gets the link
+        // The default folder is left to the usual choice. That gives its relative path, which is needed for the link
         // `_artifacts/latest`.
         let is_default_folder = self.options.layout == FolderLayout::Joinder
             && artifacts.ends_with(RunFolder::default_path(self.id));
@@ -164,8 +164,8 @@ impl Run<'_> {
         folder: &RunFolder,
     ) -> Result<(), RunError> {
         for case in schedule {
-            let is_kinder_workflow = case.plan.language != Language::V2;
-            if is_kinder_workflow && !case.is_only_case() {
+            let has_subfolder = !case.is_only_case();
+            if has_subfolder && is_kinder_workflow(&case.plan) {
                 let case_folder = folder.path().join(case.folder_name());
                 self.replan_with_artifacts_in(case_folder, case)?;
             }
@@ -173,7 +173,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Replaces the plan of a case in kinder's language by one whose tasks write into `folder`.
+    /// Replaces the plan of a workflow in the format of the tool kinder by one whose commands write into `folder`.
     fn replan_with_artifacts_in(
         &self,
         folder: PathBuf,
@@ -187,6 +187,7 @@ impl Run<'_> {
 
         let file = kinder::plan_workflow_file(Path::new(&case.plan.file), &plan_options)
             .map_err(RunError::Replan)?;
+        // Such a workflow has no matrix, and so exactly one plan.
         if let Some(plan) = file.plans.into_iter().next() {
             case.plan = Arc::new(plan);
         }
@@ -213,8 +214,10 @@ impl Run<'_> {
     /// Removes the containers and networks that crashed runs have left behind. Failures are only
     /// warnings.
     pub(super) async fn collect_garbage(&self) {
+        // A run whose workflows only run commands has not connected to the engine.
         let Some(engine) = self.engine else { return };
         let runtime = engine.runtime.as_ref();
+        // Only the second Ctrl-C (`stop.hard`) interrupts the removal.
         let report = match cluster::collect_garbage(runtime, REMOVAL_TIMEOUT, &self.stop.hard).await
         {
             Ok(report) => report,
@@ -271,12 +274,13 @@ impl Run<'_> {
         case: &ScheduledCase,
         folder: &RunFolder,
     ) -> Result<CaseResult, SetupError> {
-        match self.engine {
-            Some(engine) if case.plan.language == Language::V2 => {
-                self.run_joinder_workflow(case, folder, engine).await
-            }
-            _ => Ok(self.run_kinder_workflow(case, folder).await),
+        // The engine is only missing if all workflows of the run are kinder's.
+        if !is_kinder_workflow(&case.plan)
+            && let Some(engine) = self.engine
+        {
+            return self.run_joinder_workflow(case, folder, engine).await;
         }
+        Ok(self.run_kinder_workflow(case, folder).await)
     }
 
     /// Sets up and runs a case in joinder's own language (version 2), between the events of its
@@ -287,11 +291,11 @@ impl Run<'_> {
         folder: &RunFolder,
         engine: &ConnectedEngine,
     ) -> Result<CaseResult, SetupError> {
-        let retain = self.options.retain;
+        let keeps_cluster = self.options.retain;
         let builder = ContextBuilder {
             run_id: self.id,
-            nodes: &self.options.nodes,
-            lifetime: if retain {
+            node_options: &self.options.nodes,
+            lifetime: if keeps_cluster {
                 Lifetime::UntilDeleted
             } else {
                 Lifetime::Process
@@ -306,11 +310,12 @@ impl Run<'_> {
 
         let started = self.start_case(case, folder, &context.images);
         builder.warn_of_low_capacity(&context);
-        let running_case = Box::pin(run_and_clean_up_after_abort(
+        // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
+        let running_case = Box::pin(run_case_and_delete_if_aborted(
             &case.plan,
             &mut context,
             self.stop,
-            retain,
+            keeps_cluster,
         ));
         // Neighbours are other clusters on the same engine, which compete with this one for the machine.
         let WithNeighbours { result, neighbours } = engine

@@ -97,8 +97,8 @@ fn file_name_without_secrets(case_name: &str) -> String {
         .take(MAX_FOLDER_NAME_LENGTH)
         .collect();
 
-    // The name reaches the reports in an event, where secrets are masked once more. A name such as
-    // `token=_redacted_` would be changed by that, and the reports would go to another folder.
+    // Events are masked again when they are published. If the name still looks like `token=VALUE`, that would change
+    // it, and the reports would go to another folder.
     let still_looks_like_secret = mask(&name) != name;
     if still_looks_like_secret {
         name.replace('=', "-")

@@ -54,10 +54,10 @@ impl TaskResult {
     }
 }
 
-/// Runs a task of a workflow that is not inside a group, and reports its result.
+/// Runs a top-level task of a workflow, and reports its result.
 ///
-/// The task's faults are set up to wait for their triggers, its step runs within the timeout, and then its
-/// expectations are judged.
+/// The task's faults are set up to wait for their triggers, its step runs within the timeout, and then its expectations
+/// are judged.
 pub(super) async fn run_task(
     task: &Task,
     context: &mut CaseContext,
@@ -72,28 +72,26 @@ pub(super) async fn run_task(
     };
 
     // A separate handle, because the step borrows `context` mutably.
-    let faults = context.faults.clone();
+    let fault_manager = context.faults.clone();
     let mut group_has_known_failure = false;
-    let mut ended_step = run_with_faults_and_timeout(
-        task,
-        armed,
-        &faults,
-        &task_stop,
-        async |step_stop| match &task.step {
-            Step::Group(group) => {
-                let results = run_group(group, context, step_stop, case).await;
-                group_has_known_failure = results.iter().any(|result| result.has_known_failure);
-                check_group_results(group, &results)
+    let mut ended_step =
+        run_with_faults_and_timeout(task, armed, &fault_manager, &task_stop, async |step_stop| {
+            match &task.step {
+                Step::Group(group) => {
+                    let results = run_group(group, context, step_stop, case).await;
+                    group_has_known_failure = results.iter().any(|result| result.has_known_failure);
+                    check_group_results(group, &results)
+                }
+                Step::Fault(fault) => inject_lasting_fault(task, fault, context, step_stop).await,
+                step => {
+                    step.run_alone(context, &task_context(task, step_stop))
+                        .await
+                }
             }
-            Step::Fault(fault) => inject_lasting_fault(task, fault, context, step_stop).await,
-            step => {
-                step.run_alone(context, &task_context(task, step_stop))
-                    .await
-            }
-        },
-    )
-    .await;
-    // A `heal` step ends the fault of an earlier task, whose verdicts then belong to this task.
+        })
+        .await;
+    // `heal` is done here, after its step, because it adds the verdicts on an earlier task's fault to this task's
+    // result.
     if let Step::Heal(fault_id) = &task.step {
         heal_lasting_fault(fault_id, context, &mut ended_step).await;
     }
@@ -104,14 +102,15 @@ pub(super) async fn run_task(
     result
 }
 
-/// Arms the task's faults; `None` if there is nothing to arm. Faults need running nodes, so for an
-/// `init` step with faults the nodes are created first, unless an earlier task has done that.
+/// Sets up the task's faults, and the recording of kubeadm's calls if the task asks for it. Returns `None` if it needs
+/// neither.
 async fn create_nodes_and_arm_faults(
     task: &Task,
     context: &mut CaseContext,
     stop: &Stop,
 ) -> Result<Option<ArmedFaults>, StepError> {
     let needs_nodes = !task.faults.is_empty() || task.watches_calls();
+    // Both need running nodes, which `init` would only create later. Nodes that already exist are kept.
     if matches!(task.step, Step::Init(_)) && needs_nodes {
         step::create_cluster(context, stop).await?;
     }
@@ -146,19 +145,18 @@ async fn run_task_in_group(
     started.finish(context, ended_step).await
 }
 
-/// Calls `run_step` within the task's timeout while the `armed` faults wait for their triggers, and
-/// heals them afterwards.
+/// Calls `run_step` within the task's timeout. Meanwhile the task's faults wait for their triggers (they are `armed`),
+/// and afterwards they are undone.
 ///
-/// This is not an `async fn`, because the steps' futures are nested almost as deeply as the
-/// compiler allows.
+/// This is not an `async fn`, because one more layer of futures could exceed the compiler's recursion limit.
 fn run_with_faults_and_timeout(
     task: &Task,
     armed: Option<ArmedFaults>,
-    faults: &FaultManager,
+    fault_manager: &FaultManager,
     task_stop: &Stop,
     run_step: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
 ) -> impl Future<Output = StepWithFaults> {
-    run_with_faults(armed, faults, task_stop, async move |stop| {
+    run_with_faults(armed, fault_manager, task_stop, async move |stop| {
         run_with_timeout(task, stop, run_step).await
     })
 }
@@ -312,13 +310,13 @@ impl<'a> StartedTask<'a> {
 
         let assessment = self.judge_after_step(context, &ended_step.step).await;
         if let Some(assessment) = &assessment {
-            self.report_residues(assessment, &context.events);
+            self.report_members_left_by_failed_joins(assessment, &context.events);
         }
 
         let facts = TaskFacts {
             index: task.index,
             step: ended_step.step,
-            builds: running_builds(context),
+            running_versions: running_builds(context),
             assessment,
             fault_verdicts: ended_step.fault_verdicts,
         };
@@ -330,14 +328,14 @@ impl<'a> StartedTask<'a> {
         } else {
             step_duration
         };
-        self.compare_members_data(context).await;
+        self.check_etcd_members_have_same_data(context).await;
         publish_task_end(task, &result, duration, &context.events);
         result
     }
 
     /// After a step that joins nodes, tells the user what failed joins have left behind in etcd's
     /// member list.
-    fn report_residues(&self, assessment: &Assessment, events: &Bus) {
+    fn report_members_left_by_failed_joins(&self, assessment: &Assessment, events: &Bus) {
         if matches!(self.task.step, Step::Join(_) | Step::Scale(_)) {
             for text in describe_residues(&assessment.residues) {
                 events.note(text);
@@ -352,17 +350,19 @@ impl<'a> StartedTask<'a> {
         context: &CaseContext,
         step: &StepResult,
     ) -> Option<Assessment> {
-        if self.stop.soft.is_cancelled() {
+        let was_asked_to_stop = self.stop.soft.is_cancelled();
+        if was_asked_to_stop {
             return None;
         }
 
         let time = TimeRange::new(self.start_time, Stamp::now());
         self.publish_step_end(context, step, time);
 
-        let was_meant_to_fail = self.task.allows_failed_joins(step.failed_joins);
+        let is_acceptable =
+            step.outcome.passed() || self.task.allows_failed_joins(step.failed_joins);
         let finished = FinishedStep {
             time,
-            failed_unexpectedly: !step.outcome.passed() && !was_meant_to_fail,
+            failed_unexpectedly: !is_acceptable,
             evidence_before: self.evidence_before_step.clone(),
         };
         judge_expectations(self.task, context, finished, self.stop).await
@@ -386,10 +386,11 @@ impl<'a> StartedTask<'a> {
         });
     }
 
-    /// Decides the task, publishes its verdicts, and adds its facts to those of the case.
+    /// Determines from what has happened in the task (`facts`) whether it fails the case. Publishes the verdict of each
+    /// check, and stores the facts for the result of the case.
     fn decide_and_record(&self, facts: TaskFacts, events: &Bus) -> TaskResult {
         let decision = decide_task(self.task, &facts, self.case.known_bad);
-        for judgement in facts.judgements().chain(&decision.known_bugs) {
+        for judgement in facts.judgements().chain(&decision.known_bug_verdicts) {
             events.publish(Event::Judged {
                 task_index: self.task.index,
                 task_name: self.task.name.clone(),
@@ -409,7 +410,7 @@ impl<'a> StartedTask<'a> {
     ///
     /// This is skipped after a stop, after `delete`, and after `fault`: waiting for members that
     /// the fault has just cut off would delay the next task.
-    async fn compare_members_data(&self, context: &CaseContext) {
+    async fn check_etcd_members_have_same_data(&self, context: &CaseContext) {
         if matches!(self.task.step, Step::Delete(_) | Step::Fault(_))
             || self.stop.soft.is_cancelled()
         {
@@ -460,6 +461,7 @@ async fn run_with_timeout(
         }
         sleep(STEP_GRACE_PERIOD).await;
     };
+    // `biased` polls the step first, so that a step which has just returned does not count as abandoned.
     let step_end = tokio::select! {
         biased;
         result = run_step(&step_stop) => StepEnd::Returned(result),
@@ -483,8 +485,8 @@ enum StepEnd {
     Abandoned,
 }
 
-/// The result of a step that has returned before its timeout. If it was asked to stop meanwhile, it
-/// counts as stopped, whatever it returned.
+/// The result of a step that has returned before its timeout. If it was asked to stop meanwhile, it counts as stopped,
+/// except for a group that has failed and a task with `force: true`.
 fn result_of_returned_step(
     task: &Task,
     returned: Result<(), StepError>,

@@ -55,12 +55,14 @@ pub(super) async fn judge_expectations(
         step.evidence_before,
     );
 
-    // Even without expectations, there is evidence to gather about what failed joins have left in etcd.
-    if task.expect.is_empty() && !has_failed_joins(&gathering) {
+    // Evidence is needed for the expectations, and to tell what failed joins have left in etcd.
+    let needs_evidence = !task.expect.is_empty() || has_failed_joins(&gathering);
+    if !needs_evidence {
         return Some(gathering.read_current(|observed| task.expect.assess(observed)));
     }
 
     gather_evidence(task, &gathering, &context.events).await;
+    // Unlike `read_current`, this gives `None` if a wait was cut short.
     gathering
         .finish(|observed| task.expect.assess(observed))
         .await

@@ -104,8 +104,9 @@ pub(super) async fn inject_lasting_fault(
     let mut events = context.events.subscribe();
     let cluster = context.cluster()?;
     let faults = std::slice::from_ref(fault);
-    // No proxy is needed just to record kubeadm's calls, because this step runs no kubeadm.
+    // This step runs no kubeadm, so there are no calls of kubeadm to record.
     let watches_calls = false;
+    // Only the second Ctrl-C (`stop.hard`) interrupts the setup.
     let armed = context
         .faults
         .arm(
@@ -122,6 +123,7 @@ pub(super) async fn inject_lasting_fault(
         .keep_until_healed(armed, &fault.id, &task.name)
         .await;
 
+    // `on` is the fault's trigger.
     let is_triggered_by_time = matches!(fault.on.cause, None | Some(TriggerCause::After(_)));
     if is_triggered_by_time {
         wait_until_injected(fault, &mut events, context, stop).await?;
@@ -129,8 +131,9 @@ pub(super) async fn inject_lasting_fault(
     Ok(())
 }
 
-/// Waits until `events` show that an armed fault was injected, or until a stop. If the injection
-/// has failed, removes the fault, and fails with the reason.
+/// Waits until `events` show that a fault, which was waiting for its trigger, has been injected. If the injection has
+/// failed, removes the fault, and fails with the reason. A stop or the end of the events only ends the wait, and is no
+/// error.
 async fn wait_until_injected(
     fault: &Fault,
     events: &mut UnboundedReceiver<EventRecord>,

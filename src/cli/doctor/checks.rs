@@ -9,7 +9,7 @@ use super::facts::Facts;
 use super::network_checks::{check_proxies, check_subnets};
 use super::resource_checks::{
     check_container_files, check_disk, check_inotify_instances, check_inotify_watches,
-    check_joinder_files, check_memory, check_system_files,
+    check_memory, check_own_open_file_limit, check_system_files,
 };
 
 /// Runs all checks, in the order in which the user should fix their failures.
@@ -27,7 +27,7 @@ pub(super) fn run_all_checks(facts: &Facts) -> Vec<Check> {
         check_inotify_instances(facts).named("inotify instances"),
         check_inotify_watches(facts).named("inotify watches"),
         check_system_files(facts).named("open files"),
-        check_joinder_files(facts).named("joinder's open files"),
+        check_own_open_file_limit(facts).named("joinder's open files"),
         check_container_files(facts).named("a container's open files"),
         check_subnets(facts).named("subnets"),
         check_proxies(facts).named("proxy variables"),
@@ -64,6 +64,7 @@ pub(super) fn inotify_warning(facts: &Facts) -> Option<String> {
     }
 
     let detail = diagnosis.detail;
+    // A check that has failed always has a fix.
     let fix = diagnosis.fix?;
     Some(format!(
         "too few inotify instances for this cluster ({detail}): kubelets may keep restarting. To raise the limit: {fix}"
@@ -75,7 +76,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::cli::doctor::engine_checks::CAPABILITY_NUMBERS;
+    use crate::cli::doctor::engine_checks::REQUIRED_CAPABILITIES;
     use crate::cli::doctor::facts::ErrorMessage;
     use crate::cli::doctor::resource_checks::{GIB, MIB};
     use crate::cluster::node::CAPABILITIES;
@@ -435,7 +436,7 @@ mod tests {
     fn the_capabilities_of_a_node_all_have_a_number() {
         for capability in CAPABILITIES {
             assert!(
-                CAPABILITY_NUMBERS
+                REQUIRED_CAPABILITIES
                     .iter()
                     .any(|(name, _)| name == capability),
                 "{capability}"

@@ -21,7 +21,7 @@ pub(crate) async fn doctor(nodes: u8, format: Option<OutputFormat>) -> CommandRe
     let signals = Signals::listen();
     let facts = tokio::select! {
         biased;
-        () = signals.stop.soft.cancelled() => return Ok(signals.override_exit_if_stopped(Exit::Passed)),
+        () = signals.stop.soft.cancelled() => return Ok(signals.exit_code_or(Exit::Passed)),
         facts = gather_facts(nodes.into()) => facts,
     };
     let checks = run_all_checks(&facts);

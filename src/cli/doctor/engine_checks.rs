@@ -6,8 +6,10 @@ use crate::cluster::node::{CAPABILITIES, STATIC_INSTALL_COMMAND};
 use crate::image::host_arch;
 use crate::image::lookup::local_images::{NodeImageChoice, image_reference};
 
+const UNKNOWN_KERNEL: &str = "its kernel is not known";
+
 /// Capabilities by the kernel's numbers (`linux/capability.h`): the engine's default set, and joinder's additions.
-pub(super) const CAPABILITY_NUMBERS: &[(&str, u8)] = &[
+pub(super) const REQUIRED_CAPABILITIES: &[(&str, u8)] = &[
     ("CHOWN", 0),
     ("DAC_OVERRIDE", 1),
     ("FOWNER", 3),
@@ -62,11 +64,13 @@ pub(super) fn check_machine(facts: &Facts) -> Diagnosis {
     let Some(engine) = &facts.engine else {
         return Diagnosis::not_known(NO_ENGINE);
     };
-    let engine_kernel = &engine.host.kernel;
-    let local_kernel = match &facts.local_kernel {
-        Some(local_kernel) if !engine_kernel.is_empty() => local_kernel,
-        _ => return Diagnosis::not_known("its kernel is not known"),
+    let Some(local_kernel) = &facts.local_kernel else {
+        return Diagnosis::not_known(UNKNOWN_KERNEL);
     };
+    let engine_kernel = &engine.host.kernel;
+    if engine_kernel.is_empty() {
+        return Diagnosis::not_known(UNKNOWN_KERNEL);
+    }
 
     if engine_kernel != local_kernel {
         return Diagnosis::fail(
@@ -132,16 +136,16 @@ pub(super) fn check_capabilities(facts: &Facts) -> Diagnosis {
     };
 
     let mut missing = Vec::new();
-    for (name, number) in CAPABILITY_NUMBERS {
+    for (name, number) in REQUIRED_CAPABILITIES {
         let has_capability = capability_bits & (1 << number) != 0;
         if !has_capability {
             missing.push(*name);
         }
     }
     if missing.is_empty() {
+        let beyond_default_set = CAPABILITIES.join(", ");
         return Diagnosis::ok(format!(
-            "the engine can grant the default set and {}",
-            CAPABILITIES.join(", ")
+            "the engine can grant the default set and {beyond_default_set}"
         ));
     }
     Diagnosis::fail(
@@ -165,7 +169,9 @@ pub(super) fn check_kmsg(facts: &Facts) -> Diagnosis {
 /// Checks that the default node image is in the engine, and warns if it has to be pulled.
 pub(super) fn check_image(facts: &Facts) -> Diagnosis {
     match &facts.image {
+        // The image was not looked up, because the engine cannot be reached.
         None => Diagnosis::not_known(NO_ENGINE),
+        // `PresentByName` has the right name but another digest, for example because it came from a mirror.
         Some(Ok(NodeImageChoice::Present(image) | NodeImageChoice::PresentByName(image))) => {
             Diagnosis::ok(image_reference(image))
         }

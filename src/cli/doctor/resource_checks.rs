@@ -32,10 +32,10 @@ const SUGGESTED_CLUSTER_COUNT: u64 = 4;
 const MIN_SUGGESTED_INOTIFY_INSTANCES: u64 = 8192;
 const MIN_SUGGESTED_INOTIFY_WATCHES: u64 = 524_288;
 /// The suggested limit of the system's open files is at least this many times what the cluster needs.
-const SYSTEM_FILES_HEADROOM: u64 = 10;
+const SYSTEM_FILES_HEADROOM_FACTOR: u64 = 10;
 const MIN_SUGGESTED_SYSTEM_FILES: u64 = 1_000_000;
 /// The suggested limit of joinder's open files is at least this many times what it needs.
-const JOINDER_FILES_HEADROOM: u64 = 4;
+const JOINDER_FILES_HEADROOM_FACTOR: u64 = 4;
 const MIN_SUGGESTED_JOINDER_FILES: u64 = 1024;
 /// A node's processes used 210 watches, mostly for cgroups and mounted volumes; more pods need more.
 const INOTIFY_WATCHES_PER_NODE: u64 = 500;
@@ -143,18 +143,19 @@ pub(super) fn check_inotify_watches(facts: &Facts) -> Diagnosis {
 
 pub(super) fn check_system_files(facts: &Facts) -> Diagnosis {
     let needed = FILES_PER_NODE * facts.nodes;
-    let suggested_limit = (SYSTEM_FILES_HEADROOM * needed).max(MIN_SUGGESTED_SYSTEM_FILES);
+    let suggested_limit = (SYSTEM_FILES_HEADROOM_FACTOR * needed).max(MIN_SUGGESTED_SYSTEM_FILES);
     let fix = sysctl_command("fs.file-max", suggested_limit);
     check_amount(facts.files_left, needed, format_count, &fix)
 }
 
-pub(super) fn check_joinder_files(facts: &Facts) -> Diagnosis {
+/// Checks that joinder's process may open enough file descriptors for the nodes.
+pub(super) fn check_own_open_file_limit(facts: &Facts) -> Diagnosis {
     if facts.joinder_file_limit.is_none() {
         return Diagnosis::not_known("/proc/self/limits does not say");
     }
 
     let needed = JOINDER_FILES_BASE + JOINDER_FILES_PER_NODE * facts.nodes;
-    let suggested_limit = (JOINDER_FILES_HEADROOM * needed).max(MIN_SUGGESTED_JOINDER_FILES);
+    let suggested_limit = (JOINDER_FILES_HEADROOM_FACTOR * needed).max(MIN_SUGGESTED_JOINDER_FILES);
     let fix = format!("ulimit -n {suggested_limit}");
     check_amount(facts.joinder_file_limit, needed, format_count, &fix)
 }

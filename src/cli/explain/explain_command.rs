@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 
-use super::input_files::Texts;
+use super::input_files::LogsAndConfigs;
 use super::recorded_run::{diagnose_run, find_run_folder};
 use crate::cause::{Diagnosis, Finding, Row, diagnose};
 use crate::cli::args::WatchOutput;
@@ -36,19 +36,19 @@ pub(in crate::cli) struct ExplainArgs {
 pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
     let Inputs {
         run_diagnoses: mut diagnoses,
-        texts,
+        files,
     } = read_inputs(args)?;
-    for mistakes in &texts.config_mistakes {
+    for mistakes in &files.config_mistakes {
         stderr::print(&mistakes.to_string());
     }
 
     let has_runs = !diagnoses.is_empty();
-    if !has_runs && texts.has_only_configuration() {
-        return check_configuration(&texts, args.output);
+    if !has_runs && files.has_only_configuration() {
+        return check_configuration(&files, args.output);
     }
-    // Without any run, the texts are diagnosed even if they are empty, so that there is a result to print.
-    if texts.has_read_text_file || !has_runs {
-        diagnoses.push(diagnose(&texts.clues));
+    // Without a run, even empty input is diagnosed, so that there is a result to print.
+    if files.has_read_text_file || !has_runs {
+        diagnoses.push(diagnose(&files.clues));
     }
 
     print_diagnoses(&diagnoses, &describe_diagnoses(&diagnoses), args.output)?;
@@ -68,7 +68,7 @@ pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
 struct Inputs {
     run_diagnoses: Vec<Diagnosis>,
     /// Everything that is not a recorded run.
-    texts: Texts,
+    files: LogsAndConfigs,
 }
 
 fn read_inputs(args: &ExplainArgs) -> Result<Inputs, Failure> {
@@ -76,36 +76,36 @@ fn read_inputs(args: &ExplainArgs) -> Result<Inputs, Failure> {
     for path in input_paths(args)? {
         match find_run_folder(&path) {
             Some(folder) => inputs.run_diagnoses.extend(diagnose_run(&folder)?),
-            None => inputs.texts.read(&path)?,
+            None => inputs.files.read(&path)?,
         }
     }
     Ok(inputs)
 }
 
-/// Prints whether the configuration files in `texts` have a setting that is known to break a later join. The exit
+/// Prints whether the configurations in `files` have a setting that is known to break a later join. The exit
 /// code is a failure if they have one, or if one of them could not be parsed.
-fn check_configuration(texts: &Texts, output: Option<WatchOutput>) -> CommandResult {
-    let diagnosis = diagnose(&texts.clues);
-    let has_hazard = !diagnosis.causes().is_empty();
-    let has_mistake = !texts.config_mistakes.is_empty();
+fn check_configuration(files: &LogsAndConfigs, output: Option<WatchOutput>) -> CommandResult {
+    let diagnosis = diagnose(&files.clues);
+    let breaks_join = !diagnosis.causes().is_empty();
+    let has_parse_error = !files.config_mistakes.is_empty();
 
-    let text = if has_hazard {
+    let text = if breaks_join {
         format!(
             "This configuration will break a join.\n\n{}",
             Row::to_text(&diagnosis.rows())
         )
-    } else if has_mistake {
-        // The caller has already printed the mistakes.
+    } else if has_parse_error {
+        // The caller has already printed the errors.
         String::new()
     } else {
         "nothing in this configuration is known to break a join\n".to_owned()
     };
     print_diagnoses(&[diagnosis], &text, output)?;
 
-    if !has_mistake && !texts.has_cluster_configuration() {
+    if !has_parse_error && !files.has_cluster_configuration() {
         stderr::warn("it has no ClusterConfiguration, which most checks are about");
     }
-    if has_hazard || has_mistake {
+    if breaks_join || has_parse_error {
         Ok(Exit::Failed)
     } else {
         Ok(Exit::Passed)
@@ -157,13 +157,10 @@ fn shows_neither_failure_nor_success(diagnoses: &[Diagnosis]) -> bool {
     let [diagnosis] = diagnoses else {
         return false;
     };
-    matches!(
-        diagnosis.finding,
-        Finding::NoFailure {
-            succeeded: false,
-            ..
-        }
-    )
+    match diagnosis.finding {
+        Finding::NoFailure { succeeded, .. } => !succeeded,
+        _ => false,
+    }
 }
 
 /// Formats each diagnosis as a paragraph.

@@ -21,7 +21,7 @@ const BINARY_TEST_BYTES: usize = 512;
 
 /// What has been read so far.
 #[derive(Default)]
-pub(super) struct Texts {
+pub(super) struct LogsAndConfigs {
     pub(super) clues: Clues,
     pub(super) configs: Vec<ConfigFile>,
     /// The mistakes of each configuration that cannot be parsed.
@@ -29,7 +29,7 @@ pub(super) struct Texts {
     pub(super) has_read_text_file: bool,
 }
 
-impl Texts {
+impl LogsAndConfigs {
     /// Reads a file, or all files below a folder. An empty or binary file only gets a warning.
     pub(super) fn read(&mut self, path: &Path) -> anyhow::Result<()> {
         let name = if path == Path::new("-") {

@@ -30,7 +30,9 @@ pub(super) fn diagnose_run(folder: &Path) -> Result<Vec<Diagnosis>, RecordError>
         run.apply(entry);
         commands.add(&entry.event);
     })?;
-    stderr::warn_each(&warnings.messages(EndEvent::present_if_some(run.finished)));
+    // A record that lacks the run's last event gets a warning too.
+    let end_event = EndEvent::present_if_some(run.finished);
+    stderr::warn_each(&warnings.messages(end_event));
 
     let recorded: Vec<Diagnosis> = run
         .cases()
@@ -41,7 +43,7 @@ pub(super) fn diagnose_run(folder: &Path) -> Result<Vec<Diagnosis>, RecordError>
         return Ok(recorded);
     }
     // Either nothing has failed, or the record is from a version of joinder that stored no diagnoses.
-    Ok(commands.diagnose())
+    Ok(commands.diagnose_errors())
 }
 
 struct KubeadmError {
@@ -53,7 +55,7 @@ struct KubeadmError {
 #[derive(Default)]
 struct KubeadmResults {
     errors: Vec<KubeadmError>,
-    has_any_succeeded: bool,
+    has_successful_command: bool,
 }
 
 impl KubeadmResults {
@@ -69,7 +71,7 @@ impl KubeadmResults {
         };
 
         if *exit_code == Some(0) {
-            self.has_any_succeeded = true;
+            self.has_successful_command = true;
         }
         if let Some(message) = error {
             self.errors.push(KubeadmError {
@@ -80,12 +82,12 @@ impl KubeadmResults {
     }
 
     /// Diagnoses each error by its message. Without errors, returns a single diagnosis that says so.
-    fn diagnose(&self) -> Vec<Diagnosis> {
+    fn diagnose_errors(&self) -> Vec<Diagnosis> {
         if self.errors.is_empty() {
             return vec![Diagnosis {
                 node: None,
                 finding: Finding::NoFailure {
-                    succeeded: self.has_any_succeeded,
+                    succeeded: self.has_successful_command,
                     harmless: Vec::new(),
                 },
             }];

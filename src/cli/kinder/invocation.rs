@@ -12,7 +12,7 @@ use crate::sys::env;
 /// Users' scripts may check it.
 const KINDER_VERSION: &str = "1.0.0";
 /// As in kind.
-pub(crate) const DEFAULT_CLUSTER_NAME: &str = "kind";
+pub(crate) const KIND_CLUSTER_NAME: &str = "kind";
 pub(crate) const NO_HOME_MESSAGE: &str = "HOME is not set; kinder keeps kubeconfigs below it";
 
 const CREATE_CLUSTER_ABOUT: &str = "Create the containers of a cluster; then run `kinder do kubeadm-init` and `kinder do kubeadm-join`";
@@ -61,7 +61,7 @@ impl InvokedAs {
     pub(crate) fn default_cluster_name(self) -> &'static str {
         match self {
             Self::Joinder => crate::cluster::DEFAULT_CLUSTER_NAME,
-            Self::Kinder => DEFAULT_CLUSTER_NAME,
+            Self::Kinder => KIND_CLUSTER_NAME,
         }
     }
 
@@ -108,13 +108,13 @@ impl InvokedAs {
 
 /// Changes clap's definition of the command line for use under the name `kinder`: it gets kinder's name, defaults and version.
 fn kinder_grammar(grammar: Command) -> Command {
-    let grammar = adapt_help_and_defaults(grammar)
+    let grammar = use_kinder_names(grammar)
         .mut_subcommand("create", |create| {
-            create.mut_subcommand("cluster", adapt_create_cluster)
+            create.mut_subcommand("cluster", use_kinder_help_for_create)
         })
         .after_help(EXIT_CODES_HELP);
 
-    adapt_kinder_commands(grammar)
+    unhide_commands_and_adapt_exec(grammar)
         .name("kinder")
         .bin_name("kinder")
         // clap puts the program's name before this text.
@@ -124,7 +124,7 @@ fn kinder_grammar(grammar: Command) -> Command {
 }
 
 /// Shows the commands that only exist for kinder's users, and are hidden in joinder's help. Also makes `exec` parse as kinder's.
-fn adapt_kinder_commands(grammar: Command) -> Command {
+fn unhide_commands_and_adapt_exec(grammar: Command) -> Command {
     grammar
         .mut_subcommand("do", unhide)
         .mut_subcommand("exec", require_separator_before_flags)
@@ -140,7 +140,7 @@ fn adapt_kinder_commands(grammar: Command) -> Command {
 
 /// Gives `create cluster` kinder's help. Under the name `kinder` the command does not run kubeadm, so the flags that
 /// only matter with kubeadm are hidden.
-fn adapt_create_cluster(command: Command) -> Command {
+fn use_kinder_help_for_create(command: Command) -> Command {
     command
         .about(CREATE_CLUSTER_ABOUT)
         .after_help(CREATE_CLUSTER_EXAMPLES)
@@ -162,7 +162,7 @@ fn unhide(command: Command) -> Command {
 }
 
 /// Replaces joinder's program name and default cluster name by kinder's, in a command and all its subcommands.
-fn adapt_help_and_defaults(mut command: Command) -> Command {
+fn use_kinder_names(mut command: Command) -> Command {
     if let Some(about) = command.get_about().map(adapt_help_text) {
         command = command.about(about);
     }
@@ -171,7 +171,7 @@ fn adapt_help_and_defaults(mut command: Command) -> Command {
     }
     command
         .mut_args(adapt_default_cluster_name)
-        .mut_subcommands(adapt_help_and_defaults)
+        .mut_subcommands(use_kinder_names)
 }
 
 fn adapt_help_text(text: &StyledStr) -> String {
@@ -182,9 +182,11 @@ fn adapt_help_text(text: &StyledStr) -> String {
 
 /// Makes `kind` the default of the flag `--name`, both as its value and in its help.
 fn adapt_default_cluster_name(mut arg: Arg) -> Arg {
+    // A `--name` without a default value stays optional.
     if arg.get_id() == "name" && !arg.get_default_values().is_empty() {
-        arg = arg.default_value(DEFAULT_CLUSTER_NAME);
+        arg = arg.default_value(KIND_CLUSTER_NAME);
     }
+    // Such a flag may mention the default in its help text instead.
     if let Some(help) = arg.get_help().map(ToString::to_string)
         && help.contains("[default: joinder]")
     {

@@ -8,6 +8,6 @@ pub(super) mod variant;
 pub(super) mod workflow_output;
 
 pub(super) use invocation::{
-    DEFAULT_CLUSTER_NAME, InvokedAs, NO_HOME_MESSAGE, kubeconfig_file, print_kubeconfig_path,
+    InvokedAs, KIND_CLUSTER_NAME, NO_HOME_MESSAGE, kubeconfig_file, print_kubeconfig_path,
     print_version,
 };

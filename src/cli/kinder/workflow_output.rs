@@ -14,7 +14,7 @@ use crate::state::Bus;
 use crate::text::make_printable;
 
 /// The output of `--dry-run`.
-pub(crate) fn describe_plan(plan: &Plan) -> String {
+pub(crate) fn describe_plan_as_kinder(plan: &Plan) -> String {
     plan.outline()
         .iter()
         .map(KinderLines::task_header)
@@ -43,10 +43,10 @@ impl KinderConsole {
     }
 }
 
-/// Prints kinder's lines about the tasks until the event bus is closed, and returns how many tasks passed, failed and were
-/// skipped.
+/// Prints log lines about the tasks, in the format of the tool kinder, until the event bus is closed. Returns how many
+/// tasks passed, failed and were skipped.
 async fn print_events(mut events: mpsc::UnboundedReceiver<EventRecord>) -> TaskCounts {
-    // On a terminal these lines are left out, because joinder's own progress view is shown there.
+    // A terminal shows a live view of the progress instead.
     let is_terminal = std::io::stdout().is_terminal();
     let mut formatter = KinderLines::default();
     let mut counts = TaskCounts::default();

@@ -139,10 +139,10 @@ impl<'a> ClusterView<'a> {
     fn learner_slot(&self) -> Option<SlotSnapshot> {
         let learner = self.members.iter().find(|member| member.is_learner)?;
         let history = self.state.members.get(&learner.id);
-        // etcd announces a member by adding it to the member list.
-        let announcement =
+        // A member counts as `Announced` once it is in the member list.
+        let first_seen =
             history.and_then(|history| history.observation_of(MemberMilestone::Announced));
-        let held_for = match announcement {
+        let observed_for = match first_seen {
             Some(observation) => self.now.since(observation.time),
             None => Duration::ZERO,
         };
@@ -150,7 +150,7 @@ impl<'a> ClusterView<'a> {
         Some(SlotSnapshot {
             holder: learner.label(),
             started: learner.has_started(),
-            observed_ms: u64::try_from(held_for.as_millis()).unwrap_or(u64::MAX),
+            observed_ms: u64::try_from(observed_for.as_millis()).unwrap_or(u64::MAX),
         })
     }
 
@@ -206,7 +206,7 @@ impl<'a> ClusterView<'a> {
     }
 
     /// Compares a member's raft index with the leader's. Returns `None` if the leader's is unknown.
-    fn progress_behind_leader(&self, status: &MemberStatus) -> Option<Progress> {
+    fn progress_compared_to_leader(&self, status: &MemberStatus) -> Option<Progress> {
         let leader_index = self.leader_raft_index()?;
         Some(Progress {
             lag: leader_index.saturating_sub(status.raft_index),
@@ -221,7 +221,7 @@ impl<'a> ClusterView<'a> {
         member: &event::Member,
         status: Option<&MemberStatus>,
     ) -> report::MemberSnapshot {
-        let progress = status.and_then(|status| self.progress_behind_leader(status));
+        let progress = status.and_then(|status| self.progress_compared_to_leader(status));
 
         report::MemberSnapshot {
             id: member.id.to_string(),
@@ -249,6 +249,7 @@ impl<'a> ClusterView<'a> {
                 problem: None,
             };
         }
+        // The connection to the agent may have failed, have been lost, or not be made yet.
         if let Some(error) = &tracked.connect_error {
             return NodeHealth::not_answering(error.clone());
         }

@@ -9,6 +9,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::snapshot::take_snapshot;
 use crate::cli::args::{WatchArgs, WatchOutput};
+use crate::cli::signals::open_engine_client;
 use crate::cli::{CommandResult, Exit, Signals, stderr, stdout};
 use crate::cluster::node::{Node, Role, path};
 use crate::cluster::observe::Observer;
@@ -27,13 +28,13 @@ const FIRST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(4);
 pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
     let name = &args.cluster.name;
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(&signals).await?;
     // A cluster that is missing at the start is an error. If it goes missing later, it was deleted, and the command just ends.
-    signals.override_error_if_stopped(cluster::find_cluster(runtime.as_ref(), name).await)?;
+    signals.set_exit_code_on_error(cluster::find_cluster(engine.as_ref(), name).await)?;
 
     let is_json = args.output == Some(WatchOutput::Json);
     let mut screen = WatchDisplay::detect(is_json, args.once);
-    let mut watcher = Watcher::new(args, runtime);
+    let mut watcher = Watcher::new(args, engine);
     let result = watcher.run(&mut screen, &signals.stop).await;
     screen.close();
 
@@ -46,8 +47,8 @@ pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
         }
     }
 
-    let exit = signals.override_exit_if_stopped(Exit::Passed);
-    // The watch is aborted if the nodes have another clock than this machine.
+    let exit = signals.exit_code_or(Exit::Passed);
+    // `Watcher::run` aborts if the nodes have another clock than this machine. That is reported as an error here.
     signals.check_not_aborted()?;
     Ok(exit)
 }
@@ -70,7 +71,7 @@ enum ClusterStatus {
 
 struct Watcher<'a> {
     args: &'a WatchArgs,
-    runtime: Arc<dyn ContainerEngine>,
+    engine: Arc<dyn ContainerEngine>,
     observer: Observer,
     tracker: ClusterTracker,
     /// Empty until a control plane has reported it.
@@ -82,14 +83,15 @@ struct Watcher<'a> {
 }
 
 impl<'a> Watcher<'a> {
-    /// A watcher that knows no node yet. Its observer, which samples etcd in the nodes, gets each node once the tracker has
-    /// connected to it.
-    fn new(args: &'a WatchArgs, runtime: Arc<dyn ContainerEngine>) -> Self {
+    /// A watcher that knows no node yet.
+    fn new(args: &'a WatchArgs, engine: Arc<dyn ContainerEngine>) -> Self {
         Self {
             args,
+            // Samples etcd in the nodes that are added later. Only its state is read, so nothing listens to its events.
             observer: Observer::start(std::iter::empty(), &Bus::new()),
-            tracker: ClusterTracker::new(runtime.clone()),
-            runtime,
+            // Connects to the nodes.
+            tracker: ClusterTracker::new(engine.clone()),
+            engine,
             kubernetes_version: String::new(),
             started: Instant::now(),
             last_engine_error: None,
@@ -108,11 +110,12 @@ impl<'a> Watcher<'a> {
         let mut output_closed = pin!(wait_for_closed_stdout());
 
         loop {
-            // Wait for the next tick, and handle whatever happens before it.
+            // Wait for the next tick. `biased` checks the branches in order, so that a signal always comes first.
             tokio::select! {
                 biased;
                 () = stop.soft.cancelled() => return Ok(WatchEnd::Interrupted),
                 () = &mut output_closed => return Err(io::ErrorKind::BrokenPipe.into()),
+                // An attempt to connect to a node has ended. Handle it, and go on waiting for the tick.
                 node = self.tracker.finish_next_attempt() => {
                     self.on_connection_attempt(node, stop).await;
                     continue;
@@ -155,7 +158,7 @@ impl<'a> Watcher<'a> {
     /// Asks the engine for the cluster's containers, and updates which nodes are watched. If the engine does not answer, warns
     /// and assumes that the cluster still exists.
     async fn refresh_nodes(&mut self) -> ClusterStatus {
-        match cluster::find_cluster(self.runtime.as_ref(), &self.args.cluster.name).await {
+        match cluster::find_cluster(self.engine.as_ref(), &self.args.cluster.name).await {
             Ok(containers) => {
                 self.track_containers(&containers);
                 self.last_engine_error = None;

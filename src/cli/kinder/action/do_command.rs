@@ -6,6 +6,7 @@ use tokio::task::JoinSet;
 
 use super::args::Do;
 use super::printer::ActionPrinter;
+use crate::cli::signals::open_engine_client;
 use crate::cli::{CommandResult, Exit, Failure, Signals, stderr};
 use crate::engine::ContainerEngine;
 use crate::kinder::action::{self, ActionOptions, KinderAction};
@@ -17,6 +18,7 @@ use crate::sys::wait::set_patience_factor;
 /// Runs `joinder do ACTION`: one of kinder's actions, such as `kubeadm-init`, on an existing cluster.
 pub(crate) async fn run_action(command: Do) -> CommandResult {
     let (action, args) = command.into_parts();
+    // `--patience` multiplies all time limits.
     set_patience_factor(args.patience);
     for flag in args.flags_ignored_by(action) {
         stderr::warn(format!("this action ignores --{flag}"));
@@ -26,17 +28,16 @@ pub(crate) async fn run_action(command: Do) -> CommandResult {
         .map_err(|error| Exit::BadCommandLine.because(error))?;
 
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
-    let result = run_and_print_events(action, options, &runtime, &signals.stop).await;
-    signals.override_error_if_stopped(result)?;
-    Ok(signals.override_exit_if_stopped(Exit::Passed))
+    let engine = open_engine_client(&signals).await?;
+    let result = run_and_print_events(action, options, &engine, &signals.stop).await;
+    signals.finish_command(result.map(|()| Exit::Passed))
 }
 
 /// Runs an action while a background task prints its events, and returns once they are all printed.
 async fn run_and_print_events(
     action: KinderAction,
     options: ActionOptions,
-    runtime: &Arc<dyn ContainerEngine>,
+    engine: &Arc<dyn ContainerEngine>,
     stop: &Stop,
 ) -> Result<(), Failure> {
     let joins_nodes_in_parallel =
@@ -49,7 +50,7 @@ async fn run_and_print_events(
     let mut printer_task = JoinSet::new();
     printer_task.spawn(printer.print_events(events.subscribe()));
 
-    let result = action::run_action(action, options, runtime, &events, stop).await;
+    let result = action::run_action(action, options, engine, &events, stop).await;
     events.close();
     printer_task.join_all().await;
 

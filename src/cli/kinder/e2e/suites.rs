@@ -9,6 +9,7 @@ use super::flags::Flags;
 use super::programs::{KubeRoot, find_kubernetes_sources};
 use crate::cli::args::NameArgs;
 use crate::cli::pflag::parse_go_bool;
+use crate::cli::signals::connect_engine_unless_stopped;
 use crate::cli::{CommandResult, EnvironmentError, Exit, Failure, Signals, kinder};
 use crate::cluster;
 use crate::engine::label;
@@ -95,7 +96,8 @@ pub(crate) struct E2eKubeadmArgs {
     automatic_copy_certs: bool,
 }
 
-/// Runs `joinder test e2e`: Kubernetes' e2e suite, with kinder's defaults for ginkgo's flags.
+/// Runs `joinder test e2e`: Kubernetes' end-to-end tests. Their runner, ginkgo, selects tests by the patterns `focus`
+/// and `skip`.
 pub(crate) async fn run_kubernetes_suite(args: &E2eArgs) -> CommandResult {
     let mut suite = Suite::new(&args.suite, "test/e2e/e2e.test")?;
     if args.conformance {
@@ -103,12 +105,13 @@ pub(crate) async fn run_kubernetes_suite(args: &E2eArgs) -> CommandResult {
         suite.ginkgo_flags.add_pattern("skip", CONFORMANCE_SKIP);
     }
     if args.parallel {
-        // ginkgo has two names for the number of parallel tests: `procs` and `nodes`.
+        // `procs` and `nodes` are two names for the number of parallel tests. A value of the user for either is kept.
         if !suite.ginkgo_flags.contains("procs") {
             suite
                 .ginkgo_flags
                 .set_default("nodes", DEFAULT_PARALLEL_TESTS);
         }
+        // Tests with this tag must not run at the same time as others.
         suite.ginkgo_flags.add_pattern("skip", r"\[Serial\]");
     }
     // Without this flag, the suite tries to fetch logs from the nodes by ssh.
@@ -156,8 +159,7 @@ impl<'a> Suite<'a> {
 
     async fn run(self) -> CommandResult {
         let signals = Signals::listen();
-        signals.override_error_if_stopped(self.run_ginkgo(&signals).await)?;
-        Ok(signals.override_exit_if_stopped(Exit::Passed))
+        signals.finish_command(self.run_ginkgo(&signals).await.map(|()| Exit::Passed))
     }
 
     /// Runs one of Kubernetes' e2e suites against the cluster, as `ginkgo FLAGS SUITE -- TEST_FLAGS`. ginkgo and the suite's binary
@@ -210,7 +212,7 @@ fn parse_flags(option: &'static str, value: &str) -> Result<Flags, Failure> {
 /// The path of the cluster's kubeconfig file: the one in the label of its first node, or else the one where kinder keeps it.
 /// Fails if the file does not exist.
 async fn find_kubeconfig(cluster_name: &str, signals: &Signals) -> anyhow::Result<PathBuf> {
-    let engine = signals.connect_engine().await?;
+    let engine = connect_engine_unless_stopped(signals).await?;
     let cluster = cluster::find_cluster(engine.runtime.as_ref(), cluster_name).await?;
 
     let path_in_label = cluster

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use crate::cli::signals::open_engine_client;
 use crate::cli::{CommandResult, Exit, Signals, stderr};
 use crate::image::{self, ReleaseSource, RequestedFiles};
 
@@ -53,8 +54,8 @@ impl ArtifactsArgs {
 /// image.
 pub(crate) async fn get_artifacts(args: &ArtifactsArgs) -> CommandResult {
     let signals = Signals::listen();
-    let runtime = match &args.source {
-        ReleaseSource::Image(_) => Some(signals.connect_runtime().await?),
+    let engine = match &args.source {
+        ReleaseSource::Image(_) => Some(open_engine_client(&signals).await?),
         _ => None,
     };
 
@@ -62,12 +63,12 @@ pub(crate) async fn get_artifacts(args: &ArtifactsArgs) -> CommandResult {
         &args.source,
         args.requested_files(),
         &args.to,
-        runtime.as_deref(),
+        engine.as_deref(),
         &signals.stop,
         &stderr::print,
     )
     .await;
-    signals.override_error_if_stopped(result)?;
+    signals.set_exit_code_on_error(result)?;
     stderr::print(&format!("in {}", args.to.display()));
     Ok(Exit::Passed)
 }

@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use clap::Args;
 
+use crate::cli::signals::open_engine_client;
 use crate::cli::{CommandResult, Exit, InvokedAs, Signals, stderr};
 use crate::engine::ContainerEngine;
 use crate::image::lookup::local_images::image_reference;
@@ -78,28 +79,29 @@ pub(crate) struct VariantArgs {
 /// Runs `joinder build node-image-variant`. An invalid version or image name counts as a mistake in the command line.
 pub(crate) async fn build_variant(args: VariantArgs, invoked_as: InvokedAs) -> CommandResult {
     let signals = Signals::listen();
-    let runtime = signals.connect_runtime().await?;
+    let engine = open_engine_client(&signals).await?;
 
-    let image = match build_image(args, invoked_as, runtime.as_ref(), &signals.stop).await {
+    let image = match build_image(args, invoked_as, engine.as_ref(), &signals.stop).await {
         Err(error @ ImageError::InvalidVersionOrName { .. }) => {
             return Err(Exit::BadCommandLine.because(error));
         }
-        result => signals.override_error_if_stopped(result)?,
+        result => signals.set_exit_code_on_error(result)?,
     };
     stderr::print(&format!("{} is built", image.name));
-    Ok(stderr::report_leftovers(&image.leftovers))
+    let exit = stderr::report_leftovers(&image.leftovers);
+    Ok(exit)
 }
 
 /// Fills in the default names of the base image and the new image, and builds the variant that the flags describe.
 async fn build_image(
     args: VariantArgs,
     invoked_as: InvokedAs,
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     stop: &Stop,
 ) -> Result<BuiltImage, ImageError> {
     let base = match args.base_image {
         Some(base) => base,
-        None => default_base_image(invoked_as, runtime, stop).await?,
+        None => default_base_image(invoked_as, engine, stop).await?,
     };
     let default_name = match invoked_as {
         InvokedAs::Joinder => DEFAULT_IMAGE,
@@ -125,21 +127,21 @@ async fn build_image(
         pulls_additional_images: args.with_kubeadm_additional_images,
         copied_paths: args.with_path,
     };
-    image::build_variant(&request, runtime, &env::cache_dir(), stop, &stderr::print).await
+    image::build_variant(&request, engine, &env::cache_dir(), stop, &stderr::print).await
 }
 
 /// The image to start from without `--base-image`: kinder's base image if called as `kinder`, and otherwise the default node
 /// image.
 async fn default_base_image(
     invoked_as: InvokedAs,
-    runtime: &dyn ContainerEngine,
+    engine: &dyn ContainerEngine,
     stop: &Stop,
 ) -> Result<String, ImageError> {
     if invoked_as.is_kinder() {
         return Ok(KINDER_DEFAULT_BASE_IMAGE.to_owned());
     }
 
-    let provider = ImageProvider::new(runtime, stop, &stderr::print)?;
+    let provider = ImageProvider::new(engine, stop, &stderr::print)?;
     // Without requested versions, the provider chooses the default ones.
     let requested_kubernetes = None;
     let requested_etcd = None;
