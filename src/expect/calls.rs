@@ -51,7 +51,7 @@ impl Expectation for CallCounts {
     /// Reports mistakes in a workflow's `calls` before the run: the task must record kubeadm's
     /// calls to etcd, and the list must have valid entries.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        if !are_calls_recorded(context) {
+        if !are_any_calls_recorded(context) {
             context.report_with_help(
                 "no calls are recorded in this task",
                 "add `watchCalls: true` to the task",
@@ -87,7 +87,7 @@ impl Expectation for CallCounts {
 }
 
 /// Whether a proxy records the calls in this task. There is one with `watchCalls`, or if a call triggers one of the task's faults.
-fn are_calls_recorded(context: &CheckContext<'_, '_>) -> bool {
+fn are_any_calls_recorded(context: &CheckContext<'_, '_>) -> bool {
     [Server::Etcd, Server::ApiServer]
         .into_iter()
         .any(|server| are_calls_recorded_to(server, context))
@@ -99,12 +99,14 @@ fn are_calls_recorded_to(server: Server, context: &CheckContext<'_, '_>) -> bool
 }
 
 impl CallCount {
-    /// Reports impossible bounds and an unknown method in this entry of a workflow's `calls`.
+    /// Reports mistakes in one entry of a workflow's `calls`: impossible bounds, a server whose calls are not
+    /// recorded, and an unknown method.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         context.check_bounds("count", Some(self.count));
 
-        let server = self.name().server();
-        if are_calls_recorded(context) && !are_calls_recorded_to(server, context) {
+        let server = self.call_name().server();
+        // If no calls are recorded at all, that has already been reported for the whole list.
+        if are_any_calls_recorded(context) && !are_calls_recorded_to(server, context) {
             context.at_key("method").report_with_help(
                 format!("no calls to {server} are recorded in this task"),
                 "add `watchCalls: true` to the task",
@@ -120,7 +122,8 @@ impl CallCount {
             return;
         };
 
-        match self.name().server() {
+        // Even an invalid name shows by its form which server was meant.
+        match self.call_name().server() {
             Server::ApiServer => context.report_with_help(
                 error.to_string(),
                 "write it as in `get configmaps/kubeadm-config`",
@@ -132,7 +135,7 @@ impl CallCount {
         }
     }
 
-    fn name(&self) -> CallName {
+    fn call_name(&self) -> CallName {
         self.method.trim().into()
     }
 
@@ -152,8 +155,8 @@ impl CallCount {
     /// Counts kubeadm's calls during the task that have this method and the expected answer, and compares their
     /// number with the bounds. Inconclusive if no calls were recorded, or not all of them.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
-        let method = self.name();
-        let server = method.server();
+        let call_name = self.call_name();
+        let server = call_name.server();
         let calls_to_server = calls_in_task(context, server);
         if calls_to_server.is_empty() {
             return Conclusion::inconclusive(format!(
@@ -163,20 +166,21 @@ impl CallCount {
 
         let calls_of_method: Vec<&RecordedCall> = calls_to_server
             .into_iter()
-            .filter(|recorded| method.selects(&recorded.call.name()))
+            .filter(|recorded| call_name.selects(&recorded.call.name()))
             .collect();
         let matching_events = self.events_with_expected_answer(&calls_of_method);
-        let count = matching_events.len();
+        let actual_count = matching_events.len();
 
         let conclusion = if were_calls_dropped(context) {
             Conclusion::inconclusive("there were too many calls to record")
         } else {
+            // For example: `1; MemberAdd answered 1 with "ok"`.
             let actual = format!(
-                "{count}; {} {}",
+                "{actual_count}; {} {}",
                 self.method,
                 describe_answers(&calls_of_method)
             );
-            Conclusion::pass_if(self.count.contains(count), actual)
+            Conclusion::pass_if(self.count.contains(actual_count), actual)
         };
         conclusion.with_evidence(matching_events.into_iter().take(MAX_EVIDENCE).collect())
     }

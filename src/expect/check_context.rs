@@ -72,7 +72,7 @@ impl<'f> CheckContext<'_, 'f> {
     }
 
     /// Reports a mistake if joinder's test clients are turned off.
-    pub(super) fn require_load(&mut self) {
+    pub(super) fn require_test_clients(&mut self) {
         if self.load.off {
             self.report_with_help(
                 "this is judged by the requests of joinder's test clients, but `load` is `off`",
@@ -89,9 +89,8 @@ impl<'f> CheckContext<'_, 'f> {
         }
     }
 
-    /// Reports a mistake unless this term of a workflow, such as `cp2`, selects exactly one node
-    /// that is known before the run. A term such as `leader`, which depends on the state of etcd,
-    /// is a mistake too. Returns whether the term has selected exactly one node.
+    /// Reports a mistake unless this term of a workflow, such as `cp2`, selects exactly one node that is known before
+    /// the run. Returns whether it selects exactly one node.
     pub(super) fn require_one_node(&mut self, node_term: &SelectorTerm) -> bool {
         let selector = Selector(vec![node_term.clone()]);
         let selected = check_selector(
@@ -102,6 +101,8 @@ impl<'f> CheckContext<'_, 'f> {
             self.findings,
         );
 
+        // `check_selector` has already reported a term that selects no node. A term that depends on etcd, such as
+        // `leader`, is refused because its node is only known during the run.
         if selected.depends_on_etcd || selected.nodes.len() > 1 {
             self.report_with_help(
                 format!("`{node_term}` does not select exactly one node"),

@@ -45,7 +45,7 @@ impl Conclusion {
 
     /// Merges several conclusions into one that has the worst of their verdicts, all their texts
     /// joined by `separator`, and all their evidence. Without any, the result is inconclusive.
-    pub(super) fn combine(parts: Vec<Self>, separator: &str) -> Self {
+    pub(super) fn merge_with_worst_verdict(parts: Vec<Self>, separator: &str) -> Self {
         let worst_verdict = parts.iter().map(|part| part.verdict).max();
         let texts: Vec<&str> = parts.iter().map(|part| part.actual.as_str()).collect();
 

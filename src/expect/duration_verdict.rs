@@ -15,9 +15,9 @@ pub(super) enum Machine {
 }
 
 impl Machine {
-    /// The machine was busy if there is any sign of that (`noise`), such as a slow disk.
-    pub(super) fn from_noise(noise: Option<&Noise>) -> Self {
-        if noise.is_some() {
+    /// `Busy` if there is any sign of a busy machine, such as a slow disk.
+    pub(super) fn busy_if_any(busy_signs: Option<&Noise>) -> Self {
+        if busy_signs.is_some() {
             Self::Busy
         } else {
             Self::Quiet
@@ -38,10 +38,12 @@ pub(super) fn judge_duration(
         Some(DurationSpec(min)) => judge_at_least(min, took, machine),
         None => Verdict::Pass,
     };
+    // Only the upper bound is extended (by `--patience`), because a slow machine makes nothing faster.
     let upper_verdict = match bounds.equals.or(bounds.max) {
         Some(DurationSpec(max)) => judge_at_most(state.extend_for_slow_machine(max), took, machine),
         None => Verdict::Pass,
     };
+    // Verdicts are ordered from best to worst.
     lower_verdict.max(upper_verdict)
 }
 

@@ -27,7 +27,7 @@ enum ReadError {
 /// Reads back all keys that joinder's test clients have written, and publishes the result as evidence. The
 /// expectations of a task share one read, so a second call does nothing.
 pub(super) async fn read_back_test_keys(context: &GatherContext<'_>) {
-    if context.read_current(is_already_read) {
+    if context.read_current(has_final_read_in_evidence) {
         return;
     }
 
@@ -35,6 +35,7 @@ pub(super) async fn read_back_test_keys(context: &GatherContext<'_>) {
         .query_any_member(async |node| read_test_keys(node, context).await)
         .await;
     if let Ok(final_read) = &result {
+        // `staleReads` checks the calls of the test clients, and should check these reads too.
         publish_as_client_calls(&final_read.registers, context);
     }
 
@@ -42,11 +43,11 @@ pub(super) async fn read_back_test_keys(context: &GatherContext<'_>) {
     context.publish(Evidence::FinalRead { read });
 }
 
-fn is_already_read(context: &JudgeContext<'_>) -> bool {
+fn has_final_read_in_evidence(context: &JudgeContext<'_>) -> bool {
     find_result(context).is_some()
 }
 
-/// Publishes reads like the calls of any test client, so that `staleReads` checks them too.
+/// Publishes each read as the finished call of a test client.
 fn publish_as_client_calls(reads: &[ClientCall], context: &GatherContext<'_>) {
     for call in reads {
         let event = Event::ClientCallFinished { call: call.clone() };

@@ -17,7 +17,7 @@ use crate::step::{CaseContext, StepError};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::sys::time_range::TimeRange;
-use crate::sys::wait::{WaitOptions, sample_until};
+use crate::sys::wait::{self, WaitOptions};
 use crate::workflow::Selector;
 
 /// How long etcd may need to settle after a step.
@@ -71,7 +71,7 @@ pub(crate) struct GatherContext<'a> {
     step_failed: bool,
     stop: &'a Stop,
     /// Whether the stop has ended a wait early.
-    was_interrupted: Cell<bool>,
+    was_any_wait_cut_short: Cell<bool>,
     last_wait_ended: Cell<Stamp>,
     evidence: RefCell<Vec<Evidence>>,
 }
@@ -93,7 +93,7 @@ impl<'a> GatherContext<'a> {
             step_ended: step_time.end,
             step_failed,
             stop,
-            was_interrupted: Cell::new(false),
+            was_any_wait_cut_short: Cell::new(false),
             last_wait_ended: Cell::new(step_time.end),
             evidence: RefCell::new(evidence_before_step),
         }
@@ -111,7 +111,7 @@ impl<'a> GatherContext<'a> {
 
     /// Publishes that this operation, such as the wait for Ready nodes, has lasted from the end of
     /// the step until now.
-    pub(super) fn publish_operation(&self, operation: Operation) {
+    pub(super) fn publish_time_since_step(&self, operation: Operation) {
         self.case
             .events
             .publish_operation(operation, &self.case.topology.name, self.step_ended);
@@ -125,9 +125,8 @@ impl<'a> GatherContext<'a> {
         });
     }
 
-    /// Calls `sample` repeatedly until `is_done` accepts its result, the time is up or the run is
-    /// being stopped. Returns the last sample. The time that the task's expectations cover is
-    /// extended to the end of this wait.
+    /// Calls `sample` repeatedly until `is_done` accepts its result, the time is up or the run is being stopped.
+    /// Returns the last sample.
     pub(super) async fn sample_until<T>(
         &self,
         timeout: Duration,
@@ -135,12 +134,14 @@ impl<'a> GatherContext<'a> {
         is_done: impl Fn(&T) -> bool,
     ) -> T {
         let options = self.wait_options(timeout);
-        let last_sample = sample_until(&options, sample, &is_done).await;
+        let last_sample = wait::sample_until(&options, sample, &is_done).await;
 
+        // The first Ctrl-C cancels `stop.soft`.
         let is_run_stopping = self.stop.soft.is_cancelled();
         if is_run_stopping && !is_done(&last_sample) {
-            self.was_interrupted.set(true);
+            self.was_any_wait_cut_short.set(true);
         }
+        // The time that the task's expectations cover lasts until the end of their last wait.
         self.last_wait_ended.set(Stamp::now());
         last_sample
     }
@@ -155,6 +156,7 @@ impl<'a> GatherContext<'a> {
         WaitOptions {
             limit,
             interval: SAMPLE_INTERVAL,
+            // The first Ctrl-C (the soft stop) already ends the wait.
             stop: self.stop.soft.clone(),
         }
     }
@@ -180,7 +182,7 @@ impl<'a> GatherContext<'a> {
         .await
     }
 
-    /// Waits until the state that the events have built meets the condition, or the time is up.
+    /// Waits until the current state of the cluster meets the condition, or the time is up.
     pub(super) async fn wait_until(
         &self,
         timeout: Duration,
@@ -202,16 +204,15 @@ impl<'a> GatherContext<'a> {
             .read_state(|state| self.with_judge_context(&state.cluster, Stamp::now(), read))
     }
 
-    /// Ends the gathering of evidence, and calls `judge` with the state that the events have built
-    /// until then.
+    /// Ends the gathering of evidence, and calls `judge` with the final state of the task.
     ///
-    /// Returns `None` if a wait was cut short because the run is being stopped. The cluster might
-    /// still have reached the expected state, so there is no verdict.
+    /// Returns `None` if the run is being stopped and that has cut a wait short, because the cluster might still have
+    /// reached the expected state.
     pub(crate) async fn finish<T>(self, judge: impl FnOnce(&JudgeContext<'_>) -> T) -> Option<T> {
-        // The durations of a join's phases are published slightly after its node is Ready.
+        // The timed sections (spans) of a join are published slightly after its node is Ready.
         self.wait_until(SPANS_TIMEOUT, are_all_join_spans_known)
             .await;
-        if self.was_interrupted.get() {
+        if self.was_any_wait_cut_short.get() {
             return None;
         }
 
@@ -220,6 +221,7 @@ impl<'a> GatherContext<'a> {
             self.publish_members().await;
         }
 
+        // A task consists of its step and of the waits of its expectations.
         let task_end = self.last_wait_ended.get();
         let final_state = self.publish_task_end_and_copy_state(task_end);
         Some(self.with_judge_context(&final_state, task_end, judge))
@@ -230,11 +232,11 @@ impl<'a> GatherContext<'a> {
     ///
     /// The state is copied because judging can take seconds, and reading the shared state blocks all new events.
     fn publish_task_end_and_copy_state(&self, task_end: Stamp) -> ClusterState {
-        let for_all_expectations = None;
+        // `Window` records until when the task lasted. Without `only_for`, that holds for all its expectations.
         let event = Event::Evidence {
             task_index: self.task_index,
             evidence: Evidence::Window {
-                only_for: for_all_expectations,
+                only_for: None,
                 end: task_end,
             },
         };
@@ -243,9 +245,10 @@ impl<'a> GatherContext<'a> {
             .publish_and_read(event, |state| state.cluster.clone())
     }
 
-    /// Builds the context in which expectations are judged, and calls `read` with it. The context
-    /// has this state, the evidence gathered so far, and the time that the expectations cover
-    /// (`window`), which is from the start of the task's step until `task_end`.
+    /// Calls `read` with the context in which the task's expectations are judged. It takes a callback because the
+    /// context borrows the evidence from a `RefCell`.
+    ///
+    /// A task lasts from the start of its step until `task_end`, when its expectations have stopped waiting.
     fn with_judge_context<T>(
         &self,
         state: &ClusterState,

@@ -72,19 +72,23 @@ pub(super) fn are_all_join_spans_known(context: &JudgeContext<'_>) -> bool {
         .all(|node| sum_spans(context, node, SpanKind::Join).is_some())
 }
 
-/// The time that a node's join has spent on one kind of part.
+/// The time that a node's join has spent in the spans (timed sections) of one kind.
 #[derive(Default)]
-pub(super) struct SpanSum {
+pub(super) struct TimeInSpans {
     pub(super) took: Duration,
-    pub(super) evidence: Vec<u64>,
+    pub(super) event_numbers: Vec<u64>,
 }
 
-/// Adds up the time that a node's join has spent on one kind of part, such as `preflight`, during the task. Returns
-/// `None` while parts may still be missing.
-pub(super) fn sum_spans(context: &JudgeContext<'_>, node: &str, kind: SpanKind) -> Option<SpanSum> {
+/// Adds up the durations of the spans (timed sections) of one kind, such as `preflight`, in a node's joins during the
+/// task. Returns `None` while spans may still be missing.
+pub(super) fn sum_spans(
+    context: &JudgeContext<'_>,
+    node: &str,
+    kind: SpanKind,
+) -> Option<TimeInSpans> {
     let spans = spans_in_task(context, node);
 
-    // The span of the whole join is published after those of its parts.
+    // The span of the whole join is published last.
     let is_complete = spans
         .iter()
         .any(|recorded| recorded.span.kind == SpanKind::Join);
@@ -92,11 +96,12 @@ pub(super) fn sum_spans(context: &JudgeContext<'_>, node: &str, kind: SpanKind) 
         return None;
     }
 
-    let mut sum = SpanSum::default();
+    let mut sum = TimeInSpans::default();
     for RecordedSpan { span, seq } in spans {
+        // One kind can include another: the wait for Ready includes the pause for the `CSINode`.
         if span.kind.counts_as(kind) {
             sum.took += span.duration;
-            sum.evidence.push(*seq);
+            sum.event_numbers.push(*seq);
         }
     }
     Some(sum)
@@ -188,12 +193,13 @@ pub(crate) fn describe_residues(residues: &Residues) -> impl Iterator<Item = Str
     })
 }
 
-/// Names what a failed join has left in etcd, and tells the user how to remove it.
+/// Names what a failed join has left in etcd, and tells the user how to remove it. A learner is unnamed until its
+/// etcd has started.
 fn describe_with_repair(residue: Residue) -> &'static str {
     match residue {
         Residue::None => "nothing in etcd",
-        // In kubeadm 1.36.3, `kubeadm reset` alone removes no member here: it finds its
-        // configuration through the Node object, which does not exist yet.
+        // A reset must be followed by a new join. In kubeadm 1.36.3, `kubeadm reset` alone removes no member here: it
+        // finds its configuration through the Node object, which does not exist yet.
         Residue::UnnamedLearner => {
             "an unnamed learner: remove it with `etcdctl member remove`, or reset that node and \
              join it again from the same address; until then no other node can join"

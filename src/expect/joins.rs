@@ -47,7 +47,7 @@ end; if no voter can say what is left; or if the oracle predicts nothing.";
 pub enum Joins {
     /// All succeed.
     Ok,
-    /// As the oracle predicts.
+    /// As joinder predicts from the state before the task. A workflow writes this as `joins: oracle`.
     Oracle,
     /// These fail, and all others succeed.
     Failing(Vec<(SelectorTerm, ExpectedFailure)>),
@@ -59,14 +59,15 @@ pub enum Joins {
 #[schemars(rename = "JoinEnd")]
 pub struct ExpectedFailure {
     /// kubeadm fails with an error that contains this text; `it was killed` if a fault did that.
-    pub fails: String,
+    #[serde(rename = "fails")]
+    pub error_text: String,
     /// What the join left behind in etcd.
     pub residue: Option<Residue>,
 }
 
 impl ExpectedFailure {
     fn describe(&self, node: &SelectorTerm) -> String {
-        let failure = format!("{node} fails with {:?}", self.fails);
+        let failure = format!("{node} fails with {:?}", self.error_text);
         match self.residue {
             Some(residue) => format!("{failure} and leaves {}", residue.as_str()),
             None => failure,
@@ -110,7 +111,7 @@ impl Joins {
             let Some(runs) = joins.get(node.as_str()) else {
                 continue;
             };
-            if judge_expected_error(runs, &expected.fails).verdict == Verdict::Pass {
+            if judge_expected_error(runs, &expected.error_text).verdict == Verdict::Pass {
                 nodes.insert(node);
             }
         }
@@ -145,7 +146,7 @@ impl Joins {
     fn judge_nodes(&self, context: &JudgeContext<'_>) -> Vec<NodeConclusion> {
         let expected_failures = self.expected_failures(context);
         let joins = ended_joins(context);
-        let residues = context.residues();
+        let left_in_etcd = context.residues();
         let mut nodes = Vec::new();
 
         for node in expected_failures.keys() {
@@ -158,10 +159,12 @@ impl Joins {
             }
         }
 
-        for (node, runs) in joins {
+        for (node, join_commands) in joins {
             let conclusion = match expected_failures.get(node) {
-                Some(expected) => judge_expected_failure(node, &runs, expected, &residues),
-                None => judge_expected_success(&runs).with_subject(node),
+                Some(expected) => {
+                    judge_expected_failure(node, &join_commands, expected, &left_in_etcd)
+                }
+                None => judge_expected_success(&join_commands).with_subject(node),
             };
             nodes.push(NodeConclusion {
                 node: node.to_owned(),
@@ -171,22 +174,22 @@ impl Joins {
         nodes
     }
 
-    /// Returns the one verdict on all joins of the task, which is the worst of those on the single
-    /// nodes. With `joins: oracle`, the joins are compared with joinder's prediction instead.
+    /// Judges all joins of the task together: the node with the worst verdict decides. With `joins: oracle`, they are
+    /// compared with joinder's prediction instead.
     fn judge_all_joins(&self, context: &JudgeContext<'_>) -> Judgement {
         if *self == Self::Oracle {
             return oracle::judge(context);
         }
 
-        let parts: Vec<Conclusion> = self
+        let node_conclusions: Vec<Conclusion> = self
             .judge_nodes(context)
             .into_iter()
             .map(|node| node.conclusion)
             .collect();
-        let conclusion = if parts.is_empty() {
+        let conclusion = if node_conclusions.is_empty() {
             Conclusion::inconclusive(NO_JOIN_ENDED)
         } else {
-            Conclusion::combine(parts, "; ")
+            Conclusion::merge_with_worst_verdict(node_conclusions, "; ")
         };
 
         conclusion
@@ -223,7 +226,7 @@ fn judge_expected_failure(
     expected: &ExpectedFailure,
     residues: &Residues,
 ) -> Conclusion {
-    let mut parts = vec![judge_expected_error(runs, &expected.fails).with_subject(node)];
+    let mut parts = vec![judge_expected_error(runs, &expected.error_text).with_subject(node)];
 
     if let Some(expected_residue) = expected.residue {
         let conclusion = match first_failed(runs) {
@@ -232,7 +235,7 @@ fn judge_expected_failure(
         };
         parts.push(conclusion.with_subject(&format!("residue of {node}")));
     }
-    Conclusion::combine(parts, "; ")
+    Conclusion::merge_with_worst_verdict(parts, "; ")
 }
 
 /// Passes if the first of a node's failed join commands has an error that contains `expected_text`.
@@ -242,6 +245,7 @@ fn judge_expected_error(runs: &[&KubeadmRun], expected_text: &str) -> Conclusion
     };
 
     let error = failed_run.failure().unwrap_or_default();
+    // If the node's agent was lost, the command counts as failed, but its real result is unknown.
     if is_result_unrecorded(failed_run) {
         return Conclusion::inconclusive(error);
     }
@@ -262,6 +266,7 @@ fn check_failures(
     }
 
     for (node_term, failure) in failures {
+        // This reports its own mistake if the term does not select exactly one node.
         let is_one_node = context.require_one_node(node_term);
         let is_first_control_plane = matches!(
             node_term,
@@ -270,7 +275,7 @@ fn check_failures(
         if is_one_node && is_first_control_plane {
             context.report("the first control plane is created by `init` and does not join");
         }
-        if failure.fails.is_empty() {
+        if failure.error_text.is_empty() {
             context.report_with_help(
                 format!("{node_term}: every error contains the empty text"),
                 "write a part of kubeadm's error",
@@ -292,6 +297,7 @@ impl Expectation for Joins {
 
         match self {
             Self::Ok => {}
+            // With `joins: oracle`, the joins must end as joinder predicts.
             Self::Oracle => oracle::check(context),
             Self::Failing(failures) => check_failures(failures, context),
         }
@@ -316,7 +322,9 @@ impl Expectation for Joins {
     /// prediction as evidence. The other forms need no preparation.
     async fn prepare(&self, step: StepKind<'_>, case: &CaseContext) -> Option<Evidence> {
         match (self, step) {
-            (Self::Oracle, StepKind::Join(join)) => Some(oracle::prepare(join, case).await),
+            (Self::Oracle, StepKind::Join(join)) => {
+                Some(oracle::predict_and_announce(join, case).await)
+            }
             _ => None,
         }
     }
@@ -324,11 +332,14 @@ impl Expectation for Joins {
     /// If the verdict depends on what a failed join has left in etcd, queries the member list
     /// repeatedly, until the expectation is met or the time is up.
     async fn gather(&self, context: &GatherContext<'_>) {
-        if !self.expects_residue() || !context.read_current(has_failed_join) {
+        if !self.expects_residue() {
+            return;
+        }
+        if !context.read_current(has_failed_join) {
             return;
         }
 
-        // An added member may still start and get its name after kubeadm has ended.
+        // An added member may still start after kubeadm has ended, which turns an unnamed learner into a named one.
         context
             .sample_until(
                 SETTLE_TIMEOUT,
@@ -342,14 +353,15 @@ impl Expectation for Joins {
         vec![self.judge_all_joins(context)]
     }
 
-    /// Returns one failure for each node whose join did not end as expected, so that a known bug on
-    /// one node does not excuse another. `joins: oracle` is not split by node.
+    /// Returns one failure for each node whose join did not end as expected, so that a known bug on one node does not
+    /// excuse another. `part` says which expectation has failed.
     fn failures(
         &self,
         part: FailedPart,
         context: &JudgeContext<'_>,
         judgements: &[Judgement],
     ) -> Vec<Failure> {
+        // `Oracle` compares all joins together with joinder's prediction, so its verdict cannot be split by node.
         if *self == Self::Oracle {
             return Failure::from_judgements(part, judgements);
         }
@@ -475,7 +487,7 @@ mod tests {
         Joins::Failing(vec![(
             SelectorTerm::ControlPlane(3),
             ExpectedFailure {
-                fails: error.into(),
+                error_text: error.into(),
                 residue,
             },
         )])

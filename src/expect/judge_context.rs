@@ -63,13 +63,13 @@ impl<'a> JudgeContext<'a> {
         condition?.describe_mismatch(self.versions.kubernetes, self.versions.etcd)
     }
 
-    /// Returns the time that an expectation with this scope covers: the task, or everything that
-    /// was recorded until the task's end.
+    /// Returns the time that an expectation with this scope covers.
     pub(super) fn covered_range(&self, scope: TimeScope) -> TimeRange {
         match scope {
+            // From the start of the task's step until its expectations have stopped waiting.
             TimeScope::Step => self.window,
             TimeScope::Run => {
-                // Zero on the monotonic clock is before everything that was recorded.
+                // Stamps are compared by the monotonic clock (`mono`), on which zero is before all events.
                 let before_all_events = Stamp {
                     mono: 0,
                     ..self.window.start
@@ -79,14 +79,14 @@ impl<'a> JudgeContext<'a> {
         }
     }
 
-    /// Returns the context in which the expectation with this key is judged. It only differs from `self` for the
-    /// record of an older joinder, which may give a single expectation its own end of `window`.
+    /// Returns the context in which the expectation with this key is judged.
     pub(super) fn for_expectation(mut self, key: ExpectationKey) -> Self {
+        // Older versions of joinder recorded for single expectations where the time that they cover (`window`) ends.
         let own_end = self.last_evidence(|evidence| match evidence {
             Evidence::Window {
-                only_for: Some(check),
+                only_for: Some(expectation_id),
                 end,
-            } if *check == CheckId::from(key) => Some(*end),
+            } if *expectation_id == CheckId::from(key) => Some(*end),
             _ => None,
         });
 
@@ -115,7 +115,7 @@ impl<'a> JudgeContext<'a> {
 
     /// Returns how the machine was busy during the task, such as a slow disk or missed samples,
     /// which makes measured times unreliable. `None` if it was not.
-    pub(super) fn find_unreliability(&self) -> Option<Noise> {
+    pub(super) fn find_signs_of_busy_machine(&self) -> Option<Noise> {
         self.state.measurements.find_unreliability(self.window)
     }
 

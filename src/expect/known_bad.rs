@@ -142,20 +142,21 @@ impl BugMatch {
 }
 
 impl FailurePattern {
-    /// Whether this failure of a task is the known bug that the pattern describes. The name of the task and the
-    /// error must match, and so must what the failed join has left in etcd (`residue`), if the pattern names that.
+    /// Whether this failure of a task is the known bug that the pattern describes.
     fn match_failure(&self, failure: &Failure, task: &FailedTask<'_>) -> BugMatch {
         // In a workflow, the key `step` of a pattern holds the name of the task.
         let is_about_this_task = self.step == task.name;
         if !is_about_this_task || !self.matches_error(failure, task) {
             return BugMatch::No;
         }
+        // The pattern may also say what the failed join leaves in etcd, such as a learner.
         let Some(expected_residue) = self.residue else {
             return BugMatch::Yes;
         };
 
         match &failure.node {
             Some(node) => match_residue_of_node(task.residues, node, expected_residue),
+            // The failure is not about one node, so all failed joins must have left that.
             None => match_all_residues(task.residues, expected_residue),
         }
     }
@@ -170,32 +171,34 @@ impl FailurePattern {
     }
 
     /// Whether any failure of the task is this known bug.
-    fn match_task(&self, task: &FailedTask<'_>) -> BugMatch {
+    fn match_any_failure(&self, task: &FailedTask<'_>) -> BugMatch {
         let failures = task.failures.iter();
         BugMatch::best_of(failures.map(|failure| self.match_failure(failure, task)))
     }
 
-    /// Whether this known bug accounts for the failure: the failure is the bug itself, or it is a
-    /// failed expectation that the pattern lists as a consequence (`also`), in a task that shows
-    /// the bug.
+    /// Whether the failure is this known bug, or one of its consequences.
     fn match_bug_or_consequence(&self, failure: &Failure, task: &FailedTask<'_>) -> BugMatch {
+        // A workflow lists in `also` the expectations that fail as a consequence of the bug.
         let is_listed_consequence = match failure.part {
             FailedPart::Expectation(key) => self.also.iter().any(|listed| listed == key.as_str()),
             FailedPart::Step | FailedPart::Fault => false,
         };
 
         if is_listed_consequence {
-            self.match_task(task)
+            // A consequence is only excused if the bug itself shows in the task.
+            self.match_any_failure(task)
         } else {
             self.match_failure(failure, task)
         }
     }
 
-    /// Describes what is expected of the task. A release with the bug is expected to fail in this
-    /// way. The user's own build is expected not to.
+    /// Describes what is expected of the task: `task "join" fails with "timeout", residue voter`. The residue is what
+    /// the failed join leaves in etcd.
     fn describe(&self, affected: Affected) -> String {
         let mut text = match affected {
+            // The user's own build is tested for not having the bug.
             Affected::CustomBuild => format!("task {:?} does not fail", self.step),
+            // Callers never pass `No`, because a bug of other versions gets no verdict.
             Affected::Yes | Affected::No => format!("task {:?} fails", self.step),
         };
 
@@ -219,21 +222,23 @@ fn match_residue_of_node(residues: &Residues, node: &str, expected: Residue) -> 
     }
 }
 
-/// Whether at least one join has failed, and each failed join has left the expected member in etcd.
+/// Whether at least one join has failed, and each failed join has left the `expected` kind of member in etcd.
 /// `Unknown` if the member list could not be read.
-fn match_all_residues(residues: &Residues, expected: Residue) -> BugMatch {
-    if residues.is_empty() {
+fn match_all_residues(residue_by_failed_join: &Residues, expected: Residue) -> BugMatch {
+    if residue_by_failed_join.is_empty() {
         return BugMatch::No;
     }
-    if residues.values().any(Result::is_err) {
+    if residue_by_failed_join.values().any(Result::is_err) {
         return BugMatch::Unknown;
     }
-    let are_all_expected = residues.values().all(|residue| *residue == Ok(expected));
+    let are_all_expected = residue_by_failed_join
+        .values()
+        .all(|residue| *residue == Ok(expected));
     BugMatch::from_bool(are_all_expected)
 }
 
 impl KnownBad {
-    /// Whether the kubeadm and the etcd that ran have this known bug. If the entry lists versions
+    /// Whether the kubeadm and the etcd that ran have this known bug. If the bug lists versions
     /// of both programs, both must match.
     pub fn affects(&self, builds: &Builds) -> Affected {
         let kubeadm = builds.kubeadm.match_versions(&self.kubeadm);
@@ -242,22 +247,17 @@ impl KnownBad {
         kubeadm.max(etcd)
     }
 
-    /// Returns the verdict on this known bug if the task in which it should show has not failed;
-    /// `None` if the bug is about other versions.
+    /// Judges this known bug after the task in which it should show has passed or was inconclusive. Returns `None` if
+    /// the bug is about other versions.
     pub fn judge_pass(&self, builds: &Builds, pass: TaskPass) -> Option<Judgement> {
         let affected = self.affects(builds);
-        if affected == Affected::No {
-            return None;
-        }
-
-        let conclusion = if pass == TaskPass::Inconclusive {
-            Conclusion::inconclusive(
+        let conclusion = match affected {
+            Affected::No => return None,
+            _ if pass == TaskPass::Inconclusive => Conclusion::inconclusive(
                 "the task is inconclusive, so it does not show whether the bug is there",
-            )
-        } else if affected == Affected::CustomBuild {
-            self.judge_pass_of_custom_build()
-        } else {
-            self.judge_pass_of_affected_release()
+            ),
+            Affected::CustomBuild => self.judge_pass_of_custom_build(),
+            Affected::Yes => self.judge_pass_of_affected_release(),
         };
         Some(self.judgement(affected, conclusion))
     }
@@ -326,31 +326,32 @@ fn minor_version(version: &str) -> String {
 struct OverallMatch<'a> {
     task_verdict: Verdict,
     /// The failures that certainly match no known bug.
-    unexcused: Vec<&'a Failure>,
+    unexplained_failures: Vec<&'a Failure>,
 }
 
 impl FailedTask<'_> {
-    /// Decides whether the workflow's known bugs (`entries`) excuse this failed task, and gives a
-    /// verdict on each entry that is relevant.
+    /// Decides whether the workflow's known bugs explain this failed task, and judges each bug that is relevant.
     ///
-    /// The task is a known failure only if each of its failures matches a bug that the running
-    /// releases are known to have. Nothing is excused in the user's own build.
-    pub(crate) fn explain(&self, entries: &[KnownBad], builds: &Builds) -> Explanation {
-        let overall = self.match_all_failures(entries, builds);
+    /// The task is a known failure only if each of its failures matches a bug that the running releases are known to
+    /// have. Nothing is excused in the user's own build.
+    pub(crate) fn explain(&self, known_bugs: &[KnownBad], builds: &Builds) -> Explanation {
+        let overall = self.match_all_failures(known_bugs, builds);
 
         let mut judgements = Vec::new();
-        for entry in entries {
-            let affected = entry.affects(builds);
+        for bug in known_bugs {
+            let affected = bug.affects(builds);
             let conclusion = match affected {
-                Affected::Yes => self.judge_bug_of_release(entry, &overall),
-                Affected::CustomBuild => self.judge_bug_in_custom_build(entry),
+                Affected::Yes => self.judge_bug_of_release(bug, &overall),
+                Affected::CustomBuild => self.judge_bug_in_custom_build(bug),
                 Affected::No => None,
             };
             if let Some(conclusion) = conclusion {
-                judgements.push(entry.judgement(affected, conclusion));
+                judgements.push(bug.judgement(affected, conclusion));
             }
         }
-        judgements.extend(self.judge_other_failures_of_custom_build(entries, builds));
+        // If the user's own build shows a known bug, the failures that this bug does not explain are reported
+        // separately.
+        judgements.extend(self.judge_other_failures_of_custom_build(known_bugs, builds));
 
         Explanation {
             verdict: overall.task_verdict,
@@ -358,21 +359,21 @@ impl FailedTask<'_> {
         }
     }
 
-    /// Compares all failures of this task with those known bugs (`entries`) that the releases in `builds` have.
-    fn match_all_failures(&self, entries: &[KnownBad], builds: &Builds) -> OverallMatch<'_> {
-        let bugs: Vec<&KnownBad> = entries
+    /// Compares all failures of this task with the known bugs that the running releases have.
+    fn match_all_failures(&self, known_bugs: &[KnownBad], builds: &Builds) -> OverallMatch<'_> {
+        let bugs_of_releases: Vec<&KnownBad> = known_bugs
             .iter()
-            .filter(|entry| entry.affects(builds) == Affected::Yes)
+            .filter(|bug| bug.affects(builds) == Affected::Yes)
             .collect();
         OverallMatch {
-            task_verdict: self.verdict_given(&bugs),
-            unexcused: self.failures_unrelated_to(&bugs),
+            task_verdict: self.verdict_of_task(&bugs_of_releases),
+            unexplained_failures: self.failures_unrelated_to(&bugs_of_releases),
         }
     }
 
     /// Returns the verdict on this failed task, given that the running releases have these known bugs. The failure
     /// that the bugs explain least well decides.
-    fn verdict_given(&self, bugs: &[&KnownBad]) -> Verdict {
+    fn verdict_of_task(&self, bugs: &[&KnownBad]) -> Verdict {
         let matches = self
             .failures
             .iter()
@@ -380,8 +381,8 @@ impl FailedTask<'_> {
         BugMatch::worst_of(matches).verdict()
     }
 
-    /// Whether a known bug that names no `error` refers to this failure. It refers to the failure of the task's step
-    /// or, if the step has passed, to the failure of the task's only expectation.
+    /// Whether this is the main failure of the task: that of its step or, if the step has passed, that of its only
+    /// expectation.
     fn is_main_failure(&self, failure: &Failure) -> bool {
         let has_step_failed = self
             .failures
@@ -402,6 +403,10 @@ impl FailedTask<'_> {
             .collect()
     }
 
+    fn certainly_shows(&self, bug: &KnownBad) -> bool {
+        bug.fails.match_any_failure(self) == BugMatch::Yes
+    }
+
     /// Whether any of these known bugs accounts for the failure.
     fn best_match(&self, bugs: &[&KnownBad], failure: &Failure) -> BugMatch {
         let matches = bugs
@@ -410,58 +415,61 @@ impl FailedTask<'_> {
         BugMatch::best_of(matches)
     }
 
-    /// Judges whether this failed task shows a bug (`entry`) that the running release is known to have. `overall` says
-    /// how well all such bugs together explain the task.
+    /// Judges whether this failed task shows a bug that the running release is known to have. `all_bugs` says how
+    /// well all such bugs together explain the task.
     fn judge_bug_of_release(
         &self,
-        entry: &KnownBad,
-        overall: &OverallMatch<'_>,
+        bug: &KnownBad,
+        all_bugs: &OverallMatch<'_>,
     ) -> Option<Conclusion> {
-        let failures_text = self.describe_failures(entry);
+        let failures_text = self.describe_failures(bug);
 
-        let conclusion = match entry.fails.match_task(self) {
-            BugMatch::Yes if overall.unexcused.is_empty() => {
+        let is_all_explained = all_bugs.unexplained_failures.is_empty();
+
+        match bug.fails.match_any_failure(self) {
+            BugMatch::Yes if is_all_explained => {
                 let actual = format!("this version has the bug: {failures_text}");
-                Conclusion::new(Verdict::KnownFailure, actual)
+                Some(Conclusion::new(Verdict::KnownFailure, actual))
             }
             // The bug has shown, but something else has failed too.
-            BugMatch::Yes => Conclusion::fail(describe_unexcused(&overall.unexcused)),
-            BugMatch::Unknown => Conclusion::inconclusive(failures_text),
-            // The task has failed, but in another way than the bug predicts.
-            BugMatch::No if overall.task_verdict == Verdict::Fail => {
-                let hint = self.hint_for_unspecific_entry(entry);
-                Conclusion::fail(failures_text + hint)
+            BugMatch::Yes => Some(Conclusion::fail(describe_unexplained(
+                &all_bugs.unexplained_failures,
+            ))),
+            BugMatch::Unknown => Some(Conclusion::inconclusive(failures_text)),
+            // The task has failed in a way that no known bug explains.
+            BugMatch::No if all_bugs.task_verdict == Verdict::Fail => {
+                let hint = self.hint_to_name_expectation(bug);
+                Some(Conclusion::fail(failures_text + hint))
             }
             // Other known bugs explain the task, or may explain it, so this one gets no verdict.
-            BugMatch::No => return None,
-        };
-        Some(conclusion)
+            BugMatch::No => None,
+        }
     }
 
-    /// Returns a failure if this task shows that the user's own build of kubeadm or etcd has a known
-    /// bug (`entry`), and otherwise `None`. Such a build is tested for not having the bug.
-    fn judge_bug_in_custom_build(&self, entry: &KnownBad) -> Option<Conclusion> {
-        if entry.fails.match_task(self) != BugMatch::Yes {
+    /// Returns a failure if this task shows that the user's own build of kubeadm or etcd has this known bug, and
+    /// otherwise `None`. Such a build is tested for not having the bug.
+    fn judge_bug_in_custom_build(&self, bug: &KnownBad) -> Option<Conclusion> {
+        if !self.certainly_shows(bug) {
             return None;
         }
-        let failures_text = self.describe_failures(entry);
+        let failures_text = self.describe_failures(bug);
         Some(Conclusion::fail(format!(
             "this build has the bug: {failures_text}"
         )))
     }
 
-    /// If the user's own build of kubeadm or etcd shows some of the known bugs (`entries`) in this
-    /// task, returns a failed verdict that lists the failures that those bugs do not explain.
-    /// Returns `None` if it shows no known bug, or if nothing else has failed.
+    /// If the user's own build of kubeadm or etcd shows some of the known bugs in this task, returns a failed verdict
+    /// that lists the failures that those bugs do not explain. Returns `None` if it shows no known bug, or if nothing
+    /// else has failed.
     fn judge_other_failures_of_custom_build(
         &self,
-        entries: &[KnownBad],
+        known_bugs: &[KnownBad],
         builds: &Builds,
     ) -> Option<Judgement> {
-        let shown_bugs: Vec<&KnownBad> = entries
+        let shown_bugs: Vec<&KnownBad> = known_bugs
             .iter()
-            .filter(|entry| entry.affects(builds) == Affected::CustomBuild)
-            .filter(|entry| entry.fails.match_task(self) == BugMatch::Yes)
+            .filter(|bug| bug.affects(builds) == Affected::CustomBuild)
+            .filter(|bug| self.certainly_shows(bug))
             .collect();
         if shown_bugs.is_empty() {
             return None;
@@ -477,14 +485,17 @@ impl FailedTask<'_> {
         }
 
         let conclusion = Conclusion::fail(join_texts(unexplained));
-        Some(conclusion.into_judgement(CheckId::BesidesKnownBug, "nothing else fails".to_owned()))
+        let expected = "nothing else fails".to_owned();
+        Some(conclusion.into_judgement(CheckId::BesidesKnownBug, expected))
     }
 
-    /// Returns a hint to append to the verdict if the known bug is about this task, but does not
-    /// say which of the task's several expectations it breaks. Otherwise returns the empty text.
-    fn hint_for_unspecific_entry(&self, entry: &KnownBad) -> &'static str {
-        let is_about_this_task = entry.fails.step == self.name;
-        let is_unspecific = entry.fails.error.is_none() && self.expectation_count > 1;
+    /// Returns advice on how to describe a known bug more exactly, or the empty text if that would not help.
+    ///
+    /// If only expectations have failed and the task has several, a bug must name an `error` to match any of them.
+    fn hint_to_name_expectation(&self, bug: &KnownBad) -> &'static str {
+        // `fails.step` holds the name of a task.
+        let is_about_this_task = bug.fails.step == self.name;
+        let is_unspecific = bug.fails.error.is_none() && self.expectation_count > 1;
         let only_expectations_failed = self.failures.iter().all(is_failed_expectation);
 
         if is_about_this_task && is_unspecific && only_expectations_failed {
@@ -496,9 +507,9 @@ impl FailedTask<'_> {
 
     /// Describes all failures of the task. If the known bug names what a failed join leaves in etcd
     /// (`residue`), adds what the joins really left.
-    fn describe_failures(&self, entry: &KnownBad) -> String {
+    fn describe_failures(&self, bug: &KnownBad) -> String {
         let failures = format!("task {:?} failed: {}", self.name, join_texts(self.failures));
-        match entry.fails.residue {
+        match bug.fails.residue {
             Some(_) => format!("{failures}; residue: {}", list_residues(self.residues)),
             None => failures,
         }
@@ -527,9 +538,13 @@ fn is_failed_expectation(failure: &Failure) -> bool {
 
 /// Describes the failures that remain although a known bug has shown. If all are failed
 /// expectations, adds how to declare them as consequences of the bug.
-fn describe_unexcused(unexcused: &[&Failure]) -> String {
-    let failures = join_texts(unexcused.iter().copied());
-    let help = if unexcused.iter().copied().all(is_failed_expectation) {
+fn describe_unexplained(unexplained_failures: &[&Failure]) -> String {
+    let failures = join_texts(unexplained_failures.iter().copied());
+    let help = if unexplained_failures
+        .iter()
+        .copied()
+        .all(is_failed_expectation)
+    {
         "; if that follows from the bug, name the expectation in `fails.also`"
     } else {
         ""

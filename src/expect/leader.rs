@@ -28,10 +28,11 @@ use crate::workflow::{Bounds, When};
 #[serde(deny_unknown_fields)]
 pub struct Leader {
     /// The number of changes.
-    pub changes: Bounds<usize>,
+    #[serde(rename = "changes")]
+    pub allowed_changes: Bounds<usize>,
     /// The time that is covered.
-    #[serde(default)]
-    pub over: TimeScope,
+    #[serde(default, rename = "over")]
+    pub time_scope: TimeScope,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
@@ -58,11 +59,15 @@ impl Expectation for Leader {
     }
 
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        context.check_bounds("changes", Some(self.changes));
+        context.check_bounds("changes", Some(self.allowed_changes));
     }
 
     fn describe(&self) -> String {
-        format!("changes {}{}", self.changes, self.over.description_suffix())
+        format!(
+            "changes {}{}",
+            self.allowed_changes,
+            self.time_scope.description_suffix()
+        )
     }
 
     async fn gather(&self, context: &GatherContext<'_>) {
@@ -85,15 +90,15 @@ impl Leader {
     /// Each new pair of leader and term that voters report is a change. etcd's own counter is not
     /// used, because a restart resets it.
     fn conclude(&self, context: &JudgeContext<'_>) -> Conclusion {
-        let leaderships = self.reported_leaderships(context);
-        if leaderships.is_empty() {
+        let event_by_leadership = self.reported_leaderships(context);
+        if event_by_leadership.is_empty() {
             return Conclusion::inconclusive("no voter reported a leader");
         }
 
-        let changes = leaderships.len() - 1;
+        let change_count = event_by_leadership.len() - 1;
         // If no member knows a leader at the end, a further change may be under way.
         let is_leader_known = context.state.has_leader_report_at(context.window.end);
-        let verdict = if !self.changes.contains(changes) {
+        let verdict = if !self.allowed_changes.contains(change_count) {
             Verdict::Fail
         } else if is_leader_known {
             Verdict::Pass
@@ -101,19 +106,19 @@ impl Leader {
             Verdict::Inconclusive
         };
 
-        let leaders = describe_leaderships(leaderships.keys(), context.state);
-        let mut actual = format!("{changes}: {leaders}");
+        let leaders = describe_leaderships(event_by_leadership.keys(), context.state);
+        let mut actual = format!("{change_count}: {leaders}");
         if !is_leader_known {
             actual.push_str("; currently no answering member knows a leader");
         }
 
-        Conclusion::new(verdict, actual).with_evidence(leaderships.into_values().collect())
+        Conclusion::new(verdict, actual).with_evidence(event_by_leadership.into_values().collect())
     }
 
     /// Returns each pair of leader and term that etcd's voters have reported in the time that this
     /// expectation covers, with the number of an event that shows it.
     fn reported_leaderships(&self, context: &JudgeContext<'_>) -> BTreeMap<Leadership, u64> {
-        let range = context.covered_range(self.over);
+        let range = context.covered_range(self.time_scope);
         let mut reports = self.reports_of_voters(context);
         reports.retain(|report| report.time <= range.end);
 
@@ -130,18 +135,19 @@ impl Leader {
         event_by_leadership
     }
 
-    /// Returns all reports of the run in which a voter of etcd has named a leader.
+    /// Returns the reports in which a voter of etcd has named a leader.
     fn reports_of_voters(&self, context: &JudgeContext<'_>) -> Vec<LeadershipReport> {
         let state = context.state;
         let step_start = observed_start_of_step(context);
 
         let mut reports = Vec::new();
         for report in &state.leader_reports {
-            let is_from_voter = match self.over {
+            let must_be_voter_by = match self.time_scope {
                 // A member that joins during the step may report terms from before the step, so it does not count.
-                TimeScope::Step => became_voter_by(state, report.reporter, step_start),
-                TimeScope::Run => became_voter_by(state, report.reporter, report.time),
+                TimeScope::Step => step_start,
+                TimeScope::Run => report.time,
             };
+            let is_from_voter = became_voter_by(state, report.reporter, must_be_voter_by);
 
             if is_from_voter && let Some(leader) = report.leader {
                 reports.push(LeadershipReport {
@@ -247,17 +253,17 @@ mod tests {
         state
     }
 
-    fn expect_changes(changes: usize, over: TimeScope) -> Leader {
+    fn expect_changes(changes: usize, time_scope: TimeScope) -> Leader {
         Leader {
-            changes: Bounds::exactly(changes),
-            over,
+            allowed_changes: Bounds::exactly(changes),
+            time_scope,
             when: None,
         }
     }
 
-    fn judge(state: &ClusterState, changes: usize, over: TimeScope) -> Judgement {
+    fn judge(state: &ClusterState, changes: usize, time_scope: TimeScope) -> Judgement {
         judge_first(
-            &expect_changes(changes, over),
+            &expect_changes(changes, time_scope),
             state,
             between_seconds(10, 15),
             &[],

@@ -69,10 +69,11 @@ pub(super) fn is_valid_order(calls: &[Call], order: &[usize], initial: RegisterS
     respects_real_time(&ordered_calls) && reads_return_last_write(&ordered_calls, initial)
 }
 
-/// Whether no call in this order had already ended when one of the calls before it began.
+/// Whether this order agrees with real time: if one call had ended before another began, it must come first.
 fn respects_real_time(ordered_calls: &[Call]) -> bool {
     let mut latest_start_so_far = 0;
     for call in ordered_calls {
+        // This call had already ended when a call began that is placed before it.
         if call.latest_effect_time() < latest_start_so_far {
             return false;
         }
@@ -139,9 +140,10 @@ struct BoundaryPositions {
     end: usize,
 }
 
-/// Returns, for each call, the positions that its start and its end get in a [`BoundaryList`] of these boundaries.
+/// Returns, for each call, where its start and its end (its boundaries) are in a [`BoundaryList`].
 fn positions_by_call(boundaries: &[Boundary], call_count: usize) -> Vec<BoundaryPositions> {
     let mut positions = vec![BoundaryPositions::default(); call_count];
+    // Position 0 is the list's empty head, so the numbers begin after it.
     for (position, boundary) in (FIRST_BOUNDARY..).zip(boundaries) {
         match boundary.kind {
             BoundaryKind::Start => positions[boundary.call_index].start = position,
@@ -174,7 +176,9 @@ struct BoundaryList {
 }
 
 impl BoundaryList {
-    /// Builds the list of the starts and ends of all calls, sorted by time, between an empty head and an empty tail.
+    /// Builds a doubly linked list of the starts and ends of all calls (the boundaries), sorted by time.
+    ///
+    /// With one call, the positions are: 0 the empty head, 1 its start, 2 its end, 3 the empty tail.
     fn new(calls: &[Call]) -> Self {
         let boundaries = sorted_boundaries(calls);
         let tail = FIRST_BOUNDARY + boundaries.len();
@@ -251,7 +255,7 @@ impl CallSet {
 
 struct PlacedCall {
     call_index: usize,
-    state_before: RegisterState,
+    value_before: RegisterState,
 }
 
 /// A point at which an order could not be continued.
@@ -267,33 +271,34 @@ struct DeadEnd {
 struct Searcher<'a> {
     calls: &'a [Call],
     unplaced: BoundaryList,
-    /// How far the search has walked through `unplaced`.
-    position: usize,
+    /// The position in `unplaced` that the search looks at next.
+    cursor: usize,
     /// If no order exists, the user is told the call at which the longest attempt has failed.
     deepest_dead_end: DeadEnd,
     order: Vec<PlacedCall>,
     /// The calls in `order`.
     placed_calls: CallSet,
     /// The register after the calls in `order`.
-    state: RegisterState,
+    key_value: RegisterState,
     /// Two orders of the same calls that lead to the same state have the same continuations.
-    visited_states: HashSet<(CallSet, RegisterState)>,
+    visited: HashSet<(CallSet, RegisterState)>,
 }
 
 impl<'a> Searcher<'a> {
-    /// Prepares the search for a linearizable order of these calls, with none of them placed yet.
-    /// `initial` is what the key holds before them.
+    /// Prepares the search for a linearizable order of these calls. The search walks by time through the starts and
+    /// ends of the calls that it has not placed yet, and begins with the earliest. `initial` is what the key holds
+    /// before the calls.
     fn new(calls: &'a [Call], initial: RegisterState) -> Self {
         let unplaced = BoundaryList::new(calls);
         Self {
             calls,
-            position: unplaced.first_position(),
+            cursor: unplaced.first_position(),
             unplaced,
             deepest_dead_end: DeadEnd::default(),
             order: Vec::new(),
             placed_calls: CallSet::with_capacity(calls.len()),
-            state: initial,
-            visited_states: HashSet::new(),
+            key_value: initial,
+            visited: HashSet::new(),
         }
     }
 
@@ -307,9 +312,13 @@ impl<'a> Searcher<'a> {
         OrderSearch::TooLarge
     }
 
-    /// Handles the next start or end, by time, of the calls that are not in the order yet.
+    /// Takes one step of the search for a linearizable order of the calls.
+    ///
+    /// The order is built call by call. To find the next one, `cursor` walks by time through the starts and ends of
+    /// the calls that are not placed yet. Each start offers a candidate, and the first end closes the choice.
     fn step(&mut self) -> ControlFlow<OrderSearch> {
-        let Some(boundary) = self.unplaced.get(self.position) else {
+        // The walk only reaches the end of the list when all calls are placed.
+        let Some(boundary) = self.unplaced.get(self.cursor) else {
             return ControlFlow::Break(OrderSearch::Found);
         };
         let call = self.calls[boundary.call_index];
@@ -324,26 +333,28 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    /// Tries a call as the next one in the order that is being built, and moves the search to the next candidate. Ends
-    /// the search if it has grown too large.
+    /// Tries this call as the next one in the order that is being built. Ends the search if it has grown too large.
+    ///
+    /// `unplaced` lists by time the starts and ends of the remaining calls, and `cursor` points at the next one to
+    /// try.
     fn place_or_skip(&mut self, call_index: usize) -> ControlFlow<OrderSearch> {
         let was_placed = self.try_place(call_index);
         if was_placed {
             // Calls that were skipped may fit now, so start again with the earliest remaining one.
-            self.position = self.unplaced.first_position();
+            self.cursor = self.unplaced.first_position();
         } else {
-            self.position = self.unplaced.position_after_start_of(call_index);
+            self.cursor = self.unplaced.position_after_start_of(call_index);
         }
 
-        if self.visited_states.len() > MAX_VISITED_STATES {
+        // `try_place` remembers every combination that it has tried, which takes memory.
+        if self.visited.len() > MAX_VISITED_STATES {
             return ControlFlow::Break(OrderSearch::TooLarge);
         }
         ControlFlow::Continue(())
     }
 
-    /// Leaves a dead end, in which the call at `stuck_call_index` has to come next and does not fit: takes the last
-    /// call out of the order, so that the search tries the candidate after it. If the order is empty, all orders have
-    /// failed.
+    /// Leaves a dead end of the search for a linearizable order: the call at `stuck_call_index` has to come next, but
+    /// does not fit. Undoes the last choice, so that the search tries another call in its place.
     fn backtrack(&mut self, stuck_call_index: usize) -> ControlFlow<OrderSearch> {
         // If all orders fail, the user is told at which call the longest one was stuck.
         let placed_count = self.order.len();
@@ -354,33 +365,35 @@ impl<'a> Searcher<'a> {
             };
         }
 
+        // If no choice is left to undo, all orders have failed.
         let Some(undone_call_index) = self.undo_last() else {
             return ControlFlow::Break(OrderSearch::Stuck(self.deepest_dead_end.call_index));
         };
-        self.position = self.unplaced.position_after_start_of(undone_call_index);
+        // Candidates are tried by their start times, so go on with the one that starts after the undone call.
+        self.cursor = self.unplaced.position_after_start_of(undone_call_index);
         ControlFlow::Continue(())
     }
 
     /// Tries to append the call with this index to the order that is being built. Returns whether it was appended.
     fn try_place(&mut self, call_index: usize) -> bool {
-        let Some(next_state) = self.state.after(self.calls[call_index]) else {
+        let Some(next_value) = self.key_value.after(self.calls[call_index]) else {
             // The call is a read of another value than the key holds.
             return false;
         };
 
         let mut next_placed_calls = self.placed_calls.clone();
         next_placed_calls.insert(call_index);
-        let is_new_state = self.visited_states.insert((next_placed_calls, next_state));
-        if !is_new_state {
+        let is_first_visit = self.visited.insert((next_placed_calls, next_value));
+        if !is_first_visit {
             // Another order of the same calls has left the key with the same value, and was a dead end.
             return false;
         }
 
         self.order.push(PlacedCall {
             call_index,
-            state_before: self.state,
+            value_before: self.key_value,
         });
-        self.state = next_state;
+        self.key_value = next_value;
         self.placed_calls.insert(call_index);
         self.unplaced.remove(call_index);
         true
@@ -391,9 +404,9 @@ impl<'a> Searcher<'a> {
     fn undo_last(&mut self) -> Option<usize> {
         let PlacedCall {
             call_index,
-            state_before,
+            value_before,
         } = self.order.pop()?;
-        self.state = state_before;
+        self.key_value = value_before;
         self.placed_calls.remove(call_index);
         self.unplaced.restore(call_index);
         Some(call_index)

@@ -73,11 +73,11 @@ impl Logs {
 #[schemars(rename = "Texts")]
 pub struct LogPatterns {
     /// Each of these texts must be in a line on at least one node.
-    #[serde(default)]
-    pub some: Vec<String>,
+    #[serde(default, rename = "some")]
+    pub required: Vec<String>,
     /// None of these texts may be in a line on any node.
-    #[serde(default)]
-    pub none: Vec<String>,
+    #[serde(default, rename = "none")]
+    pub forbidden: Vec<String>,
 }
 
 #[async_trait(?Send)]
@@ -125,11 +125,11 @@ impl Expectation for Logs {
             .collect()
     }
 
-    /// Returns one failure for each text that was wrongly present or absent, so that a known bug
-    /// about one text does not excuse another.
+    /// Returns one failure for each text that was wrongly present or absent. The workflow's known bugs are matched
+    /// against each failure separately, so a bug about one text does not excuse another.
     fn failures(
         &self,
-        part: FailedPart,
+        failed_expectation: FailedPart,
         context: &JudgeContext<'_>,
         _: &[Judgement],
     ) -> Vec<Failure> {
@@ -138,7 +138,7 @@ impl Expectation for Logs {
             for conclusion in patterns.judge_each_text(component, context.evidence) {
                 if conclusion.verdict == Verdict::Fail {
                     failures.push(Failure {
-                        part,
+                        part: failed_expectation,
                         node: None,
                         text: format!("logs {component}: {}", conclusion.actual),
                     });
@@ -152,16 +152,16 @@ impl Expectation for Logs {
 impl LogPatterns {
     /// All texts, in the order in which they are searched for.
     fn texts(&self) -> impl Iterator<Item = &String> {
-        self.some.iter().chain(&self.none)
+        self.required.iter().chain(&self.forbidden)
     }
 
     /// Reports a mistake if a component of `logs` has no texts, or an empty one.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        if self.some.is_empty() && self.none.is_empty() {
+        if self.required.is_empty() && self.forbidden.is_empty() {
             context.report_with_help("no text given", "add `some: [TEXT]` or `none: [TEXT]`");
         }
 
-        for (key, texts) in [("some", &self.some), ("none", &self.none)] {
+        for (key, texts) in [("some", &self.required), ("none", &self.forbidden)] {
             if texts.iter().any(String::is_empty) {
                 context
                     .at_key(key)
@@ -171,28 +171,35 @@ impl LogPatterns {
     }
 
     fn describe(&self) -> String {
-        let required = self.some.iter().map(|text| format!("{text:?} somewhere"));
-        let forbidden = self.none.iter().map(|text| format!("{text:?} nowhere"));
+        let required = self
+            .required
+            .iter()
+            .map(|text| format!("{text:?} somewhere"));
+        let forbidden = self
+            .forbidden
+            .iter()
+            .map(|text| format!("{text:?} nowhere"));
         required.chain(forbidden).collect::<Vec<_>>().join(", ")
     }
 
     fn judge(&self, component: Component, evidence: &[Evidence]) -> Judgement {
-        let conclusion = Conclusion::combine(self.judge_each_text(component, evidence), ", ");
+        let conclusion =
+            Conclusion::merge_with_worst_verdict(self.judge_each_text(component, evidence), ", ");
         conclusion.into_judgement(
             CheckId::expectation_of(ExpectationKey::Logs, component),
             self.describe(),
         )
     }
 
-    /// Returns one conclusion for each required text (`some`) and then for each forbidden one
-    /// (`none`), from the recorded searches in this component's logs.
+    /// Returns one conclusion for each required text and then for each forbidden one, from the recorded searches in
+    /// this component's logs.
     fn judge_each_text(&self, component: Component, evidence: &[Evidence]) -> Vec<Conclusion> {
         let mut conclusions = Vec::new();
         for (index, text) in self.texts().enumerate() {
             let matches = self.find_search(index, text, component, evidence);
 
             // `texts` yields the required texts first.
-            let is_required = index < self.some.len();
+            let is_required = index < self.required.len();
             let verdict = if is_required {
                 matches.judge_required()
             } else {
@@ -212,16 +219,24 @@ impl LogPatterns {
         component: Component,
         evidence: &[Evidence],
     ) -> LogMatches {
-        let newest_first = LogMatches::recorded_searches(evidence, component, text);
-        let Some(newest) = newest_first.first() else {
+        let searches = LogMatches::recorded_searches(evidence, component, text);
+        let Some(newest) = searches.first() else {
             return LogMatches::not_searched("nobody searched");
         };
 
-        // The record of a run masks secrets, so two texts that differ only in a secret look the same there. The texts
-        // were searched for in the order of the list, so the newest results belong to the copies after this one.
+        // Each copy of a text has its own search, in the order of the list. `searches` has the newest first, so
+        // those for later copies are skipped.
+        let own_search = searches.get(self.count_later_copies(index, text));
+        own_search.unwrap_or(newest).clone()
+    }
+
+    /// Counts how often `text` comes again after `index` in [`Self::texts`].
+    ///
+    /// Such copies can have different results: the record of a run masks secrets, so two texts that differ only in a
+    /// secret look the same there.
+    fn count_later_copies(&self, index: usize, text: &str) -> usize {
         let later_texts = self.texts().skip(index + 1);
-        let later_copies = later_texts.filter(|later| *later == text).count();
-        newest_first.get(later_copies).unwrap_or(newest).clone()
+        later_texts.filter(|later| *later == text).count()
     }
 }
 
@@ -441,7 +456,8 @@ async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &
         return LogMatches::not_searched("there is no cluster");
     };
 
-    // If the component was running at the start, a log that begins later has lost lines.
+    // The search needs this to notice lost lines: the log of a component that was already running must begin before
+    // the step.
     let running_at_start =
         context.read_current(|current| nodes_running_at_start(current, component));
 
@@ -456,7 +472,7 @@ async fn search_nodes(context: &GatherContext<'_>, component: Component, text: &
             component,
             text,
             from: context.step_began.wall,
-            was_running: running_at_start.contains(&node.name),
+            was_running_at_start: running_at_start.contains(&node.name),
         };
         NodeResult {
             node: node.name.clone(),
@@ -485,8 +501,8 @@ mod tests {
 
     fn patterns(some: &[&str], none: &[&str]) -> LogPatterns {
         LogPatterns {
-            some: strings(some),
-            none: strings(none),
+            required: strings(some),
+            forbidden: strings(none),
         }
     }
 

@@ -45,7 +45,7 @@ impl Expectation for LostWrites {
     }
 
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        context.require_load();
+        context.require_test_clients();
     }
 
     fn describe(&self) -> String {
@@ -76,21 +76,22 @@ impl LostWrites {
     /// it passes, unless some writes could not be checked.
     fn conclude(&self, history: &ClientHistory, final_read: &FinalRead) -> Conclusion {
         let mut tally = WriteTally::default();
-        tally.count_numbered_keys(history, final_read);
-        tally.count_registers(history, final_read);
+        // The test clients write some keys only once, and overwrite others again and again.
+        tally.check_unique_keys(history, final_read);
+        tally.check_overwritten_keys(history, final_read);
 
-        let missing_evidence = tally.describe_missing_evidence(history);
+        let doubts = tally.reasons_for_doubt(history);
         let verdict = if tally.lost.len() > self.max {
             Verdict::Fail
-        } else if missing_evidence.is_empty() {
+        } else if doubts.is_empty() {
             Verdict::Pass
         } else {
             Verdict::Inconclusive
         };
 
         let mut actual = tally.describe();
-        if !missing_evidence.is_empty() {
-            actual = format!("{actual}; {}", missing_evidence.join(", "));
+        if !doubts.is_empty() {
+            actual = format!("{actual}; {}", doubts.join(", "));
         }
 
         Conclusion::new(verdict, actual).with_evidence(tally.events_of_first_lost_writes())
@@ -110,17 +111,17 @@ struct WriteTally {
     lost: Vec<LostWrite>,
     /// Writes that came after a backup, and are gone because it was restored.
     undone_by_restore: usize,
-    unread_registers: Vec<String>,
+    unread_keys: Vec<String>,
 }
 
 impl WriteTally {
     /// Checks the keys that joinder's test clients write only once, each made of a client's prefix
     /// and a number. Every write that was acknowledged before the final read began must be in that
     /// read, unless a restore from a backup has undone it.
-    fn count_numbered_keys(&mut self, history: &ClientHistory, final_read: &FinalRead) {
-        for write in numbered_writes_before(history, final_read.began) {
+    fn check_unique_keys(&mut self, history: &ClientHistory, final_read: &FinalRead) {
+        for write in unique_writes_before(history, final_read.began) {
             self.acknowledged += 1;
-            if has_numbered_key(final_read, write.prefix, write.number) {
+            if has_unique_key(final_read, write.prefix, write.number) {
                 continue;
             }
 
@@ -136,29 +137,29 @@ impl WriteTally {
     }
 
     /// Checks the keys that joinder's test clients overwrite again and again (registers) against the final read.
-    fn count_registers(&mut self, history: &ClientHistory, final_read: &FinalRead) {
+    fn check_overwritten_keys(&mut self, history: &ClientHistory, final_read: &FinalRead) {
         for (key, register) in &history.registers {
             let read = final_read.registers.iter().find(|read| read.key == *key);
-            // Only the keys that are written directly to etcd have the prefix that `is_register` looks for.
-            let is_written_directly_to_etcd = write_ids::is_register(key);
 
             match read {
                 Some(read) => {
-                    self.count_register(read, &RegisterWrites::new(history, key, register));
+                    self.check_overwritten_key(read, &RegisterWrites::new(history, key, register));
                 }
-                None if is_written_directly_to_etcd => self.unread_registers.push(key.clone()),
+                // `is_register` only accepts the keys that the clients write directly to etcd.
+                None if write_ids::is_register(key) => self.unread_keys.push(key.clone()),
                 // Keys that are written through the API server are not read back.
                 None => {}
             }
         }
     }
 
-    /// Counts one register as one write. That write is lost if the final `read` of the register has returned a value
-    /// that an acknowledged write had already replaced.
-    fn count_register(&mut self, read: &ClientCall, writes: &RegisterWrites<'_>) {
+    /// Checks the final `read` of a key that the test clients overwrite again and again. A write is lost if the read
+    /// has returned a value that this write had already replaced.
+    fn check_overwritten_key(&mut self, read: &ClientCall, writes: &RegisterWrites<'_>) {
+        // Only the last write to such a key can still be seen, so the key counts as one write.
         self.acknowledged += 1;
         if read.outcome != CallOutcome::Ok {
-            self.unread_registers.push(read.key.clone());
+            self.unread_keys.push(read.key.clone());
             return;
         }
 
@@ -209,8 +210,8 @@ impl WriteTally {
         text
     }
 
-    /// The reasons why the count does not prove that no other write was lost.
-    fn describe_missing_evidence(&self, history: &ClientHistory) -> Vec<String> {
+    /// Returns the reasons why more writes may have been lost than this tally has found.
+    fn reasons_for_doubt(&self, history: &ClientHistory) -> Vec<String> {
         let mut reasons = Vec::new();
         if self.acknowledged == 0 {
             reasons.push("no write was acknowledged".to_owned());
@@ -221,30 +222,28 @@ impl WriteTally {
                 history.dropped_unique_writes
             ));
         }
-        if !self.unread_registers.is_empty() {
-            reasons.push(format!(
-                "{} could not be read",
-                self.unread_registers.join(", ")
-            ));
+        if !self.unread_keys.is_empty() {
+            reasons.push(format!("{} could not be read", self.unread_keys.join(", ")));
         }
         reasons
     }
 }
 
 /// An acknowledged write to a key that consists of a client's prefix and a number.
-struct NumberedWrite<'a> {
+struct UniqueWrite<'a> {
     prefix: &'a str,
     number: u64,
     acknowledged_at: Stamp,
     event_number: u64,
 }
 
-/// Returns the writes to numbered keys that etcd acknowledged before this time.
-fn numbered_writes_before(history: &ClientHistory, time: Stamp) -> Vec<NumberedWrite<'_>> {
-    let mut numbered_writes = Vec::new();
+/// Returns the writes to unique keys, each made of a prefix and a number, that etcd acknowledged before this time.
+fn unique_writes_before(history: &ClientHistory, time: Stamp) -> Vec<UniqueWrite<'_>> {
+    let mut unique_writes = Vec::new();
+    // The history only keeps those writes to unique keys that were acknowledged.
     for (prefix, writes) in &history.unique_writes {
         for write in writes.iter().filter(|write| write.ended < time) {
-            numbered_writes.push(NumberedWrite {
+            unique_writes.push(UniqueWrite {
                 prefix,
                 number: write.number,
                 acknowledged_at: write.ended,
@@ -252,12 +251,12 @@ fn numbered_writes_before(history: &ClientHistory, time: Stamp) -> Vec<NumberedW
             });
         }
     }
-    numbered_writes
+    unique_writes
 }
 
 /// Whether the final read has found the key with this prefix and number. It has the numbers of each prefix as sorted
 /// ranges: `[(1, 3), (7, 7)]` stands for 1, 2, 3 and 7.
-fn has_numbered_key(final_read: &FinalRead, prefix: &str, number: u64) -> bool {
+fn has_unique_key(final_read: &FinalRead, prefix: &str, number: u64) -> bool {
     let Some(ranges) = final_read.unique_keys.get(prefix) else {
         return false;
     };

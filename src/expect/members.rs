@@ -110,13 +110,13 @@ impl Members {
         if self.on.is_some() {
             self.conclude_for_each_node(evidence)
         } else {
-            self.conclude_for_any_voter(evidence)
+            self.conclude_from_first_list(evidence)
         }
     }
 
     /// Judges the first member list in the task's evidence, which is the one that this expectation
     /// has waited for. Later lists were queried to see what failed joins have left.
-    fn conclude_for_any_voter(&self, evidence: &[Evidence]) -> Conclusion {
+    fn conclude_from_first_list(&self, evidence: &[Evidence]) -> Conclusion {
         let first_list = evidence.iter().find_map(|evidence| match evidence {
             Evidence::Members { members } => Some(members),
             _ => None,
@@ -125,6 +125,7 @@ impl Members {
         match first_list {
             Some(Ok(members)) => self.judge_list(members),
             Some(Err(error)) => Conclusion::inconclusive(format!("no voter answered: {error}")),
+            // joinder has not queried the list in this task.
             None => Conclusion::inconclusive("no voter answered: nobody asked"),
         }
     }
@@ -147,7 +148,7 @@ impl Members {
             };
             conclusions.push(conclusion.with_subject(node));
         }
-        Conclusion::combine(conclusions, "; ")
+        Conclusion::merge_with_worst_verdict(conclusions, "; ")
     }
 
     /// Queries these nodes for their member lists until all lists are as expected or the time is up, and publishes
@@ -238,7 +239,8 @@ impl Expectation for Members {
     }
 }
 
-/// Reports a mistake if the selector in `on` is invalid, or selects a worker.
+/// Reports a mistake if the selector of the nodes to ask for their member lists is invalid, selects no node, or
+/// selects a worker.
 fn check_nodes_to_ask(nodes: &Selector, context: &mut CheckContext<'_, '_>) {
     let selected = check_selector(
         nodes,

@@ -20,7 +20,7 @@ pub(super) enum MissingLine {
     /// The line that begins this span, which the join has gone through.
     StartOfSpan(SpanKind),
     /// The line about a refused member, although etcd has refused it.
-    Refusal,
+    StartOfSlotWait,
 }
 
 impl fmt::Display for MissingLine {
@@ -29,8 +29,7 @@ impl fmt::Display for MissingLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (span, remark) = match self {
             Self::StartOfSpan(span) => (span.as_str(), ""),
-            // The line about etcd's refusal to add the member begins the span in which kubeadm waits for etcd.
-            Self::Refusal => (
+            Self::StartOfSlotWait => (
                 SpanKind::SlotWait.as_str(),
                 ", although it had to wait for etcd to add its member",
             ),
@@ -44,19 +43,22 @@ impl fmt::Display for MissingLine {
 
 /// Looks for a line that the output of a node's `kubeadm join` commands (`runs`) must contain but lacks, as when a
 /// new kubeadm words it differently. Returns `None` if the output is complete.
+///
+/// joinder needs these lines to split a join into timed sections (spans).
 pub(super) fn find_missing_line(
     state: &ClusterState,
     node: &str,
     runs: &[&KubeadmRun],
 ) -> Option<MissingLine> {
     for span in required_spans(state, node, runs) {
-        if !any_has_line_for(runs, span) {
+        if !has_any_printed_start_of(runs, span) {
             return Some(MissingLine::StartOfSpan(span));
         }
     }
 
+    // If etcd has refused to add the member, kubeadm must have printed that too.
     if runs.iter().any(|run| lacks_refusal_line(state, node, run)) {
-        return Some(MissingLine::Refusal);
+        return Some(MissingLine::StartOfSlotWait);
     }
     None
 }
@@ -65,15 +67,15 @@ pub(super) fn find_missing_line(
 fn lacks_refusal_line(state: &ClusterState, node: &str, run: &KubeadmRun) -> bool {
     let was_refused = run.add_was_refused || had_to_wait_for_other_learner(state, node, run);
     // The span `SlotWait` begins with the line about the refusal.
-    was_refused && !has_line_for(run, SpanKind::SlotWait)
+    was_refused && !has_printed_start_of(run, SpanKind::SlotWait)
 }
 
-fn any_has_line_for(runs: &[&KubeadmRun], span: SpanKind) -> bool {
-    runs.iter().any(|run| has_line_for(run, span))
+fn has_any_printed_start_of(runs: &[&KubeadmRun], span: SpanKind) -> bool {
+    runs.iter().any(|run| has_printed_start_of(run, span))
 }
 
 /// Whether this kubeadm command has printed the line that begins the span.
-fn has_line_for(run: &KubeadmRun, span: SpanKind) -> bool {
+fn has_printed_start_of(run: &KubeadmRun, span: SpanKind) -> bool {
     run.span_marks.contains_key(&span)
 }
 
@@ -98,11 +100,13 @@ fn required_spans(state: &ClusterState, node: &str, runs: &[&KubeadmRun]) -> Vec
 fn spans_of_successful_join(state: &ClusterState, node: &str, began: Stamp) -> Vec<SpanKind> {
     let mut spans = vec![SpanKind::Discovery, SpanKind::Preflight, SpanKind::Prepare];
 
-    // A new member has to start. If it was added as a learner, kubeadm also waits for it to serve after its promotion.
+    // `Announced` is the first appearance of a learner in the member list.
     let was_learner_added = member_reached(state, node, MemberMilestone::Announced, began);
     if was_learner_added {
+        // kubeadm waits for the learner to start and, after its promotion, to serve clients (`EtcdPublish`).
         spans.extend([SpanKind::EtcdStart, SpanKind::EtcdPublish]);
     } else if member_reached(state, node, MemberMilestone::Started, began) {
+        // The member was not seen as a learner, but it had to start.
         spans.push(SpanKind::EtcdStart);
     }
 
@@ -122,8 +126,8 @@ fn spans_of_failed_join(
     runs: &[&KubeadmRun],
 ) -> Vec<SpanKind> {
     let mut spans = Vec::new();
-    // These two come before `Prepare`.
-    if any_has_line_for(runs, SpanKind::Prepare) {
+    // These two come before `Prepare`. That span is not added itself, because its line is already known to be there.
+    if has_any_printed_start_of(runs, SpanKind::Prepare) {
         spans.extend([SpanKind::Discovery, SpanKind::Preflight]);
     }
     if member_reached(state, node, MemberMilestone::Started, began) {
@@ -148,14 +152,14 @@ fn member_reached(
         .any(|observation| observation.time >= since)
 }
 
-/// Whether etcd must have refused for a while to add the member of this `kubeadm join` (`run`).
-/// etcd allows one learner at a time. So that is the case if the time in which kubeadm tried to add
-/// its member overlaps long enough with a time in which another node's member blocked new ones.
+/// Whether this `kubeadm join` (`run`) must have been refused by etcd for a while, because another node's member was
+/// in the way. etcd allows only one learner at a time.
 fn had_to_wait_for_other_learner(state: &ClusterState, node: &str, run: &KubeadmRun) -> bool {
     let Some(adding) = time_spent_adding(run) else {
         return false;
     };
 
+    // A member that is still a learner counts as blocking until kubeadm stopped trying.
     state
         .members
         .values()
@@ -167,7 +171,7 @@ fn had_to_wait_for_other_learner(state: &ClusterState, node: &str, run: &Kubeadm
 /// Returns the time in which this `kubeadm join` may have been trying to add its etcd member;
 /// `None` if its output shows neither an attempt nor a success.
 fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
-    // The span `EtcdStart` begins with the line that says that the member was added.
+    // kubeadm's line about the added member also marks the start of etcd.
     let added_at = start_of_span(run, SpanKind::EtcdStart);
 
     if let Some(first_attempt) = run.first_add_attempt {
@@ -177,7 +181,7 @@ fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
     }
 
     let added_at = added_at?;
-    // The output shows no attempt, but kubeadm makes none before the span `Prepare`.
+    // The output shows a success but no attempt. kubeadm makes no attempt before it begins to prepare the node.
     let earliest_attempt = start_of_span(run, SpanKind::Prepare).unwrap_or(run.began);
     Some(TimeRange::new(earliest_attempt, added_at))
 }
@@ -187,27 +191,31 @@ fn start_of_span(run: &KubeadmRun, span: SpanKind) -> Option<Stamp> {
     run.span_marks.get(&span).copied()
 }
 
-/// Returns the time in which etcd refused to add any other member because of this one. Returns
-/// `None` if it was never observed as a new learner (`Announced`).
-///
-/// etcd refuses while there is a learner, and also until it has been connected to each voter for
-/// [`MIN_CONNECTION_AGE`]. If the member is still a learner, the time ends at `now`.
+/// Returns the time in which etcd refused to add any other member because this one was a new learner. Returns `None`
+/// if it was never observed as one. If it is still a learner, the time ends at `now`.
 fn time_blocking_new_members(member: &MemberHistory, now: Stamp) -> Option<TimeRange> {
-    let announced = member.observation_of(MemberMilestone::Announced)?;
+    let added_as_learner = member.observation_of(MemberMilestone::Announced)?;
 
     let end = if let Some(promoted) = member.observation_of(MemberMilestone::Promoted) {
-        // Only a running learner is promoted, so a start that was not observed came no later than that.
-        let started = member
-            .observation_of(MemberMilestone::Started)
-            .unwrap_or(promoted);
-        let connected_long_enough = started.time.after(MIN_CONNECTION_AGE);
-        promoted.time.max(connected_long_enough)
+        end_of_blocking_after_promotion(member, promoted.time)
     } else if let Some(removed) = member.observation_of(MemberMilestone::Removed) {
         removed.time
     } else {
         now
     };
-    Some(TimeRange::new(announced.time, end))
+    Some(TimeRange::new(added_as_learner.time, end))
+}
+
+/// Returns when a promoted member no longer kept etcd from adding others. Even after the promotion, etcd refuses
+/// until the member has been connected for [`MIN_CONNECTION_AGE`].
+fn end_of_blocking_after_promotion(member: &MemberHistory, promoted_at: Stamp) -> Stamp {
+    let started_at = match member.observation_of(MemberMilestone::Started) {
+        Some(started) => started.time,
+        // etcd only promotes a running learner, so it had started by then.
+        None => promoted_at,
+    };
+
+    promoted_at.max(started_at.after(MIN_CONNECTION_AGE))
 }
 
 /// Returns for how long two time ranges overlap; zero if they do not.

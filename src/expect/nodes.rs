@@ -91,8 +91,8 @@ impl Expectation for NodesReady {
         )
     }
 
-    /// Asks the API servers until the expected number of nodes is Ready or the time is up.
-    /// Publishes the last answer as evidence and, on success, how long the wait took.
+    /// Asks the API servers until the expected number of nodes is Ready or the time is up, and publishes the last
+    /// answer as evidence.
     async fn gather(&self, context: &GatherContext<'_>) {
         let last_sample = context
             .timed_sample_until(
@@ -103,7 +103,7 @@ impl Expectation for NodesReady {
             .await;
 
         if self.is_met_by_answer(&last_sample.value) {
-            context.publish_operation(Operation::WaitForReady);
+            context.publish_time_since_step(Operation::WaitForReady);
         }
         context.publish(Evidence::Nodes {
             nodes: last_sample.value.map_err(NotCollected::from_error),

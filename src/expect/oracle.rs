@@ -62,8 +62,8 @@ enum PredictionError {
     NotCovered(#[from] Unpredictable),
 }
 
-/// Reports before the run what keeps `joins: oracle` from predicting how the task's joins end:
-/// settings of the join that its rules do not cover, faults, or only workers joining.
+/// Reports before the run why joinder could not predict how the task's joins end, which the workflow asks for with
+/// `joins: oracle`. The part of joinder that predicts is called the oracle.
 pub(super) fn check(context: &mut CheckContext<'_, '_>) {
     let join = match context.step {
         StepKind::Join(join) => join,
@@ -74,7 +74,7 @@ pub(super) fn check(context: &mut CheckContext<'_, '_>) {
             );
             return;
         }
-        // The caller has already reported that no other step may have `joins`.
+        // `joins` is not allowed with any other step, which the caller has already reported.
         _ => return,
     };
 
@@ -140,10 +140,9 @@ fn waits_for_trigger(fault: &Fault) -> bool {
 
 /// Predicts how the step's joins will end, and tells the user.
 ///
-/// Returns the inputs of the prediction as evidence: the joining nodes, and the state of the
-/// cluster before the joins. With those, it can be computed again from the record of the run. If
-/// nothing can be predicted, the evidence has the reason instead.
-pub(super) async fn prepare(join: &Join, case: &CaseContext) -> Evidence {
+/// The returned evidence has only the inputs of the prediction, from which it is computed again when the joins are
+/// judged. If nothing can be predicted, it has the reason instead.
+pub(super) async fn predict_and_announce(join: &Join, case: &CaseContext) -> Evidence {
     match predict_joins(join, case).await {
         Ok(prediction) => {
             case.events.note(describe_prediction(&prediction));
@@ -234,6 +233,7 @@ async fn joining_control_planes(
 
     let mut names = Vec::new();
     for node in selected {
+        // The first node was created by `init`, and workers have no etcd member.
         let is_joining_control_plane = node.index != first_index && node.role.has_member();
         if !is_joining_control_plane {
             continue;
@@ -262,9 +262,9 @@ fn kubeadm_timeouts(cluster: &Cluster) -> JoinTimeouts {
     }
 }
 
-/// Judges `joins: oracle`: compares how the task's joins have ended with the prediction. Inconclusive if nothing
-/// could be predicted.
+/// Compares how the task's joins have ended with joinder's prediction. Inconclusive if nothing could be predicted.
 pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
+    // Only the inputs of the prediction are recorded, so it is computed again.
     let recorded_inputs = context.last_evidence(|evidence| match evidence {
         Evidence::Prediction {
             nodes,
@@ -275,6 +275,7 @@ pub(super) fn judge(context: &JudgeContext<'_>) -> Judgement {
 
     match recorded_inputs {
         Some((nodes, preconditions)) => predict_and_compare(nodes, preconditions, context),
+        // No prediction was attempted before the step.
         None => judgement_without_prediction("it was not asked"),
     }
 }
@@ -318,21 +319,24 @@ fn judgement_without_prediction(reason: impl Display) -> Judgement {
 /// succeeded.
 fn compare_with_prediction(prediction: &Prediction, context: &JudgeContext<'_>) -> Conclusion {
     let joins = ended_joins(context);
-    let predicted_nodes = judge_predicted_nodes(prediction, &joins, context);
-    let other_nodes = judge_other_nodes(prediction, &joins);
-    let count_verdict = judge_success_count(prediction, &joins, &predicted_nodes);
+    let predicted_node_conclusions = judge_predicted_nodes(prediction, &joins, context);
+    let other_node_conclusions = judge_other_nodes(prediction, &joins);
+    let count_verdict = judge_success_count(prediction, &joins, &predicted_node_conclusions);
 
-    let mut conclusion = Conclusion::combine([predicted_nodes, other_nodes].concat(), "; ");
-    // The greater verdict is the worse one.
+    let mut conclusion = Conclusion::merge_with_worst_verdict(
+        [predicted_node_conclusions, other_node_conclusions].concat(),
+        "; ",
+    );
+    // The number of successes adds no text, but can make the verdict worse. The greater verdict is the worse one.
     conclusion.verdict = conclusion.verdict.max(count_verdict);
     conclusion.with_evidence(end_event_numbers(&joins))
 }
 
-/// Judges whether as many joins have succeeded as predicted. `predicted_nodes` are the conclusions on the single joins.
+/// Judges whether the number of successful joins is within the predicted range.
 fn judge_success_count(
     prediction: &Prediction,
     joins: &JoinsByNode<'_>,
-    predicted_nodes: &[Conclusion],
+    join_conclusions: &[Conclusion],
 ) -> Verdict {
     let success_count = count_successes(prediction, joins);
     if prediction.successes.contains(&success_count) {
@@ -340,9 +344,9 @@ fn judge_success_count(
     }
 
     // An inconclusive node, such as one whose join was not seen to end, may account for the difference.
-    let is_any_inconclusive = predicted_nodes
+    let is_any_inconclusive = join_conclusions
         .iter()
-        .any(|node| node.verdict == Verdict::Inconclusive);
+        .any(|join| join.verdict == Verdict::Inconclusive);
     if is_any_inconclusive {
         Verdict::Inconclusive
     } else {
@@ -368,7 +372,7 @@ fn judge_predicted_nodes(
     context: &JudgeContext<'_>,
 ) -> Vec<Conclusion> {
     let residues = context.residues();
-    let machine = Machine::from_noise(context.find_unreliability().as_ref());
+    let machine = Machine::busy_if_any(context.find_signs_of_busy_machine().as_ref());
     let predicted_residue = prediction
         .failure
         .as_ref()
@@ -421,11 +425,11 @@ fn predicts_no_quorum(prediction: &Prediction) -> bool {
 /// Judges whether one node's join commands (`runs`) have ended as predicted: with success or with
 /// one of the predicted errors, and after the time that is predicted for that.
 fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], machine: Machine) -> Conclusion {
-    let took: Duration = runs.iter().map(|run| run.duration).sum();
+    let total_duration: Duration = runs.iter().map(|run| run.duration).sum();
 
     let Some(failed_run) = first_failed(runs) else {
-        let time_until_success = DurationRange::new(prediction.took.min, prediction.took.max);
-        return judge_time("joined", took, time_until_success, machine);
+        let predicted_range = DurationRange::new(prediction.took.min, prediction.took.max);
+        return judge_duration_of_outcome("joined", total_duration, predicted_range, machine);
     };
     if is_result_unrecorded(failed_run) {
         return Conclusion::inconclusive("its result was not recorded");
@@ -435,22 +439,22 @@ fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], machine: Machine) -
     if let Some(predicted) = &prediction.failure
         && predicted.texts.iter().any(|text| error.contains(text))
     {
-        let time_until_failure = DurationRange::new(predicted.took.min, predicted.took.max);
-        judge_time(&error, took, time_until_failure, machine)
+        let predicted_range = DurationRange::new(predicted.took.min, predicted.took.max);
+        judge_duration_of_outcome(&error, total_duration, predicted_range, machine)
     } else {
-        Conclusion::fail(format!("{error}, in {}", human_duration(took)))
+        Conclusion::fail(format!("{error}, in {}", human_duration(total_duration)))
     }
 }
 
-/// Compares how long a join took with the predicted range. `result` is the text of how it ended. A
+/// Compares how long a join took with the predicted range. `outcome` is the text of how it ended. A
 /// join that was too slow is only inconclusive if the machine was busy.
-fn judge_time(
-    result: &str,
+fn judge_duration_of_outcome(
+    outcome: &str,
     took: Duration,
     predicted: DurationRange,
     machine: Machine,
 ) -> Conclusion {
-    let actual = format!("{result}, in {}", human_duration(took));
+    let actual = format!("{outcome}, in {}", human_duration(took));
 
     if took + CLOCK_TOLERANCE < predicted.min {
         Conclusion::fail(format!("{actual}: too soon"))

@@ -177,7 +177,7 @@ impl Expectation for ExpectedOrder {
             .await;
     }
 
-    /// Checks that the moments were observed in the listed order.
+    /// Checks that the listed moments, such as `cp2 promoted` and `cp2 ready`, were observed in that order.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut observations = Vec::new();
         let mut descriptions = Vec::new();

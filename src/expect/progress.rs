@@ -88,9 +88,10 @@ impl Progress {
             }
             Err(error) => {
                 let actual = format!("not available after {}: {error}", human_duration(waited));
-                // A Deployment that never became available counts as too slow, even if the wait was cut short.
-                let took = waited.max(self.just_over_timeout(context));
-                self.judge_time(context, took, actual)
+                // A Deployment that never became available is judged as too slow, even if the wait was cut short. So
+                // it fails, unless the machine was busy.
+                let too_long = waited.max(self.just_over_timeout(context));
+                self.judge_time(context, too_long, actual)
             }
         }
     }
@@ -101,7 +102,7 @@ impl Progress {
     }
 
     /// Passes if the test Deployment `took` no longer than the timeout to become available. A longer
-    /// time fails, unless there are signs of an overloaded machine, such as a slow disk: then it is
+    /// time fails, unless there are signs of a busy machine, such as a slow disk: then it is
     /// inconclusive. `actual` tells the user what happened.
     fn judge_time(&self, context: &JudgeContext<'_>, took: Duration, actual: String) -> Conclusion {
         let bounds = Bounds {
@@ -109,15 +110,15 @@ impl Progress {
             min: None,
             max: Some(DurationSpec(self.timeout())),
         };
-        let overload = context.find_unreliability();
+        let busy_signs = context.find_signs_of_busy_machine();
 
         let verdict = judge_duration(
             context.state,
             &bounds,
             DurationRange::exactly(took),
-            Machine::from_noise(overload.as_ref()),
+            Machine::busy_if_any(busy_signs.as_ref()),
         );
-        Conclusion::new(verdict, actual).mention_busy_machine(overload.as_ref())
+        Conclusion::new(verdict, actual).mention_busy_machine(busy_signs.as_ref())
     }
 }
 
@@ -127,8 +128,8 @@ impl Expectation for Progress {
         self.when.as_ref()
     }
 
-    /// Reports a mistake before the run if the cluster has no Kubernetes, or if the timeout is
-    /// zero.
+    /// Reports a mistake before the run if the cluster has no Kubernetes, or if the timeout (`within`) is zero, which
+    /// no Deployment can meet.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if context.topology.is_etcd_only() {
             context.report("there are no Deployments, because this cluster has only etcd");

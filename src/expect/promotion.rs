@@ -28,8 +28,8 @@ use crate::workflow::{Bounds, DurationSpec, When};
 #[serde(deny_unknown_fields)]
 pub struct Promotion {
     /// The moment from which the time is measured.
-    #[serde(default)]
-    pub from: PromotionStart,
+    #[serde(default, rename = "from")]
+    pub measured_from: PromotionStart,
     /// At least this long.
     pub min: Option<DurationSpec>,
     /// At most this long.
@@ -58,7 +58,7 @@ impl PromotionStart {
     }
 
     /// Completes the words "after it".
-    fn verb(self) -> &'static str {
+    fn past_tense(self) -> &'static str {
         match self {
             Self::Announced => "was added",
             Self::Started => "started",
@@ -81,41 +81,43 @@ impl Promotion {
         }
     }
 
-    /// Measures how long one learner took to become a voter, and compares that with the bounds.
-    /// Fails if it never started or was not promoted. `noise` says how the machine was busy during
-    /// the task, if it was.
+    /// Measures how long one learner took to become a voter, and compares that with the bounds. Fails if it never
+    /// started or was not promoted.
     fn judge_learner(
         &self,
         learner: &MemberHistory,
         context: &JudgeContext<'_>,
-        noise: Option<&Noise>,
+        busy_signs: Option<&Noise>,
     ) -> Conclusion {
-        let Some(start) = learner.observation_of(self.from.milestone()) else {
+        let Some(start) = learner.observation_of(self.measured_from.milestone()) else {
             return Conclusion::fail("it never started");
         };
         let Some(promoted) = learner.observation_of(MemberMilestone::Promoted) else {
             let waited = human_duration(context.window.end.since(start.time));
-            let actual = format!("still a learner {waited} after it {}", self.from.verb());
+            let actual = format!(
+                "still a learner {waited} after it {}",
+                self.measured_from.past_tense()
+            );
             return Conclusion::fail(actual).with_evidence(vec![start.seq]);
         };
 
-        self.judge_time_between(start, promoted, context, noise)
+        self.judge_time_between(start, promoted, context, busy_signs)
     }
 
-    /// Compares the time from a learner's `start` until it was `promoted` with the bounds. The
-    /// member list is sampled, so that time is only known as a range. `noise` has the signs that
-    /// the machine was overloaded, if it was.
+    /// Compares the time from a learner's `start` until it was `promoted` with the bounds. The member list is
+    /// sampled, so that time is only known as a range.
     fn judge_time_between(
         &self,
         start: Observation,
         promoted: Observation,
         context: &JudgeContext<'_>,
-        noise: Option<&Noise>,
+        busy_signs: Option<&Noise>,
     ) -> Conclusion {
         let possible_range = possible_duration(start, promoted);
 
-        // Missed samples already widen the range, so only a slow disk counts as a busy machine.
-        let machine = if noise.is_some_and(|noise| noise.slow_disk) {
+        // A busy CPU shows as late samples, which `possible_range` already allows for. A slow disk does not, so only
+        // that counts here.
+        let machine = if busy_signs.is_some_and(|signs| signs.slow_disk) {
             Machine::Busy
         } else {
             Machine::Quiet
@@ -129,7 +131,7 @@ impl Promotion {
             human_duration(possible_range.max)
         );
         Conclusion::new(verdict, actual)
-            .mention_busy_machine(noise)
+            .mention_busy_machine(busy_signs)
             .with_evidence(vec![start.seq, promoted.seq])
     }
 }
@@ -156,13 +158,14 @@ impl Expectation for Promotion {
         if self.min.is_none() && self.max.is_none() {
             context.report_with_help("`promotion` expects nothing", "add min or max");
         } else {
+            // If `min` and `max` contradict each other, the mistake is shown at the key `min`.
             context.check_bounds("min", Some(self.bounds()));
         }
     }
 
     /// Describes the expected time: `from started to voter, at most 10s`.
     fn describe(&self) -> String {
-        let start = match self.from {
+        let start = match self.measured_from {
             PromotionStart::Announced => "announced",
             PromotionStart::Started => "started",
         };
@@ -186,10 +189,10 @@ impl Expectation for Promotion {
             return vec![conclusion.into_judgement(ExpectationKey::Promotion, self.describe())];
         }
 
-        let noise = context.find_unreliability();
+        let busy_signs = context.find_signs_of_busy_machine();
         let mut judgements = Vec::new();
         for learner in learners {
-            let conclusion = self.judge_learner(learner, context, noise.as_ref());
+            let conclusion = self.judge_learner(learner, context, busy_signs.as_ref());
             judgements.push(self.judgement_on(display_name(learner), conclusion));
         }
         for node in nodes_with_unobserved_learner(context) {
@@ -303,7 +306,7 @@ mod tests {
 
     fn judge(state: &ClusterState, min_seconds: u64, max_seconds: u64) -> Judgement {
         let expected = Promotion {
-            from: PromotionStart::Announced,
+            measured_from: PromotionStart::Announced,
             min: Some(seconds(min_seconds)),
             max: Some(seconds(max_seconds)),
             when: None,
@@ -313,7 +316,7 @@ mod tests {
 
     fn judge_upper_bound(state: &ClusterState, max_seconds: u64) -> Judgement {
         let expected = Promotion {
-            from: PromotionStart::Announced,
+            measured_from: PromotionStart::Announced,
             min: None,
             max: Some(seconds(max_seconds)),
             when: None,

@@ -24,14 +24,12 @@ pub(super) struct RegisterWrites<'a> {
     key: &'a str,
     by_value: BTreeMap<u64, &'a RegisterCall>,
     /// The acknowledged write that started last. It need not have ended last: a slow write can be overtaken.
-    newest_write: RunningMaximum<'a>,
+    newest_write_by_time: RunningMaximum<'a>,
     has_dropped_calls: bool,
 }
 
 impl<'a> RegisterWrites<'a> {
-    /// Indexes the writes of one register, which is a key that joinder's test clients overwrite
-    /// again and again. The writes can then be looked up by their value, and by which was the
-    /// newest acknowledged one at any time.
+    /// Indexes the writes to one key that joinder's test clients overwrite again and again (a register).
     pub(super) fn new(
         history: &'a ClientHistory,
         key: &'a str,
@@ -54,18 +52,17 @@ impl<'a> RegisterWrites<'a> {
             history,
             key,
             by_value,
-            // Of the writes that were acknowledged by some time, the newest is the one that began last.
-            newest_write: RunningMaximum::by_key(writes, |write| write.began),
+            // Only acknowledged writes have an end. Of those that had ended by some time, the newest is the one that
+            // began last.
+            newest_write_by_time: RunningMaximum::by_key(writes, |write| write.began),
             has_dropped_calls: register.dropped_until.is_some(),
         }
     }
 
-    /// Checks a read of this register that began at `read_began` and returned `value`, which is
-    /// `None` if the key did not exist. Returns what is wrong with the read, or `None` if it is
-    /// valid.
+    /// Returns what is wrong with a read of this key, or `None` if the read is valid. It must not return a value that
+    /// was never written, nor one that had already been replaced when it began.
     ///
-    /// A read must not return a value that was never written, nor one that an acknowledged write
-    /// had already replaced when the read began.
+    /// `value` is `None` if the read found that the key does not exist.
     pub(super) fn check_read(&self, value: Option<u64>, read_began: Stamp) -> Option<ReadAnomaly> {
         if let Some(value) = value
             && self.was_never_written(value)
@@ -73,8 +70,12 @@ impl<'a> RegisterWrites<'a> {
             return Some(ReadAnomaly::NeverWritten);
         }
 
-        let newest_write = self.newest_write.among_calls_ended_before(read_began)?;
+        // If no write was acknowledged before the read began, no value can be outdated.
+        let newest_write = self
+            .newest_write_by_time
+            .among_calls_ended_before(read_began)?;
         let is_outdated = match value {
+            // The newest write has certainly replaced a value that was acknowledged before this write began.
             Some(value) => self.was_acknowledged_before(value, newest_write.began),
             // The key must exist once a write has been acknowledged.
             None => true,

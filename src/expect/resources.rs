@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use self::amount::{Amount, AnyAmount, Unit};
+use self::amount::{Amount, MeasureBounds, Unit};
 use super::{CheckContext, Component, Expectation, GatherContext, JudgeContext};
 use crate::event::{CheckId, ExpectationKey, Judgement};
 use crate::state::Measure;
@@ -55,7 +55,7 @@ pub struct Resources {
 
 impl Resources {
     /// Returns the components for which the workflow gives bounds, each with its bounds.
-    fn amounts_by_component(&self) -> impl Iterator<Item = (Component, &Amounts)> {
+    fn bounds_by_component(&self) -> impl Iterator<Item = (Component, &Amounts)> {
         let components = [
             (Component::Node, &self.node),
             (Component::Etcd, &self.etcd),
@@ -64,7 +64,7 @@ impl Resources {
         ];
         components
             .into_iter()
-            .filter_map(|(component, amounts)| Some((component, amounts.as_ref()?)))
+            .filter_map(|(component, bounds)| Some((component, bounds.as_ref()?)))
     }
 }
 
@@ -97,23 +97,23 @@ impl Expectation for Resources {
 
     /// Reports mistakes in a workflow's `resources` before the run.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        if self.amounts_by_component().next().is_none() {
+        if self.bounds_by_component().next().is_none() {
             context.report_with_help(
                 "`resources` expects nothing",
                 "add node, etcd, kube-apiserver or kubelet",
             );
         }
 
-        for (component, amounts) in self.amounts_by_component() {
+        for (component, component_bounds) in self.bounds_by_component() {
             context.require_component(component);
-            amounts.check(component, &mut context.at_key(component.as_str()));
+            component_bounds.check(component, &mut context.at_key(component.as_str()));
         }
     }
 
     fn describe(&self) -> String {
         let descriptions: Vec<String> = self
-            .amounts_by_component()
-            .map(|(component, amounts)| format!("{component}: {}", amounts.describe()))
+            .bounds_by_component()
+            .map(|(component, bounds)| format!("{component}: {}", bounds.describe()))
             .collect();
         descriptions.join("; ")
     }
@@ -129,12 +129,12 @@ impl Expectation for Resources {
     /// Returns one verdict for each measure of each component that has bounds.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut judgements = Vec::new();
-        for (component, amounts) in self.amounts_by_component() {
-            for (measure, amount) in amounts.by_measure() {
+        for (component, component_bounds) in self.bounds_by_component() {
+            for (measure, bounds) in component_bounds.by_measure() {
                 let subject = format!("{component} {}", key_of(measure));
                 let name = CheckId::expectation_of(ExpectationKey::Resources, subject);
-                let conclusion = amount.judge(component, measure, context);
-                judgements.push(conclusion.into_judgement(name, amount.describe()));
+                let conclusion = bounds.judge(component, measure, context);
+                judgements.push(conclusion.into_judgement(name, bounds.describe()));
             }
         }
         judgements
@@ -144,7 +144,7 @@ impl Expectation for Resources {
 impl Amounts {
     /// Returns the measures for which the workflow gives bounds, each with its bounds. Some bounds
     /// are sizes and some are durations, so they are returned as trait objects.
-    fn by_measure(&self) -> impl Iterator<Item = (Measure, &dyn AnyAmount)> {
+    fn by_measure(&self) -> impl Iterator<Item = (Measure, &dyn MeasureBounds)> {
         let entries = [
             entry_if_given(Measure::Rss, self.rss.as_ref()),
             entry_if_given(Measure::WorkingSet, self.working_set.as_ref()),
@@ -167,11 +167,11 @@ impl Amounts {
             );
         }
 
-        for (measure, amount) in self.by_measure() {
-            check_amount(
+        for (measure, bounds) in self.by_measure() {
+            check_bounds_of_measure(
                 component,
                 measure,
-                amount,
+                bounds,
                 &mut context.at_key(key_of(measure)),
             );
         }
@@ -180,23 +180,23 @@ impl Amounts {
     fn describe(&self) -> String {
         let descriptions: Vec<String> = self
             .by_measure()
-            .map(|(measure, amount)| format!("{} {}", key_of(measure), amount.describe_bounds()))
+            .map(|(measure, bounds)| format!("{} {}", key_of(measure), bounds.describe_bounds()))
             .collect();
         descriptions.join(", ")
     }
 }
 
 /// Reports mistakes in the bounds for one measure of one component, such as etcd's `rss`.
-fn check_amount(
+fn check_bounds_of_measure(
     component: Component,
     measure: Measure,
-    amount: &dyn AnyAmount,
+    bounds: &dyn MeasureBounds,
     context: &mut CheckContext<'_, '_>,
 ) {
-    amount.check(context);
+    bounds.check(context);
 
     let key = key_of(measure);
-    if amount.is_relative() && measure.is_counter() {
+    if bounds.has_ratio_to() && measure.is_counter() {
         context.at_key("ratioTo").report(format!(
             "`{key}` is counted during the task, so there is no earlier value"
         ));
@@ -217,8 +217,8 @@ fn is_metric_of_etcd(measure: Measure) -> bool {
 fn entry_if_given<T: Unit>(
     measure: Measure,
     bounds: Option<&Amount<T>>,
-) -> Option<(Measure, &dyn AnyAmount)> {
-    let bounds: &dyn AnyAmount = bounds?;
+) -> Option<(Measure, &dyn MeasureBounds)> {
+    let bounds: &dyn MeasureBounds = bounds?;
     Some((measure, bounds))
 }
 

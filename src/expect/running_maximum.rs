@@ -11,19 +11,18 @@ struct Entry<'a> {
     call: &'a RegisterCall,
 }
 
-/// For any time, the call with the greatest sort key among those that had ended before it.
+/// For any time, the call with the highest rank among those that had ended before it.
 pub(super) struct RunningMaximum<'a> {
     /// One entry for each call that has ended, sorted by time.
     entries: Vec<Entry<'a>>,
 }
 
 impl<'a> RunningMaximum<'a> {
-    /// Finds, for the end of each call, the call with the greatest `sort_key` among those that had ended by then.
-    ///
-    /// Calls without an end are left out. Of two calls with the same sort key, the one that ended later counts.
+    /// Computes a running maximum: goes through the calls in the order of their ends, and notes at each end the call
+    /// with the highest `rank` so far. Calls without an end are left out.
     pub(super) fn by_key<K: Ord>(
         calls: impl IntoIterator<Item = &'a RegisterCall>,
-        sort_key: impl Fn(&RegisterCall) -> K,
+        rank: impl Fn(&RegisterCall) -> K,
     ) -> Self {
         let mut calls: Vec<&RegisterCall> = calls.into_iter().collect();
         calls.sort_by_key(|call| call.ended);
@@ -34,7 +33,8 @@ impl<'a> RunningMaximum<'a> {
                 continue;
             };
             let greatest_so_far = match entries.last() {
-                Some(previous) => cmp::max_by_key(previous.call, call, |call| sort_key(call)),
+                // On a tie, `max_by_key` returns its second argument, so the call that ended later wins.
+                Some(previous) => cmp::max_by_key(previous.call, call, |call| rank(call)),
                 None => call,
             };
             entries.push(Entry {

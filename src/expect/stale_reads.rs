@@ -40,8 +40,8 @@ pub struct StaleReads {
     /// How many there may be.
     pub max: usize,
     /// The time that is covered.
-    #[serde(default)]
-    pub over: TimeScope,
+    #[serde(default, rename = "over")]
+    pub time_scope: TimeScope,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
@@ -53,11 +53,15 @@ impl Expectation for StaleReads {
     }
 
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        context.require_load();
+        context.require_test_clients();
     }
 
     fn describe(&self) -> String {
-        format!("at most {}{}", self.max, self.over.description_suffix())
+        format!(
+            "at most {}{}",
+            self.max,
+            self.time_scope.description_suffix()
+        )
     }
 
     async fn gather(&self, context: &GatherContext<'_>) {
@@ -91,7 +95,7 @@ impl StaleReads {
     /// Returns the time whose reads are checked. It is extended to include the final read of each
     /// key, which is made after the step.
     fn covered_range(&self, context: &JudgeContext<'_>) -> TimeRange {
-        let mut range = context.covered_range(self.over);
+        let mut range = context.covered_range(self.time_scope);
         if let Some(Ok(final_read)) = final_read::find_result(context) {
             for read in &final_read.registers {
                 range.end = range.end.max(read.ended);
@@ -130,7 +134,7 @@ impl<'a> ReadAudit<'a> {
         }
     }
 
-    fn is_read_in_range(&self, call: &RegisterCall) -> bool {
+    fn is_read_in_checked_time(&self, call: &RegisterCall) -> bool {
         call.kind == CallKind::Read && call.ended.is_some_and(|ended| self.range.contains(ended))
     }
 
@@ -148,7 +152,7 @@ impl<'a> ReadAudit<'a> {
         let writes = RegisterWrites::new(self.history, key, register);
 
         for call in &register.calls {
-            if !self.is_read_in_range(call) {
+            if !self.is_read_in_checked_time(call) {
                 continue;
             }
             self.read_count += 1;
@@ -177,10 +181,11 @@ impl<'a> ReadAudit<'a> {
     /// read began. A read that already has an anomaly keeps it.
     fn check_revisions_among(&mut self, answers: &[RevisionAnswer<'_>]) {
         let calls = answers.iter().map(|answer| answer.call);
+        // The event number (`seq`) only decides between calls with the same revision.
         let highest_revision = RunningMaximum::by_key(calls, |call| (call.revision, call.seq));
 
         for &RevisionAnswer { key, call } in answers {
-            if !self.is_read_in_range(call) {
+            if !self.is_read_in_checked_time(call) {
                 continue;
             }
             let Some(earlier_call) = highest_revision.among_calls_ended_before(call.began) else {
@@ -194,10 +199,11 @@ impl<'a> ReadAudit<'a> {
         }
     }
 
-    /// Checks for each test key (register) that its calls in the time range are linearizable. A key
-    /// of which some of those calls were dropped cannot be checked, which is noted.
+    /// Checks for each test key that its calls in the time range are linearizable.
     fn check_linearizability(&mut self) {
         for (key, register) in &self.history.registers {
+            // To save memory, the history drops the oldest calls. With some missing in the range, the key cannot be
+            // checked.
             if let Some(last_dropped) = register.dropped_until
                 && last_dropped > self.range.start
             {
@@ -209,28 +215,28 @@ impl<'a> ReadAudit<'a> {
         }
     }
 
-    /// Checks that the calls to one test key (register) are linearizable: there must be an order of
-    /// them in which each read returns the last written value. Records an anomaly if there is no such order,
-    /// and missing evidence if the search is too large.
-    fn check_linearizability_of(&mut self, key: &str, register: &RegisterHistory) {
-        let recorded_calls = self.calls_for_order_check(register);
-        let unreported_writes = self.unreported_writes(key, register, &recorded_calls);
+    /// Checks that the calls to one test key have an order in which each read returns the last written value.
+    fn check_linearizability_of(&mut self, key: &str, key_history: &RegisterHistory) {
+        let recorded_calls = self.calls_to_linearize(key_history);
+        // A client that is stopped during a write cannot report it, although the write may take effect.
+        let unreported_writes = self.unreported_writes(key, key_history, &recorded_calls);
         let call_count = recorded_calls.len() + unreported_writes.len();
-        let initial_state = self.initial_state(register);
+        let initial_state = self.initial_state(key_history);
 
-        match find_order(&recorded_calls, &unreported_writes, initial_state) {
+        match find_linearization(&recorded_calls, &unreported_writes, initial_state) {
             OrderSearch::Found => {}
             OrderSearch::TooLarge => {
                 let reason =
                     format!("{key}: too many possible orders of its {call_count} calls to check");
                 self.missing_evidence.push(reason);
             }
-            // A stale read that another check has found must not count twice.
-            OrderSearch::Stuck(_) if self.has_anomaly(register) => {}
+            // `Stuck` means that no order fits. If another check has already found a stale read of this key, it must
+            // not count twice.
+            OrderSearch::Stuck(_) if self.has_anomaly(key_history) => {}
             OrderSearch::Stuck(call_index) => {
-                // Only a call that has ended can be stuck, so this is never one of the unreported writes.
+                // The index names the call that did not fit. That call has an end, so it is always a recorded one.
                 if let Some(call) = recorded_calls.get(call_index) {
-                    let anomaly = Anomaly::no_order(key, call, call_count);
+                    let anomaly = Anomaly::not_linearizable(key, call, call_count);
                     self.anomalies.insert(call.seq, anomaly);
                 }
             }
@@ -256,16 +262,18 @@ impl<'a> ReadAudit<'a> {
             .any(|call| self.anomalies.contains_key(&call.seq))
     }
 
-    /// Returns the calls to one test key (register) that the check of linearizability must put into an order.
-    fn calls_for_order_check<'r>(&self, register: &'r RegisterHistory) -> Vec<&'r RegisterCall> {
+    /// Returns the calls to one test key that must fit into an order in which each read returns the last written
+    /// value.
+    fn calls_to_linearize<'r>(&self, register: &'r RegisterHistory) -> Vec<&'r RegisterCall> {
         let mut calls: Vec<&RegisterCall> = register
             .calls
             .iter()
-            .filter(|call| self.is_in_range_for_order_check(call))
+            .filter(|call| self.is_in_linearized_time(call))
             .collect();
 
         let read_values = values_read_by(&calls);
-        // A write without an end may never have taken effect, unless a read has returned its value.
+        // A call without an end is a write whose result is unknown. It is only known to have taken effect if a read
+        // has returned its value.
         calls.retain(|call| {
             let was_value_read = call.value.is_some_and(|value| read_values.contains(&value));
             call.ended.is_some() || was_value_read
@@ -273,9 +281,9 @@ impl<'a> ReadAudit<'a> {
         calls
     }
 
-    /// Whether the check of linearizability covers this call. It covers the writes that overlap with the time range,
-    /// and the reads that began within it.
-    fn is_in_range_for_order_check(&self, call: &RegisterCall) -> bool {
+    /// Whether the check of linearizability covers this call: it is a write that overlaps with `self.range`, or a
+    /// read that began within it.
+    fn is_in_linearized_time(&self, call: &RegisterCall) -> bool {
         let ended_before_range = call.ended.is_some_and(|ended| ended < self.range.start);
         if ended_before_range || call.began > self.range.end {
             return false;
@@ -288,22 +296,21 @@ impl<'a> ReadAudit<'a> {
         }
     }
 
-    /// Reconstructs the writes to a test key that are missing in its history (`register`), although
-    /// one of `calls` has read their values. That happens when a test client is stopped while a
-    /// write is in flight. Each such write is taken to begin at the earliest possible time, and has
-    /// no end, because it may have taken effect at any later time.
+    /// Reconstructs the writes whose values one of `calls` has read, but which are missing in the key's history. That
+    /// happens when a test client is stopped while a write is in flight.
     fn unreported_writes(
         &self,
         key: &str,
-        register: &RegisterHistory,
+        key_history: &RegisterHistory,
         calls: &[&RegisterCall],
     ) -> Vec<Call> {
         let mut writes = Vec::new();
         for value in values_read_by(calls) {
-            if has_write_of(register, value) {
+            if has_write_of(key_history, value) {
                 continue;
             }
             if let Some(began) = self.history.earliest_unreported_write(key, value) {
+                // The write may have taken effect at any time after its earliest possible start, so it has no end.
                 writes.push(Call {
                     kind: CallKind::Write,
                     value: Some(value),
@@ -315,8 +322,8 @@ impl<'a> ReadAudit<'a> {
         writes
     }
 
-    /// Fails if more than `max_anomalies` calls cannot be explained. Otherwise passes, unless
-    /// evidence is missing. The text describes the first few anomalies.
+    /// Fails if more than `max_anomalies` calls of the test clients were wrong. Otherwise passes, unless some calls
+    /// could not be checked.
     fn conclude(self, max_anomalies: usize) -> Conclusion {
         let verdict = if self.anomalies.len() > max_anomalies {
             Verdict::Fail
@@ -326,6 +333,7 @@ impl<'a> ReadAudit<'a> {
             Verdict::Inconclusive
         };
 
+        // `2 of 500 reads of 3 registers` means that two were wrong. A register is a key that the clients overwrite.
         let mut parts = vec![format!(
             "{} of {} reads of {} registers",
             self.anomalies.len(),
@@ -348,19 +356,20 @@ impl<'a> ReadAudit<'a> {
 }
 
 impl Anomaly {
-    /// Describes a read that has returned an overwritten value, or one that was never written.
+    /// Describes a read that has returned an overwritten value (`CLIENT read 7 from KEY though 8 was written
+    /// before`), or one that was never written.
     fn wrong_value(key: &str, read: &RegisterCall, kind: &ReadAnomaly) -> Self {
         match *kind {
             ReadAnomaly::MissedWrite {
                 value,
-                event_number,
+                event_number: write_seq,
             } => Self {
                 description: format!(
                     "{} {} from {key} though {value} was written before",
                     read.client,
                     describe_call(read)
                 ),
-                evidence: vec![event_number, read.seq],
+                evidence: vec![write_seq, read.seq],
             },
             ReadAnomaly::NeverWritten => Self {
                 description: format!(
@@ -384,9 +393,9 @@ impl Anomaly {
         }
     }
 
-    /// Describes a key whose calls are not linearizable. `call` is the one at which the search for
-    /// a valid order failed.
-    fn no_order(key: &str, call: &RegisterCall, call_count: usize) -> Self {
+    /// Describes a key whose calls are not linearizable: `KEY: no order of its 40 calls explains that CLIENT read 7`.
+    /// `call` is the one that did not fit.
+    fn not_linearizable(key: &str, call: &RegisterCall, call_count: usize) -> Self {
         Self {
             description: format!(
                 "{key}: no order of its {call_count} calls explains that {} {}",
@@ -442,9 +451,9 @@ fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {
         .collect()
 }
 
-/// Looks for an order in which the calls to one key are linearizable. `unreported_writes` are writes that no client
-/// has recorded, but whose values were read. If the search is stuck, the result has an index into `recorded_calls`.
-fn find_order(
+/// Looks for an order of the calls to one key in which each read returns the last written value. `unreported_writes`
+/// are writes that no client has recorded, but whose values were read.
+fn find_linearization(
     recorded_calls: &[&RegisterCall],
     unreported_writes: &[Call],
     initial_state: RegisterState,
@@ -462,6 +471,7 @@ fn find_order(
         return OrderSearch::Found;
     }
 
+    // The recorded calls stay first, so an index in the result is also valid for `recorded_calls`.
     calls.extend(unreported_writes);
     search_order(&calls, initial_state)
 }
@@ -543,7 +553,7 @@ mod tests {
         calls
     }
 
-    fn judge(calls: &[ClientCall], over: TimeScope) -> Judgement {
+    fn judge(calls: &[ClientCall], time_scope: TimeScope) -> Judgement {
         let mut state = ClusterState::default();
         for (seq, call) in (0..).zip(calls) {
             state.client_history.record_call(seq, call);
@@ -551,15 +561,15 @@ mod tests {
 
         let expected = StaleReads {
             max: 0,
-            over,
+            time_scope,
             when: None,
         };
         judge_first(&expected, &state, between_ms(1_000, 9_000), &[])
     }
 
     /// Judges the valid history, followed by these calls.
-    fn judge_continued(later_calls: &[ClientCall], over: TimeScope) -> Judgement {
-        judge(&[&valid_history(), later_calls].concat(), over)
+    fn judge_continued(later_calls: &[ClientCall], time_scope: TimeScope) -> Judgement {
+        judge(&[&valid_history(), later_calls].concat(), time_scope)
     }
 
     #[test]

@@ -103,8 +103,8 @@ pub(crate) fn describe_differences(differences: &[Difference]) -> String {
 }
 
 impl ExpectedState {
-    /// Returns the facts that are not as expected, with those of etcd first. A source that has not answered has no
-    /// differences.
+    /// Returns the facts that are not as expected, with those of etcd first. A source of facts (etcd, the API server
+    /// or a node) that has not answered has no differences.
     pub(crate) fn differences(&self, facts: &ClusterFacts) -> Vec<Difference> {
         let mut differences = Vec::new();
         for source in self.sources() {
@@ -113,17 +113,19 @@ impl ExpectedState {
             }
         }
 
-        // `false` sorts before `true`, and the sort is stable.
-        differences.sort_by_key(|difference| difference.source != ETCD);
-        differences
+        let (of_etcd, of_others): (Vec<_>, Vec<_>) = differences
+            .into_iter()
+            .partition(|difference| difference.source == ETCD);
+        [of_etcd, of_others].concat()
     }
 
-    /// Returns the facts that one source, such as `etcd` or `cp2`, lacks, and then those that it should not have.
+    /// Compares the `actual` facts of one source, such as `has a quorum` of `etcd`, with the expected ones. Returns
+    /// the missing facts first, and then the unexpected ones.
     fn differences_of_source(&self, source: &str, actual: &BTreeSet<String>) -> Vec<Difference> {
         let mut differences = Vec::new();
-        for fact in facts_of(&self.has, source) {
-            if !actual.contains(fact) {
-                differences.push(Difference::missing(source, fact));
+        for required_fact in facts_of(&self.has, source) {
+            if !actual.contains(required_fact) {
+                differences.push(Difference::missing(source, required_fact));
             }
         }
         for fact in actual {
@@ -134,12 +136,13 @@ impl ExpectedState {
         differences
     }
 
-    /// Whether a source must not have this fact: it is in `lacks`, or `mayHave` limits the source to other facts.
+    /// Whether a source, such as `etcd`, must not have this fact, such as `cp2 is a voter`.
     fn forbids(&self, source: &str, fact: &str) -> bool {
         if contains_fact(&self.lacks, source, fact) {
             return true;
         }
 
+        // A source that is named in `may_have` may only have the facts that are listed there or in `has`.
         let allows_only_listed_facts = self.may_have.contains_key(source);
         let is_listed =
             contains_fact(&self.has, source, fact) || contains_fact(&self.may_have, source, fact);
@@ -205,7 +208,8 @@ impl ExpectedState {
 
 #[async_trait(?Send)]
 impl Expectation for ExpectedState {
-    /// Reports mistakes in a workflow's `state` before the run.
+    /// Reports mistakes before the run in a workflow's `state`, which lists facts by their source: `has a quorum` is
+    /// a fact of the source `etcd`.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         if context.topology.is_etcd_only() {
             return context.report_with_help("this cluster has only etcd", "use `members`");
@@ -243,12 +247,14 @@ impl Expectation for ExpectedState {
         if self.may_have.is_empty() {
             listed
         } else {
+            // `mayHave` forbids all facts of its sources that the workflow does not list.
             format!("{listed}, and no others")
         }
     }
 
     /// Collects the cluster's facts until they are as expected or the time is up, and publishes the last ones.
     async fn gather(&self, context: &GatherContext<'_>) {
+        // Without a cluster, nothing is published, and `judge` is then inconclusive.
         let Ok(cluster) = context.case.cluster() else {
             return;
         };
@@ -271,6 +277,7 @@ impl Expectation for ExpectedState {
         });
         let conclusion = match facts {
             Some(facts) => self.conclude(facts),
+            // joinder has not collected the facts in this task.
             None => Conclusion::inconclusive("nobody asked"),
         };
         vec![conclusion.into_judgement(ExpectationKey::State, self.describe())]

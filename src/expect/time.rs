@@ -53,12 +53,14 @@ use crate::workflow::{Bounds, DurationSpec, When};
 #[serde(deny_unknown_fields)]
 pub struct Time {
     /// The step, without the time that its expectations wait.
-    pub step: Option<Bounds<DurationSpec>>,
+    #[serde(rename = "step")]
+    pub step_bounds: Option<Bounds<DurationSpec>>,
     /// Each node that joins, from the start of kubeadm until its Node object is Ready.
-    pub node: Option<Bounds<DurationSpec>>,
+    #[serde(rename = "node")]
+    pub join_bounds: Option<Bounds<DurationSpec>>,
     /// Parts of a join by name, for each node.
-    #[serde(default)]
-    pub span: BTreeMap<SpanKind, Bounds<DurationSpec>>,
+    #[serde(default, rename = "span")]
+    pub span_bounds: BTreeMap<SpanKind, Bounds<DurationSpec>>,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
@@ -72,25 +74,25 @@ impl Expectation for Time {
     /// Reports mistakes in a workflow's `time` before the run: no bounds, impossible ones, or
     /// bounds for a step or for joins that the task does not have.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        if self.step.is_none() && !self.is_about_joins() {
+        if self.step_bounds.is_none() && !self.is_about_joins() {
             context.report_with_help("`time` expects nothing", "add step, node or span");
         }
         let task_has_step = !matches!(context.step, StepKind::None);
-        if self.step.is_some() && !task_has_step {
+        if self.step_bounds.is_some() && !task_has_step {
             context
                 .at_key("step")
                 .report("a task without a step takes no time");
         }
-        if self.node.is_some() {
+        if self.join_bounds.is_some() {
             require_joins(context, "node");
         }
-        if !self.span.is_empty() {
+        if !self.span_bounds.is_empty() {
             require_joins(context, "span");
         }
 
-        context.check_bounds("step", self.step);
-        context.check_bounds("node", self.node);
-        for bounds in self.span.values() {
+        context.check_bounds("step", self.step_bounds);
+        context.check_bounds("node", self.join_bounds);
+        for bounds in self.span_bounds.values() {
             context.check_bounds("span", Some(*bounds));
         }
     }
@@ -99,13 +101,13 @@ impl Expectation for Time {
     /// join.
     fn describe(&self) -> String {
         let mut parts = Vec::new();
-        if let Some(bounds) = self.step {
+        if let Some(bounds) = self.step_bounds {
             parts.push(format!("step {bounds}"));
         }
-        if let Some(bounds) = self.node {
+        if let Some(bounds) = self.join_bounds {
             parts.push(format!("node {bounds}"));
         }
-        for (kind, bounds) in &self.span {
+        for (kind, bounds) in &self.span_bounds {
             parts.push(format!("{} {bounds}", kind.as_str()));
         }
         parts.join(", ")
@@ -125,19 +127,19 @@ impl Expectation for Time {
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let time_judge = TimeJudge {
             context: *context,
-            noise: context.find_unreliability(),
+            busy_signs: context.find_signs_of_busy_machine(),
         };
         let mut judgements = Vec::new();
 
-        if let Some(bounds) = self.step {
+        if let Some(bounds) = self.step_bounds {
             let conclusion = time_judge.judge_step(bounds);
             judgements.push(conclusion.into_judgement(check_id("step"), bounds.to_string()));
         }
-        if let Some(bounds) = self.node {
+        if let Some(bounds) = self.join_bounds {
             let conclusion = time_judge.judge_joins(SpanKind::Join, bounds);
             judgements.push(conclusion.into_judgement(check_id("node"), bounds.to_string()));
         }
-        for (&kind, &bounds) in &self.span {
+        for (&kind, &bounds) in &self.span_bounds {
             let name = check_id(&format!("span {}", kind.as_str()));
             let conclusion = time_judge.judge_joins(kind, bounds);
             judgements.push(conclusion.into_judgement(name, bounds.to_string()));
@@ -148,7 +150,7 @@ impl Expectation for Time {
 
 impl Time {
     fn is_about_joins(&self) -> bool {
-        self.node.is_some() || !self.span.is_empty()
+        self.join_bounds.is_some() || !self.span_bounds.is_empty()
     }
 }
 
@@ -174,36 +176,37 @@ fn require_joins(context: &mut CheckContext<'_, '_>, key: &'static str) {
 /// Judges the times of one task.
 struct TimeJudge<'a> {
     context: JudgeContext<'a>,
-    noise: Option<Noise>,
+    busy_signs: Option<Noise>,
 }
 
 impl TimeJudge<'_> {
     fn judge_step(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
         let took = self.context.step_ended.since(self.context.window.start);
-        self.judge_duration("it", took, bounds)
-            .mention_busy_machine(self.noise.as_ref())
+        self.compare_with_bounds("it", took, bounds)
+            .mention_busy_machine(self.busy_signs.as_ref())
     }
 
     /// Judges the time that each join of the task has spent in spans (timed sections) of one kind.
     /// `SpanKind::Join` stands for the whole join.
     fn judge_joins(&self, kind: SpanKind, bounds: Bounds<DurationSpec>) -> Conclusion {
         let mut conclusions = Vec::new();
-        for (node, runs) in ended_joins(&self.context) {
-            conclusions.push(self.judge_join(node, &runs, kind, bounds));
+        for (node, join_commands) in ended_joins(&self.context) {
+            conclusions.push(self.judge_join(node, &join_commands, kind, bounds));
         }
         if conclusions.is_empty() {
             conclusions.push(Conclusion::inconclusive("no node joined in this step"));
         }
 
-        Conclusion::combine(conclusions, ", ").mention_busy_machine(self.noise.as_ref())
+        Conclusion::merge_with_worst_verdict(conclusions, ", ")
+            .mention_busy_machine(self.busy_signs.as_ref())
     }
 
-    /// Judges how long one node's `kubeadm join` commands (`runs`) have spent on one kind of part, such as the
-    /// preflight checks.
+    /// Judges how long one node's join has spent in the spans (timed sections) of one kind, such as the preflight
+    /// checks. `SpanKind::Join` stands for the whole join.
     fn judge_join(
         &self,
         node: &str,
-        runs: &[&KubeadmRun],
+        join_commands: &[&KubeadmRun],
         kind: SpanKind,
         bounds: Bounds<DurationSpec>,
     ) -> Conclusion {
@@ -211,27 +214,27 @@ impl TimeJudge<'_> {
             return Conclusion::inconclusive(format!("{node} was not observed until its end"));
         };
 
-        // The parts of a join are found by lines of kubeadm's output, so their times are wrong if a line is missing.
+        // Spans are found by lines of kubeadm's output, so their times are wrong if a line is missing.
         let is_whole_join = kind == SpanKind::Join;
         if !is_whole_join
-            && let Some(missing_line) = find_missing_line(self.context.state, node, runs)
+            && let Some(missing_line) = find_missing_line(self.context.state, node, join_commands)
         {
             return Conclusion::inconclusive(format!("{node}: {missing_line}"));
         }
 
-        self.judge_duration(node, sum.took, bounds)
-            .with_evidence(sum.evidence)
+        self.compare_with_bounds(node, sum.took, bounds)
+            .with_evidence(sum.event_numbers)
     }
 
     /// Compares a duration with its bounds, and says that `subject` took that long. On a busy
     /// machine, a long duration is inconclusive.
-    fn judge_duration(
+    fn compare_with_bounds(
         &self,
         subject: &str,
         took: Duration,
         bounds: Bounds<DurationSpec>,
     ) -> Conclusion {
-        let machine = Machine::from_noise(self.noise.as_ref());
+        let machine = Machine::busy_if_any(self.busy_signs.as_ref());
         let verdict = judge_duration(
             self.context.state,
             &bounds,
@@ -311,15 +314,15 @@ mod tests {
 
     fn max_times(step: u64, node: u64, preflight: u64) -> Time {
         Time {
-            step: Some(at_most(seconds(step))),
-            span: [(SpanKind::Preflight, at_most(seconds(preflight)))].into(),
+            step_bounds: Some(at_most(seconds(step))),
+            span_bounds: [(SpanKind::Preflight, at_most(seconds(preflight)))].into(),
             ..max_node_time(node)
         }
     }
 
     fn max_node_time(max_seconds: u64) -> Time {
         Time {
-            node: Some(at_most(seconds(max_seconds))),
+            join_bounds: Some(at_most(seconds(max_seconds))),
             ..Time::default()
         }
     }
@@ -343,7 +346,7 @@ mod tests {
     #[test]
     fn a_part_that_did_not_happen_takes_no_time() {
         let expected = Time {
-            span: [(SpanKind::SlotWait, at_most(seconds(1)))].into(),
+            span_bounds: [(SpanKind::SlotWait, at_most(seconds(1)))].into(),
             ..Time::default()
         };
         let [slot_wait] = judge(&expected, &finished_join());

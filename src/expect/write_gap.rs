@@ -37,13 +37,15 @@ pub struct WriteGap {
     /// The gap is at most this long.
     pub max: Option<DurationSpec>,
     /// The time that is covered.
-    #[serde(default)]
-    pub over: TimeScope,
+    #[serde(default, rename = "over")]
+    pub time_scope: TimeScope,
     /// Bounds while the second voter is promoted, from 1 s before to 5 s after. Default: `min` and `max`.
-    pub one_to_two: Option<Bounds<DurationSpec>>,
+    #[serde(rename = "oneToTwo")]
+    pub at_second_voter_promotion: Option<Bounds<DurationSpec>>,
     /// Bounds while there is no quorum because the workflow has stopped voters or disconnected them. If there always was one, the gap is zero.
     /// Default: none.
-    pub while_down: Option<Bounds<DurationSpec>>,
+    #[serde(rename = "whileDown")]
+    pub without_quorum: Option<Bounds<DurationSpec>>,
     /// Bounds for writes through the cluster's endpoint and an API server, as users make them. Default: none.
     pub through_api: Option<Bounds<DurationSpec>>,
     /// Judge it only with these versions. Default: any.
@@ -51,12 +53,16 @@ pub struct WriteGap {
 }
 
 impl WriteGap {
-    /// Returns the kinds of write gaps for which the workflow gives bounds, each with its bounds.
+    /// Returns the workflow's bounds on the time without an acknowledged write, each with the kind of gap that it is
+    /// for.
     fn bounds_by_kind(&self) -> Vec<(GapKind, Bounds<DurationSpec>)> {
         let kinds = [
             (GapKind::Ordinary, self.ordinary_bounds()),
-            (GapKind::AtSecondVoterPromotion, self.one_to_two),
-            (GapKind::WithoutQuorum, self.while_down),
+            (
+                GapKind::AtSecondVoterPromotion,
+                self.at_second_voter_promotion,
+            ),
+            (GapKind::WithoutQuorum, self.without_quorum),
             (GapKind::ThroughApiServer, self.through_api),
         ];
         kinds
@@ -87,7 +93,7 @@ impl Expectation for WriteGap {
     /// Reports mistakes in a workflow's `writeGap` before the run: test clients that are turned
     /// off, no bounds, impossible ones, or bounds for an API server that does not exist.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        context.require_load();
+        context.require_test_clients();
         if self.bounds_by_kind().is_empty() {
             context.report_with_help(
                 "`writeGap` expects nothing",
@@ -98,16 +104,15 @@ impl Expectation for WriteGap {
             context.report("there is no API server, because this cluster has only etcd");
         }
 
-        // The ordinary bounds are the keys `min` and `max`. If they contradict each other, the mistake is shown at
-        // `min`.
+        // If the keys `min` and `max` contradict each other, the mistake is shown at `min`.
         context.check_bounds("min", self.ordinary_bounds());
-        context.check_bounds("oneToTwo", self.one_to_two);
-        context.check_bounds("whileDown", self.while_down);
+        context.check_bounds("oneToTwo", self.at_second_voter_promotion);
+        context.check_bounds("whileDown", self.without_quorum);
         context.check_bounds("throughApi", self.through_api);
     }
 
-    /// Lists the bounds on gaps between acknowledged writes, each with the situation that it
-    /// applies to.
+    /// Lists the bounds on gaps between acknowledged writes, each after the situation that it applies to, such as
+    /// "from one voter to two" or "without quorum".
     fn describe(&self) -> String {
         let mut parts = Vec::new();
         for (kind, bounds) in self.bounds_by_kind() {
@@ -118,15 +123,18 @@ impl Expectation for WriteGap {
                 GapKind::ThroughApiServer => format!("through the API server {bounds}"),
             });
         }
-        format!("{}{}", parts.join(", "), self.over.description_suffix())
+        format!(
+            "{}{}",
+            parts.join(", "),
+            self.time_scope.description_suffix()
+        )
     }
 
     /// Returns one verdict for each kind of gap between acknowledged writes that has bounds.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
-        let range = context.covered_range(self.over);
-        // `oneToTwo` is about the time in which the cluster grows from one voter to two.
-        let has_bounds_for_second_voter = self.one_to_two.is_some();
-        let gap_judge = GapJudge::new(context.state, range, has_bounds_for_second_voter);
+        let range = context.covered_range(self.time_scope);
+        let judges_promotion_separately = self.at_second_voter_promotion.is_some();
+        let gap_judge = GapJudge::new(context.state, range, judges_promotion_separately);
 
         let key = ExpectationKey::WriteGap;
         let mut judgements = Vec::new();
@@ -290,17 +298,17 @@ mod tests {
         }
     }
 
-    fn min_gap(ms: u64, over: TimeScope) -> WriteGap {
+    fn min_gap(ms: u64, time_scope: TimeScope) -> WriteGap {
         WriteGap {
             min: Some(millis(ms)),
-            over,
+            time_scope,
             ..WriteGap::default()
         }
     }
 
     fn max_gap_while_down(ms: u64) -> WriteGap {
         WriteGap {
-            while_down: Some(at_most(millis(ms))),
+            without_quorum: Some(at_most(millis(ms))),
             ..max_gap(500)
         }
     }
@@ -461,7 +469,7 @@ mod tests {
     fn the_promotion_of_the_second_voter_has_separate_bounds() {
         let writes = writes_with_outage(3_000);
         let with_separate_bounds = WriteGap {
-            one_to_two: Some(at_most(millis(5_000))),
+            at_second_voter_promotion: Some(at_most(millis(5_000))),
             ..max_gap(1_000)
         };
 
@@ -603,11 +611,11 @@ mod tests {
         );
 
         let after_outage = between_ms(20_000, 29_950);
-        for (over, verdict) in [
+        for (time_scope, verdict) in [
             (TimeScope::Step, Verdict::Fail),
             (TimeScope::Run, Verdict::Pass),
         ] {
-            let judgement = judge_first(&min_gap(2_900, over), &state, after_outage, &[]);
+            let judgement = judge_first(&min_gap(2_900, time_scope), &state, after_outage, &[]);
             assert_eq!(judgement.verdict, verdict);
         }
     }
@@ -620,7 +628,7 @@ mod tests {
         assert_judgement(&with_maximum[1], Verdict::Pass, "there always was a quorum");
 
         let minimum = WriteGap {
-            while_down: Some(at_least(millis(5_000))),
+            without_quorum: Some(at_least(millis(5_000))),
             ..WriteGap::default()
         };
         let with_minimum = judgements(&minimum, &state);

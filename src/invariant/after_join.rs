@@ -123,7 +123,7 @@ impl<Check> Default for AfterJoin<Check> {
 impl<Check> AfterJoin<Check> {
     /// Remembers, for the final result, why the check of a joined node has neither passed nor found a flaw.
     /// Returns a violation if the node did not answer and nothing explains that.
-    fn handle_no_verdict(
+    fn handle_undecided_check(
         &mut self,
         no_verdict: NoVerdict,
         inspection: InspectionEvent<'_>,
@@ -136,6 +136,7 @@ impl<Check> AfterJoin<Check> {
             NoVerdict::NotApplicable(reason) => {
                 self.not_applicable_reason = Some(reason.to_owned());
             }
+            // A fault or a stopped process explains both unreadable data and missing answers.
             NoVerdict::NotCollected(_) | NoVerdict::NoAnswer(_) if was_disturbed => {
                 self.not_applicable_reason = Some(format!(
                     "{node} joined while the workflow disturbed the cluster"
@@ -145,29 +146,29 @@ impl<Check> AfterJoin<Check> {
                 self.inconclusive_reason = Some(format!("{node}: {reason}"));
             }
             NoVerdict::NoAnswer(failed_requests) => {
-                self.handle_no_answer(&failed_requests, inspection, state)?;
+                self.blame_node_or_busy_machine(&failed_requests, inspection, state)?;
             }
         }
         Ok(())
     }
 
-    /// Reports a node that did not answer as a violation. If the machine was busy during the inspection, the
-    /// invariant becomes inconclusive instead.
-    fn handle_no_answer(
+    /// Handles a node that did not answer the test requests of its inspection. That is a violation, unless the
+    /// machine was busy, which makes the invariant inconclusive.
+    fn blame_node_or_busy_machine(
         &mut self,
-        flaws: &[String],
+        failed_requests: &[String],
         inspection: InspectionEvent<'_>,
         state: &ClusterState,
     ) -> Result<(), Violation> {
         let node = inspection.node;
         let inspection_time = TimeRange::new(inspection.began, state.now);
         let Some(busy_machine) = state.measurements.detect_busy_machine(inspection_time) else {
-            return Err(violation_for_flaws(node, flaws, inspection.seq));
+            return Err(violation_for_flaws(node, failed_requests, inspection.seq));
         };
 
         self.inconclusive_reason = Some(format!(
             "{node}: {}; but {}",
-            list_flaws(flaws),
+            list_flaws(failed_requests),
             busy_machine.description
         ));
         Ok(())
@@ -204,17 +205,19 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
 
         match check_result {
             Ok(flaws) if flaws.is_empty() => {
-                self.flawless_nodes.push(node.clone(), [record.seq]);
+                self.flawless_nodes
+                    .add_with_evidence(node.clone(), [record.seq]);
                 Ok(())
             }
             Ok(flaws) => Err(violation_for_flaws(node, &flaws, record.seq)),
+            // The check could not tell, as when a file could not be read.
             Err(no_verdict) => {
                 let event = InspectionEvent {
                     node,
                     began: *began,
                     seq: record.seq,
                 };
-                self.handle_no_verdict(no_verdict, event, context.state)
+                self.handle_undecided_check(no_verdict, event, context.state)
             }
         }
     }
@@ -227,7 +230,8 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
         if let Some(reason) = &self.inconclusive_reason {
             RuleResult::Inconclusive(reason.clone())
         } else if !self.flawless_nodes.is_empty() {
-            self.flawless_nodes.to_held_result_with_prefix("true of ")
+            // For example: `true of cp-2, cp-3`.
+            self.flawless_nodes.held_with_list_after("true of ")
         } else if let Some(reason) = &self.not_applicable_reason {
             RuleResult::NotApplicable(reason.clone())
         } else if has_run_kubeadm_join {

@@ -10,7 +10,7 @@ const MAX_EVIDENCE: usize = 8;
 /// Checks the invariants of a case.
 pub struct InvariantChecker {
     /// Those that are enabled and have not been violated yet.
-    rules: Vec<(Invariant, Box<dyn Rule>)>,
+    unviolated_rules: Vec<(Invariant, Box<dyn Rule>)>,
     setup: CaseSetup,
     /// Those that the workflow expects to be violated.
     expected_violations: Vec<Invariant>,
@@ -33,7 +33,7 @@ impl InvariantChecker {
             .map(|invariant| (invariant, invariant.new_rule()))
             .collect();
         Self {
-            rules,
+            unviolated_rules: rules,
             setup,
             expected_violations: settings.violated.clone(),
         }
@@ -44,7 +44,7 @@ impl InvariantChecker {
     /// include the event.
     pub fn apply(&mut self, record: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
         let mut violated = Vec::new();
-        for (invariant, rule) in &mut self.rules {
+        for (invariant, rule) in &mut self.unviolated_rules {
             let context = RuleContext {
                 state,
                 setup: &self.setup,
@@ -56,17 +56,17 @@ impl InvariantChecker {
         }
 
         for verdict in &violated {
-            self.rules
+            self.unviolated_rules
                 .retain(|(invariant, _rule)| *invariant != verdict.invariant);
         }
-        apply_expected_violations(&mut violated, &self.expected_violations);
+        invert_where_violation_is_expected(&mut violated, &self.expected_violations);
         violated
     }
 
     /// Ends the case, and returns the verdicts on all invariants that no event has violated.
     pub fn finish(self, state: &ClusterState) -> Vec<InvariantVerdict> {
         let mut verdicts = Vec::new();
-        for (invariant, rule) in self.rules {
+        for (invariant, rule) in self.unviolated_rules {
             let context = RuleContext {
                 state,
                 setup: &self.setup,
@@ -79,7 +79,7 @@ impl InvariantChecker {
             verdicts.push(InvariantVerdict::from_result(invariant, result));
         }
 
-        apply_expected_violations(&mut verdicts, &self.expected_violations);
+        invert_where_violation_is_expected(&mut verdicts, &self.expected_violations);
         verdicts
     }
 }
@@ -87,13 +87,20 @@ impl InvariantChecker {
 /// Reverses the verdicts on the invariants that the workflow expects to be violated: a violation passes, and an
 /// invariant that held or was not applicable fails. An inconclusive verdict stays inconclusive, because missing
 /// evidence proves neither.
-fn apply_expected_violations(verdicts: &mut [InvariantVerdict], expected: &[Invariant]) {
-    for verdict in verdicts {
-        if !expected.contains(&verdict.invariant) {
+fn invert_where_violation_is_expected(
+    verdicts: &mut [InvariantVerdict],
+    expected_violations: &[Invariant],
+) {
+    for InvariantVerdict {
+        invariant,
+        judgement,
+        ..
+    } in verdicts
+    {
+        if !expected_violations.contains(invariant) {
             continue;
         }
 
-        let judgement = &mut verdict.judgement;
         judgement.expected = format!("a violation of: {}", judgement.expected);
         judgement.verdict = match judgement.verdict {
             Verdict::Fail => Verdict::Pass,

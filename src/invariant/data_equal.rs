@@ -49,18 +49,15 @@ pub(super) struct DataEqual {
 }
 
 impl Rule for DataEqual {
-    /// Compares each hash of its data that a voter reports (etcd's `HashKV`) with the hashes of the
-    /// other voters. If a voter gives no hash without a good reason, remembers its error.
+    /// Compares each hash of its data that a voter reports (etcd's `HashKV`) with the hashes of the other voters. If
+    /// a voter that should answer gives no hash, remembers its error.
     fn check_event(
         &mut self,
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
-        // A new cluster has other data, and counts its revisions from the start.
         if record.event.begins_cluster() {
-            self.reports.clear();
-            self.differing_pairs_of_earlier_clusters
-                .append(&mut self.differing_pairs);
+            self.start_new_cluster();
         }
         let Event::Noticed { node, notice, .. } = &record.event else {
             return Ok(());
@@ -73,6 +70,7 @@ impl Rule for DataEqual {
                 hash,
                 ..
             } => {
+                // The hash covers the history since the last compaction, so it depends on both revisions.
                 let version = DataVersion {
                     revision,
                     compact_revision,
@@ -92,8 +90,8 @@ impl Rule for DataEqual {
         Ok(())
     }
 
-    /// The invariant has held if voters reported equal hashes at least once, and no difference is
-    /// left that was not checked a second time.
+    /// The invariant has held if two voters reported equal hashes at least once. Hashes that differed when the voters
+    /// were last asked make it inconclusive, because only a repeated difference is a violation.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
         if let Some([first, second]) = self.differing_pairs_of_earlier_clusters.first() {
             return RuleResult::Inconclusive(format!(
@@ -125,12 +123,21 @@ impl Rule for DataEqual {
 }
 
 impl DataEqual {
-    /// Compares one voter's hash of its data with the hashes that the other voters have just reported for the same
-    /// revision, and remembers it. The voters are asked in rounds, and only hashes of one round are compared.
+    /// Forgets all hashes, because a new cluster has other data and counts its revisions from the start. Nodes whose
+    /// hashes have just differed can no longer be compared again.
+    fn start_new_cluster(&mut self) {
+        self.reports.clear();
+        self.differing_pairs_of_earlier_clusters
+            .append(&mut self.differing_pairs);
+    }
+
+    /// Compares one voter's hash with those that the other voters have just reported for the same version of the
+    /// data, and remembers it.
     fn compare_hash(&mut self, version: DataVersion, report: HashReport) -> Result<(), Violation> {
         let mut reports_of_round = self.reports.remove(&version).unwrap_or_default();
 
-        // A round asks each voter once, so a second report of the same node belongs to the next round.
+        // joinder asks the voters in rounds, each voter once, and only compares within a round. So a second report of
+        // the same node begins the next round.
         let begins_new_round = reports_of_round
             .iter()
             .any(|other| other.node == report.node);

@@ -94,8 +94,8 @@ impl Rule for Endpoints {
         }
     }
 
-    /// The invariant that kubeadm only calls started voters has held if its calls were recorded and
-    /// none of them is still in doubt. The text counts the calls by method.
+    /// The invariant has held if kubeadm's calls to etcd were recorded, and all are known to have gone to running
+    /// voters. Only `Status` may also go to a learner.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.count_by_method.is_empty() {
             let reason = if context.state.has_kubeadm {
@@ -164,14 +164,14 @@ impl Endpoints {
 }
 
 impl VoterHistory {
-    /// Brings the history up to date with the latest member list: notes since when each new started
-    /// voter is one, and until when each voter that has left the list was one.
+    /// Notes from the latest member list which addresses have gained a running voter, and which have lost theirs.
     fn update(&mut self, state: &ClusterState) {
         let Some(list) = state.last_changed_member_list() else {
             return;
         };
         let voter_addresses = addresses_of_started_voters(&list.value);
 
+        // `list.since` is when this list was first reported.
         for address in &voter_addresses {
             self.voter_since.entry(*address).or_insert(list.since);
         }
@@ -184,26 +184,24 @@ impl VoterHistory {
         }
     }
 
-    /// Whether the endpoint of a call was a started voter at the time of the call, give or take `tolerance`.
+    /// Whether a running voter was at the endpoint of a call at the time of the call, give or take `tolerance`.
     fn includes_endpoint_of(&self, call: &KubeadmCall, tolerance: Duration) -> bool {
         let Some(address) = parse_address(&call.endpoint) else {
             return false;
         };
 
-        // `since` is zero for a call that was not early or late at all.
-        if let Some(became_voter) = self.voter_since.get(&address) {
-            let call_was_early_by = became_voter.since(call.ended);
-            if call_was_early_by <= tolerance {
-                return true;
-            }
-        }
-        if let Some(left_list) = self.former_voter_until.get(&address) {
-            let call_was_late_by = call.began.since(*left_list);
-            if call_was_late_by <= tolerance {
-                return true;
-            }
-        }
-        false
+        // `since` is zero if the call ended after the member became a voter.
+        let is_current_voter = self
+            .voter_since
+            .get(&address)
+            .is_some_and(|became_voter| became_voter.since(call.ended) <= tolerance);
+        // Likewise, it is zero if the call began before the member left.
+        let was_still_voter = self
+            .former_voter_until
+            .get(&address)
+            .is_some_and(|left_list| call.began.since(*left_list) <= tolerance);
+
+        is_current_voter || was_still_voter
     }
 }
 

@@ -47,18 +47,19 @@ impl Rule for ErrorCause {
         }
 
         let message = error.as_deref().unwrap_or_default().trim();
-        let reason = kubeadm::strip_phase(message);
-        if let Some(misleading_reason) = describe_misleading_reason(reason, node, context.state)
+        let message_without_phase = kubeadm::strip_phase(message);
+        // If the workflow expects this join to fail, its `joins` expectation judges the error instead.
+        if let Some(what_it_says) =
+            describe_misleading_reason(message_without_phase, node, context.state)
             && !is_expected_join_failure(node, context)
         {
-            let actual = format!(
-                "kubeadm on {node} ended with exit code {code} and says {misleading_reason}"
-            );
+            let actual =
+                format!("kubeadm on {node} ended with exit code {code} and says {what_it_says}");
             return Err(Violation::new(actual, [record.seq]).on_node(node));
         }
 
         self.first_plausible_error
-            .get_or_insert_with(|| format!("{node}: {reason}"));
+            .get_or_insert_with(|| format!("{node}: {message_without_phase}"));
         Ok(())
     }
 
@@ -73,8 +74,8 @@ impl Rule for ErrorCause {
     }
 }
 
-/// If kubeadm's error certainly does not name the cause of its failure, returns a description that
-/// completes the sentence "kubeadm says …". Returns `None` if the error may be the true cause.
+/// If kubeadm's error certainly does not name the cause of its failure, returns the words that complete the sentence
+/// "kubeadm says …", such as "nothing". Returns `None` if the error may be the true cause.
 fn describe_misleading_reason(reason: &str, node: &str, state: &ClusterState) -> Option<String> {
     if reason.is_empty() {
         return Some("nothing".to_owned());
@@ -83,7 +84,7 @@ fn describe_misleading_reason(reason: &str, node: &str, state: &ClusterState) ->
         return Some(format!("only {reason:?}"));
     }
 
-    // etcd also refuses to promote a learner as "not in sync" if it has never started
+    // If the learner has never started, etcd also refuses its promotion as "not in sync", which hides the true cause
     // (kubernetes/kubeadm#3269).
     let blames_sync = Refusal::find_in(reason) == Some(Refusal::NotInSync);
     if blames_sync && has_unstarted_member(node, state) {

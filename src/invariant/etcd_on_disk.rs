@@ -34,11 +34,13 @@ impl JoinCheck for DataOnDisk {
         let mut flaws = Vec::new();
         for file in join.inspection.etcd_storage.as_ref()? {
             let unsafe_place = match &file.node_path {
-                // A file only has a path on the node if it is in a volume that the container mounts.
+                // `file.path` is the path in the container. There is only one on the node if the file is in a mounted
+                // volume.
                 None => "inside its container".to_owned(),
                 Some(path) if is_removed_with_pod(path) => {
                     format!("in {path}, which is removed with its pod")
                 }
+                // Memory is accepted if the first control plane uses it too, because then it is intended.
                 Some(path) if is_in_memory(file) && !is_configured_for_memory(join)? => {
                     format!("in {path}, which is in memory")
                 }

@@ -24,12 +24,12 @@ const MAX_FIRST_LISTS: usize = 64;
 
 #[derive(Default)]
 pub(super) struct InitialCluster {
-    first_lists: BTreeMap<MemberId, FirstList>,
+    first_list_by_member: BTreeMap<MemberId, FirstList>,
     /// Manifests whose member is in no list yet.
-    pending_manifests: Vec<Manifest>,
+    manifests_awaiting_member_list: Vec<Manifest>,
     correct_nodes: PassedChecks,
     /// A node whose manifest differs from a list that may not be the one from when its member was added.
-    ambiguous_node: Option<String>,
+    node_with_uncertain_list: Option<String>,
     nodes_with_manifest: BTreeSet<String>,
     joined_nodes: BTreeSet<String>,
 }
@@ -44,7 +44,7 @@ struct FirstList {
 /// The member lists with which the manifest of a node is compared.
 struct ListsWithNode<'a> {
     node_address: IpAddr,
-    first: &'a FirstList,
+    when_added: &'a FirstList,
     current: &'a [Member],
 }
 
@@ -58,7 +58,7 @@ impl ListsWithNode<'_> {
         if fits_current_list {
             return None;
         }
-        manifest.find_flaw(&self.first.members, self.node_address)
+        manifest.find_flaw(&self.when_added.members, self.node_address)
     }
 }
 
@@ -81,11 +81,13 @@ impl Rule for InitialCluster {
         context: &RuleContext,
     ) -> Result<(), Violation> {
         self.record_manifest_or_list(record, context);
+        // At the end, each of these nodes must have had its manifest checked.
         if let Some(node) = context.control_plane_joined_by(&record.event) {
             self.joined_nodes.insert(node.to_owned());
         }
 
-        for manifest in std::mem::take(&mut self.pending_manifests) {
+        // A manifest whose member is still in no list is put back.
+        for manifest in std::mem::take(&mut self.manifests_awaiting_member_list) {
             self.check_or_postpone(manifest, context.state)?;
         }
         Ok(())
@@ -94,7 +96,7 @@ impl Rule for InitialCluster {
     /// The invariant has held if the `--initial-cluster` of each joined control plane could be
     /// compared with the member list. It is inconclusive if that was impossible for any of them.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
-        if let Some(node) = &self.ambiguous_node {
+        if let Some(node) = &self.node_with_uncertain_list {
             return RuleResult::Inconclusive(format!(
                 "several members were added between two samples, one of them on {node}"
             ));
@@ -108,7 +110,7 @@ impl Rule for InitialCluster {
             }
         }
 
-        for Manifest { node, .. } in &self.pending_manifests {
+        for Manifest { node, .. } in &self.manifests_awaiting_member_list {
             if self.joined_nodes.contains(node) {
                 return RuleResult::Inconclusive(format!(
                     "no list contains the member that {node} added"
@@ -119,7 +121,8 @@ impl Rule for InitialCluster {
         if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.correct_nodes.to_held_result_with_prefix("equal for ")
+            // For example: `equal for cp-2, cp-3`.
+            self.correct_nodes.held_with_list_after("equal for ")
         }
     }
 }
@@ -134,7 +137,7 @@ impl InitialCluster {
                 ..
             } if context.is_joining(node) => {
                 self.nodes_with_manifest.insert(node.clone());
-                self.pending_manifests.push(Manifest {
+                self.manifests_awaiting_member_list.push(Manifest {
                     node: node.clone(),
                     member_name: name.as_ref().unwrap_or(node).clone(),
                     entries: entries.clone(),
@@ -143,8 +146,8 @@ impl InitialCluster {
             }
             Event::EtcdSampled { sample, .. } => {
                 if let Some(members) = &sample.members {
-                    self.record_first_lists(members, record.seq);
-                    self.forget_oldest_lists();
+                    self.remember_list_for_new_members(members, record.seq);
+                    self.forget_lists_beyond_limit();
                 }
             }
             _ => {}
@@ -153,11 +156,11 @@ impl InitialCluster {
 
     /// Remembers this member list for each member that appears in it for the first time. `seq` is
     /// the number of the event that shows the list.
-    fn record_first_lists(&mut self, members: &[Member], seq: u64) {
+    fn remember_list_for_new_members(&mut self, members: &[Member], seq: u64) {
         let new_ids: Vec<MemberId> = members
             .iter()
             .map(|member| member.id)
-            .filter(|id| !self.first_lists.contains_key(id))
+            .filter(|id| !self.first_list_by_member.contains_key(id))
             .collect();
         for id in &new_ids {
             let first_list = FirstList {
@@ -165,20 +168,23 @@ impl InitialCluster {
                 seq,
                 has_several_new_members: new_ids.len() > 1,
             };
-            self.first_lists.insert(*id, first_list);
+            self.first_list_by_member.insert(*id, first_list);
         }
     }
 
-    fn forget_oldest_lists(&mut self) {
-        while self.first_lists.len() > MAX_FIRST_LISTS
+    fn forget_lists_beyond_limit(&mut self) {
+        while self.first_list_by_member.len() > MAX_FIRST_LISTS
             && let Some(id) = self.oldest_member()
         {
-            self.first_lists.remove(&id);
+            self.first_list_by_member.remove(&id);
         }
     }
 
     fn oldest_member(&self) -> Option<MemberId> {
-        let oldest = self.first_lists.iter().min_by_key(|(_, list)| list.seq);
+        let oldest = self
+            .first_list_by_member
+            .iter()
+            .min_by_key(|(_, list)| list.seq);
         oldest.map(|(id, _)| *id)
     }
 
@@ -190,17 +196,20 @@ impl InitialCluster {
         manifest: Manifest,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        let Some(lists) = self.find_lists_with_node(&manifest.node, state) else {
-            self.pending_manifests.push(manifest);
+        let Some(member_lists) = self.find_lists_with_node(&manifest.node, state) else {
+            self.manifests_awaiting_member_list.push(manifest);
             return Ok(());
         };
-        let evidence = [manifest.seq, lists.first.seq];
+        let evidence = [manifest.seq, member_lists.when_added.seq];
 
-        match lists.find_flaw_in(&manifest) {
-            None => self.correct_nodes.push(manifest.node, evidence),
-            // The list that kubeadm saw may have existed only between two samples.
-            Some(_) if lists.first.has_several_new_members => {
-                self.ambiguous_node = Some(manifest.node);
+        match member_lists.find_flaw_in(&manifest) {
+            None => self
+                .correct_nodes
+                .add_with_evidence(manifest.node, evidence),
+            // Several members appeared in one sample. kubeadm may have seen a list with only some of them, which
+            // joinder has missed.
+            Some(_) if member_lists.when_added.has_several_new_members => {
+                self.node_with_uncertain_list = Some(manifest.node);
             }
             Some(flaw) => {
                 let actual = format!("etcd.yaml of {}: {flaw}", manifest.node);
@@ -210,8 +219,8 @@ impl InitialCluster {
         Ok(())
     }
 
-    /// Returns the first and the current member list that contain the etcd member of this node, or
-    /// `None` if the current list has no member with the node's address.
+    /// Returns two member lists: the one in which this node's etcd member first appeared, and the current one.
+    /// Returns `None` as long as the member is not known to be in the current list.
     fn find_lists_with_node<'a>(
         &'a self,
         node: &str,
@@ -222,11 +231,11 @@ impl InitialCluster {
         let member = current
             .iter()
             .find(|member| member.has_address(node_address))?;
-        let first = self.first_lists.get(&member.id)?;
+        let when_added = self.first_list_by_member.get(&member.id)?;
 
         Some(ListsWithNode {
             node_address,
-            first,
+            when_added,
             current,
         })
     }

@@ -36,7 +36,7 @@ struct ReportedJoin {
     outcome: JoinOutcome,
     ended: Stamp,
     /// The number of the event that shows its end.
-    end_seq: u64,
+    end_event_number: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,7 +49,7 @@ enum JoinOutcome {
 enum SampleVerdict {
     Confirmed(Confirmation),
     Contradicted(Violation),
-    NeedsLaterSamples,
+    Undecided,
 }
 
 /// What the samples show that agrees with the result of a join.
@@ -69,11 +69,13 @@ impl Rule for JoinResultMatches {
         if let Some(node) = context.control_plane_joined_by(&record.event) {
             let join = ReportedJoin::new(node, JoinOutcome::Succeeded, record);
             self.unconfirmed.push(join);
+            // kubeadm has waited for its member, so the samples may already confirm the join.
             return self.compare_with_samples(context.state);
         }
         if let Some(node) = control_plane_that_failed_to_join(record, context) {
             let join = ReportedJoin::new(node, JoinOutcome::Failed, record);
             self.unconfirmed.push(join);
+            // What a failed join has left can only be read from later samples.
             return Ok(());
         }
 
@@ -97,10 +99,10 @@ impl Rule for JoinResultMatches {
         for join in &self.unconfirmed {
             match join.check_at_end_of_case(context.state) {
                 SampleVerdict::Confirmed(confirmation) => {
-                    confirmed.push(confirmation.description, confirmation.evidence);
+                    confirmed.add_with_evidence(confirmation.description, confirmation.evidence);
                 }
                 SampleVerdict::Contradicted(violation) => return RuleResult::Violated(violation),
-                SampleVerdict::NeedsLaterSamples => {
+                SampleVerdict::Undecided => {
                     return join.result_without_samples(context.state);
                 }
             }
@@ -109,7 +111,7 @@ impl Rule for JoinResultMatches {
         if confirmed.is_empty() {
             context.result_without_joins()
         } else {
-            confirmed.to_held_result_of_sentences()
+            confirmed.held_with_all_descriptions()
         }
     }
 }
@@ -127,10 +129,10 @@ impl JoinResultMatches {
             match verdict {
                 SampleVerdict::Confirmed(confirmation) => {
                     self.confirmed
-                        .push(confirmation.description, confirmation.evidence);
+                        .add_with_evidence(confirmation.description, confirmation.evidence);
                 }
                 SampleVerdict::Contradicted(violation) => return Err(violation),
-                SampleVerdict::NeedsLaterSamples => self.unconfirmed.push(join),
+                SampleVerdict::Undecided => self.unconfirmed.push(join),
             }
         }
         Ok(())
@@ -143,7 +145,7 @@ impl ReportedJoin {
             node: node.to_owned(),
             outcome,
             ended: record.time,
-            end_seq: record.seq,
+            end_event_number: record.seq,
         }
     }
 
@@ -160,7 +162,7 @@ impl ReportedJoin {
         let timeout = state.extend_for_slow_machine(CONFIRMATION_TIMEOUT);
         let has_time_left = state.now.since(self.ended) < timeout;
         if is_connection_lost || has_time_left {
-            SampleVerdict::NeedsLaterSamples
+            SampleVerdict::Undecided
         } else {
             SampleVerdict::Contradicted(self.violation_for_false_success(state))
         }
@@ -171,13 +173,11 @@ impl ReportedJoin {
         let node = &self.node;
         let status = fresh_voter_status(state, node)?;
         let listed = find_started_member(state, node)?;
-        if listed.member.is_learner || listed.member.id != status.value.id {
-            return None;
-        }
+        let is_listed_as_voter = listed.member.id == status.value.id && !listed.member.is_learner;
 
-        Some(Confirmation {
+        is_listed_as_voter.then(|| Confirmation {
             description: format!("{node} joined, and is a voter that serves"),
-            evidence: vec![self.end_seq, listed.list_seq, status.seq],
+            evidence: vec![self.end_event_number, listed.list_event_number, status.seq],
         })
     }
 
@@ -201,9 +201,9 @@ impl ReportedJoin {
             self.node
         );
 
-        let mut evidence = vec![self.end_seq];
+        let mut evidence = vec![self.end_event_number];
         if let Some(listed) = listed {
-            evidence.push(listed.list_seq);
+            evidence.push(listed.list_event_number);
         }
         Violation::new(actual, evidence).on_node(&self.node)
     }
@@ -212,12 +212,12 @@ impl ReportedJoin {
     /// there, so only a list that was reported some time after the join counts.
     fn check_failure(&self, state: &ClusterState) -> SampleVerdict {
         let Some(list) = state.last_changed_member_list() else {
-            return SampleVerdict::NeedsLaterSamples;
+            return SampleVerdict::Undecided;
         };
 
         let time_from_join_to_list = list.last_reported.since(self.ended);
         if time_from_join_to_list < state.extend_for_slow_machine(WAIT_AFTER_FAILURE) {
-            return SampleVerdict::NeedsLaterSamples;
+            return SampleVerdict::Undecided;
         }
         self.check_member_left_behind(list, state)
     }
@@ -226,7 +226,7 @@ impl ReportedJoin {
     fn check_at_end_of_case(&self, state: &ClusterState) -> SampleVerdict {
         // A successful join was already compared with every sample.
         if self.outcome == JoinOutcome::Succeeded {
-            return SampleVerdict::NeedsLaterSamples;
+            return SampleVerdict::Undecided;
         }
 
         // No more samples will come, so any member list from after the failed join is good enough.
@@ -234,19 +234,20 @@ impl ReportedJoin {
             Some(list) if list.last_reported >= self.ended => {
                 self.check_member_left_behind(list, state)
             }
-            _ => SampleVerdict::NeedsLaterSamples,
+            _ => SampleVerdict::Undecided,
         }
     }
 
-    /// Looks up what this failed join has left in the member list. Anything is acceptable except a
-    /// voter that has never started, and so has no name: it counts for the quorum without running.
+    /// Looks up what this failed join has left in the member list. Anything is acceptable except a voter that has
+    /// never started, because it counts for the quorum without running.
     fn check_member_left_behind(
         &self,
         list: &StableValue<Vec<Member>>,
         state: &ClusterState,
     ) -> SampleVerdict {
         let node = &self.node;
-        let evidence = vec![self.end_seq, list.seq];
+        let evidence = vec![self.end_event_number, list.seq];
+        // etcd lists a member without a name until it has started.
         let member = find_member_by_name_or_address(&list.value, node, state);
 
         if member.is_some_and(is_unstarted_voter) {
@@ -269,9 +270,8 @@ impl ReportedJoin {
         })
     }
 
-    /// Returns the result of the invariant if no sample of etcd has shown the effect of this join.
-    /// That is "inconclusive" if there should have been such samples, and "not applicable" if the
-    /// workflow has prevented them.
+    /// Returns the result of the invariant if no sample of etcd has shown the effect of this join. That is "not
+    /// applicable" if the workflow had members down or the case ended too soon, and otherwise "inconclusive".
     fn result_without_samples(&self, state: &ClusterState) -> RuleResult {
         let node = &self.node;
         let reason = format!("no voter answered after the join of {node}");
@@ -281,7 +281,7 @@ impl ReportedJoin {
             ));
         }
 
-        // A failed join usually ends the case, and so the sampling, before the next list arrives.
+        // A failed join usually ends the case before the next sample is taken.
         if self.outcome == JoinOutcome::Failed && self.did_sampling_end_soon_after(state) {
             return RuleResult::NotApplicable(format!(
                 "the case ended right after the join of {node} had failed"
@@ -304,7 +304,7 @@ impl ReportedJoin {
 #[derive(Clone, Copy)]
 struct ListedMember<'a> {
     member: &'a Member,
-    list_seq: u64,
+    list_event_number: u64,
 }
 
 fn last_status<'a>(state: &'a ClusterState, node: &str) -> Option<&'a StableValue<MemberStatus>> {
@@ -321,25 +321,25 @@ fn fresh_voter_status<'a>(
         .filter(|status| !status.value.is_learner)
 }
 
-/// Finds the node's member in the latest member list; `None` if it is not there or has not started.
-/// A member need not have the name of its container, so it is also recognized by the ID in the
-/// node's last status, and by its address.
+/// Finds the node's member in the member list that changed last; `None` if it is not there or has not started.
 fn find_started_member<'a>(state: &'a ClusterState, node: &str) -> Option<ListedMember<'a>> {
     let list = state.last_changed_member_list()?;
-    let answering_id = last_status(state, node).map(|status| status.value.id);
+    let id_in_last_status = last_status(state, node).map(|status| status.value.id);
 
+    // A member need not have the name of its node. So it is also recognized by its ID, and by its address
+    // (`node_of`).
     let member = list
         .value
         .iter()
         .filter(|member| member.has_started())
         .find(|member| {
-            answering_id == Some(member.id)
+            id_in_last_status == Some(member.id)
                 || member.name == node
                 || state.node_of(member) == Some(node)
         })?;
     Some(ListedMember {
         member,
-        list_seq: list.seq,
+        list_event_number: list.seq,
     })
 }
 
@@ -359,8 +359,8 @@ fn is_unstarted_voter(member: &Member) -> bool {
     !member.is_learner && !member.has_started()
 }
 
-/// If this event is the end of a failed `kubeadm join` on a control plane with stacked etcd,
-/// returns the name of that node.
+/// If this event is the end of a failed `kubeadm join` on a control plane that is meant to run etcd, returns the name
+/// of that node.
 fn control_plane_that_failed_to_join<'a>(
     record: &'a EventRecord,
     context: &RuleContext,
@@ -372,8 +372,8 @@ fn control_plane_that_failed_to_join<'a>(
         return None;
     };
 
-    // The event does not name the command, but the state already includes the event. So the
-    // command was a join if the node's last join has ended at the time of this event.
+    // The event does not name the command. But if it ends a join, the state has already stored its time in
+    // `last_join_ended`.
     let node_state = context.state.nodes.get(node)?;
     let was_join = node_state.last_join_ended == Some(record.time);
     let has_failed = *exit_code != Some(0);

@@ -33,8 +33,8 @@ enum FirstListing {
 }
 
 impl Rule for LearnerFirst {
-    /// Notes whether the member of a joining node first appears as a learner or as a voter, and
-    /// evaluates that when the join has succeeded.
+    /// Checks that the member of a joining node does not first appear as a voter. For each successful join, also
+    /// records whether its member was seen as a learner.
     fn check_event(
         &mut self,
         record: &EventRecord,
@@ -45,16 +45,16 @@ impl Rule for LearnerFirst {
         }
 
         if let Some(node) = context.control_plane_joined_by(&record.event) {
-            self.conclude_join(node, context);
+            self.record_finished_join(node, context);
         }
         if let Event::MemberMilestone { id, milestone, .. } = &record.event {
-            self.record_first_listing(*id, *milestone, record.seq, context)?;
+            self.check_first_listing(*id, *milestone, record.seq, context)?;
         }
         Ok(())
     }
 
-    /// The invariant has held if each member that a join added was first seen as a learner. It is
-    /// inconclusive if one was sampled too late to tell.
+    /// The invariant has held if each member that a join added was first seen as a learner. It is inconclusive if one
+    /// was sampled too late to tell. A violation is already reported by `check_event`.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
         if !context.setup.adds_learners {
             RuleResult::NotApplicable("the feature gate EtcdLearnerMode is off".into())
@@ -65,20 +65,19 @@ impl Rule for LearnerFirst {
         } else if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.correct_nodes.to_held_result_with_prefix("true of ")
+            self.correct_nodes.held_with_list_after("true of ")
         }
     }
 }
 
 impl LearnerFirst {
-    /// If this milestone is the first appearance of a joining node's member in the member list, notes whether the
-    /// member is a learner or a voter. Returns a violation if it was certainly added as a voter. `seq` is the number of
-    /// the milestone's event.
-    fn record_first_listing(
+    /// Notes how the member of a joining node first appears in the member list: as a learner (the milestone
+    /// `Announced`) or as a voter (`Founded`). Returns a violation if it was certainly added as a voter.
+    fn check_first_listing(
         &mut self,
         id: MemberId,
         milestone: MemberMilestone,
-        seq: u64,
+        milestone_seq: u64,
         context: &RuleContext,
     ) -> Result<(), Violation> {
         let Some(member) = context.state.members.get(&id) else {
@@ -93,13 +92,12 @@ impl LearnerFirst {
 
         let has_started = member.has_reached(MemberMilestone::Started);
         let listing = match milestone {
-            // The member first appears as a learner.
-            MemberMilestone::Announced => FirstListing::Learner { seq },
-            // It first appears as a voter, but may have been a learner between two samples.
+            MemberMilestone::Announced => FirstListing::Learner { seq: milestone_seq },
+            // A running voter may have been a learner between two samples.
             MemberMilestone::Founded if has_started => FirstListing::StartedVoter,
-            // It is a voter that has not started. etcd only promotes a running learner, so it was never one.
+            // etcd only promotes a running learner, so a voter that has not started was never a learner.
             MemberMilestone::Founded => {
-                let list_seq = first_listing_as_voter(member).unwrap_or(seq);
+                let list_seq = first_listing_as_voter(member).unwrap_or(milestone_seq);
                 let actual = format!("member {id} of {node} is a voter before it has started");
                 return Err(Violation::new(actual, [list_seq]).on_node(node));
             }
@@ -112,9 +110,11 @@ impl LearnerFirst {
     /// Notes, after a successful join, whether the member that it has added was first seen as a
     /// learner. If the samples only show it as a running voter, or not at all, they may have missed
     /// its time as a learner, so the node counts as unobserved.
-    fn conclude_join(&mut self, node: &str, context: &RuleContext) {
+    fn record_finished_join(&mut self, node: &str, context: &RuleContext) {
         match self.added_members.remove(node) {
-            Some(FirstListing::Learner { seq }) => self.correct_nodes.push(node.to_owned(), [seq]),
+            Some(FirstListing::Learner { seq }) => {
+                self.correct_nodes.add_with_evidence(node.to_owned(), [seq]);
+            }
             // The join had no member to add: the node has one from an earlier join, or from the workflow itself.
             None if has_member(node, context.state) => {}
             Some(FirstListing::StartedVoter) | None => self.unobserved_node = Some(node.to_owned()),

@@ -108,8 +108,8 @@ impl Rule for LearnerFlag {
         Ok(())
     }
 
-    /// The invariant has held if a member and the member list agreed at least once on whether it is
-    /// a learner.
+    /// The invariant has held if a member and the member list agreed at least once on whether it is a learner. They
+    /// can only be compared while the member answers and is in the list.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.agreement_count == 0 {
             return context

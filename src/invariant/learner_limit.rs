@@ -59,16 +59,17 @@ impl Rule for LearnerLimit {
         Ok(())
     }
 
-    /// The invariant has held if any member list was seen. The text says for how long each member
-    /// was a learner, and so held the "slot" that the next one waits for.
+    /// The invariant has held if any member list was seen. The text says for how long each member was a learner. By
+    /// default, etcd allows only one at a time, which the text calls "the slot".
     fn final_result(&self, context: &RuleContext) -> RuleResult {
         if !self.has_list {
             context.result_if_etcd_gave_no_evidence("no voter returned a list")
         } else if self.former_learners.is_empty() {
+            // No learner was promoted or removed, so there are no events to name as evidence.
             RuleResult::held("nobody learned", [])
         } else {
             self.former_learners
-                .to_held_result_with_prefix("the slot was held by ")
+                .held_with_list_after("the slot was held by ")
         }
     }
 }
@@ -88,7 +89,7 @@ impl LearnerLimit {
         } else {
             format!("{name} {time_as_learner}")
         };
-        self.former_learners.push(description, [seq]);
+        self.former_learners.add_with_evidence(description, [seq]);
     }
 }
 

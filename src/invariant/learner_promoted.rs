@@ -49,7 +49,7 @@ impl WaitingLearner {
     /// Checks a learner whose kubeadm has gone on to later phases without promoting it. Returns a violation once the
     /// learner has been in sync with the leader for `TOLERANCE` without a break.
     fn check_time_in_sync(&mut self, node: &str, state: &ClusterState) -> Result<(), Violation> {
-        let Some(learner_event) = find_sample_of_promotable_learner(node, state) else {
+        let Some(learner_event) = find_event_of_learner_in_sync(node, state) else {
             self.in_sync_since = None;
             return Ok(());
         };
@@ -86,7 +86,7 @@ impl Rule for LearnerPromoted {
                 node,
                 exit_code: Some(0),
                 ..
-            } => self.mark_as_past_promotion(node, record.seq),
+            } => self.mark_kubeadm_gone_on(node, record.seq),
             Event::KubeadmFinished { node, .. } => {
                 self.unpromoted_joins.remove(node);
             }
@@ -104,20 +104,20 @@ impl Rule for LearnerPromoted {
         if self.promoted_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            self.promoted_nodes.to_held_result_with_prefix("true of ")
+            self.promoted_nodes.held_with_list_after("true of ")
         }
     }
 }
 
 impl LearnerPromoted {
-    /// Updates how far a node's `kubeadm join` is, if this line of its output shows that. `seq` is
-    /// the number of the line's event.
+    /// Updates how far a node's `kubeadm join` is, if this line of its output begins a new section of the join.
+    /// kubeadm adds its etcd member as a learner, starts it, and must promote it to a voter before it goes on.
     fn track_kubeadm_output(&mut self, node: &str, line: &str, seq: u64) {
-        let Some(span) = kubeadm::span_begun_by(line) else {
+        let Some(begun_section) = kubeadm::span_begun_by(line) else {
             return;
         };
 
-        match span {
+        match begun_section {
             // kubeadm has added its member to etcd, and now starts it.
             SpanKind::EtcdStart => {
                 self.unpromoted_joins
@@ -125,7 +125,7 @@ impl LearnerPromoted {
             }
             // kubeadm should only get to these after it has promoted the member.
             SpanKind::EtcdPublish | SpanKind::KubeletCertificate | SpanKind::WaitForNodeReady => {
-                self.mark_as_past_promotion(node, seq);
+                self.mark_kubeadm_gone_on(node, seq);
             }
             _ => {}
         }
@@ -134,7 +134,7 @@ impl LearnerPromoted {
     /// Notes that kubeadm on this node has gone past the point at which it promotes its learner, as
     /// the event with the number `kubeadm_event` shows. Does nothing unless kubeadm has added a
     /// learner that is not promoted yet.
-    fn mark_as_past_promotion(&mut self, node: &str, kubeadm_event: u64) {
+    fn mark_kubeadm_gone_on(&mut self, node: &str, kubeadm_event: u64) {
         let Some(stage) = self.unpromoted_joins.get_mut(node) else {
             return;
         };
@@ -146,9 +146,8 @@ impl LearnerPromoted {
         }
     }
 
-    /// Starts to track a join when its learner appears in the member list, and stops when the
-    /// learner is promoted or removed. A promotion counts as a passed check, with the event number
-    /// `seq` as its evidence.
+    /// Updates the tracked joins when a learner appears in the member list (`Announced`), is promoted or is removed.
+    /// A promotion counts as a passed check, with the event number `seq` as its evidence.
     fn track_member(
         &mut self,
         id: MemberId,
@@ -164,7 +163,8 @@ impl LearnerPromoted {
         };
 
         match milestone {
-            // The join is normally tracked already, unless a new version of kubeadm words its output differently.
+            // Normally a line of kubeadm's output starts the tracking. This covers a new kubeadm that words that line
+            // differently.
             MemberMilestone::Announced if context.is_joining(node) => {
                 self.unpromoted_joins
                     .entry(node.clone())
@@ -172,7 +172,7 @@ impl LearnerPromoted {
             }
             MemberMilestone::Promoted if self.unpromoted_joins.contains_key(node) => {
                 self.unpromoted_joins.remove(node);
-                self.promoted_nodes.push(node.clone(), [seq]);
+                self.promoted_nodes.add_with_evidence(node.clone(), [seq]);
             }
             MemberMilestone::Removed => {
                 self.unpromoted_joins.remove(node);
@@ -196,16 +196,17 @@ impl LearnerPromoted {
 
 /// If the node's member is a learner that has caught up with the leader, so that etcd would promote
 /// it, returns the number of the event with its latest status. Otherwise returns `None`.
-fn find_sample_of_promotable_learner(node: &str, state: &ClusterState) -> Option<u64> {
-    let latest_report = state.if_fresh(state.nodes.get(node)?.status.as_ref())?;
-    let status = &latest_report.value;
+fn find_event_of_learner_in_sync(node: &str, state: &ClusterState) -> Option<u64> {
+    let latest_status = state.if_fresh(state.nodes.get(node)?.status.as_ref())?;
+    let status = &latest_status.value;
     let members = &state.last_changed_member_list()?.value;
 
     // A promotion may show first in the member's own status, or first in the list.
     let is_listed_as_learner = members
         .iter()
         .any(|member| member.id == status.id && member.is_learner);
-    if !status.is_learner || !is_listed_as_learner {
+    let is_still_learner = status.is_learner && is_listed_as_learner;
+    if !is_still_learner {
         return None;
     }
 
@@ -215,7 +216,7 @@ fn find_sample_of_promotable_learner(node: &str, state: &ClusterState) -> Option
         .map(|voter| voter.status.value.raft_index)
         .max()?;
     if etcd::is_in_sync(status.raft_index, leader_index) {
-        Some(latest_report.seq)
+        Some(latest_status.seq)
     } else {
         None
     }

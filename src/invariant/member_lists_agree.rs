@@ -61,8 +61,11 @@ impl Rule for MemberListsAgree {
         let Some(sampled) = voters.iter().find(|voter| voter.node == node) else {
             return Ok(());
         };
+        // This is only for the text of the verdict.
         self.max_answering_voters = self.max_answering_voters.max(voters.len());
 
+        // A removed member may not know that it was removed, so two lists must only agree if each has the other's
+        // member as a voter.
         for other in &voters {
             if other.node != sampled.node && are_voters_in_each_others_lists(sampled, other) {
                 self.compare_lists(sampled, other, context.state)?;
@@ -71,8 +74,7 @@ impl Rule for MemberListsAgree {
         Ok(())
     }
 
-    /// The invariant has held if two voters returned the same member list at least once. It is
-    /// inconclusive if a second control plane joined, and that never happened.
+    /// The invariant has held if two voters returned the same member list at least once.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.agreement_count > 0 {
             let agreements = format!(
@@ -82,6 +84,7 @@ impl Rule for MemberListsAgree {
             let actual = mention_disagreement(agreements, self.longest_disagreement);
             return RuleResult::held(actual, self.last_agreement_evidence.clone());
         }
+        // No two lists ever agreed. After a successful join, there should have been two voters to compare.
         if self.has_control_plane_joined {
             return RuleResult::Inconclusive("no two voters returned their lists".into());
         }

@@ -24,7 +24,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(super) struct MembersStart {
-    nameless_members: BTreeMap<MemberId, FirstListed>,
+    members_awaiting_start: BTreeMap<MemberId, FirstListed>,
     max_members: usize,
     last_list_seq: Option<u64>,
 }
@@ -46,9 +46,7 @@ struct StartAttempt {
 }
 
 impl StartAttempt {
-    /// Finds out how far the attempt to start this etcd member is. With Kubernetes, that attempt is
-    /// the `kubeadm join` on the member's node. Without Kubernetes, the workflow launches the etcd
-    /// process itself, and the attempt ends with that launch.
+    /// Finds out how far the attempt to start this etcd member is.
     fn of_member(member: &Member, state: &ClusterState) -> Self {
         let Some(name) = state.node_of(member) else {
             return Self::on_unknown_node(member, state);
@@ -58,12 +56,14 @@ impl StartAttempt {
         };
 
         if state.has_kubeadm {
+            // The `kubeadm join` on the member's node starts it.
             Self {
                 location: name.to_owned(),
                 is_in_progress: node.is_joining,
                 ended: node.last_join_ended,
             }
         } else {
+            // The workflow launches the etcd process itself, and the attempt is over with that launch.
             Self {
                 location: name.to_owned(),
                 is_in_progress: node.etcd_started.is_none(),
@@ -95,21 +95,24 @@ impl Rule for MembersStart {
         let Event::EtcdSampled { sample, .. } = &record.event else {
             return Ok(());
         };
+        // The check runs whenever a sample has a member list.
         if sample.members.is_none() {
             return Ok(());
         }
 
-        // Voters learn of a change at different times, so the list that changed last counts, and not the sampled one.
+        // That list may be outdated, because voters learn of a change at different times. So the most recently
+        // changed list of any voter is checked.
         let Some(list) = context.state.last_changed_member_list() else {
             return Ok(());
         };
+        // These two are for the final result.
         self.max_members = self.max_members.max(list.value.len());
         self.last_list_seq = Some(list.seq);
 
-        let nameless = members_that_must_start(&list.value, context);
-        self.forget_members_except(&nameless);
-        for member in nameless {
-            self.check_nameless_member(member, sample.observed_at, record.seq, context.state)?;
+        let unstarted = unstarted_members_to_check(&list.value, context);
+        self.forget_members_except(&unstarted);
+        for member in unstarted {
+            self.check_unstarted_member(member, sample.observed_at, record.seq, context.state)?;
         }
         Ok(())
     }
@@ -121,14 +124,15 @@ impl Rule for MembersStart {
             return context.result_if_etcd_gave_no_evidence("no voter returned a list");
         };
 
-        if let Some(id) = self.nameless_members.keys().next() {
+        // `check_event` would have reported a violation if this member had run out of time.
+        if let Some(id) = self.members_awaiting_start.keys().next() {
             let timeout = human_duration(context.state.extend_for_slow_machine(START_TIMEOUT));
             return RuleResult::NotApplicable(format!(
                 "member {id} had no name at the end, but for less than {timeout}"
             ));
         }
 
-        // Any other member without a name was left by a join that was expected to fail, and so was not tracked.
+        // `members_awaiting_start` leaves out the members of joins that were expected to fail.
         if let Some(list) = context.state.last_changed_member_list()
             && list.value.iter().any(|member| !member.has_started())
         {
@@ -143,7 +147,7 @@ impl Rule for MembersStart {
 }
 
 /// Returns the members that have not started yet, apart from those whose join was expected to fail and has failed.
-fn members_that_must_start<'a>(members: &'a [Member], context: &RuleContext) -> Vec<&'a Member> {
+fn unstarted_members_to_check<'a>(members: &'a [Member], context: &RuleContext) -> Vec<&'a Member> {
     members
         .iter()
         .filter(|member| !member.has_started() && !is_left_by_expected_failure(member, context))
@@ -156,14 +160,14 @@ fn is_left_by_expected_failure(member: &Member, context: &RuleContext) -> bool {
 }
 
 impl MembersStart {
-    fn forget_members_except(&mut self, still_nameless: &[&Member]) {
-        self.nameless_members
-            .retain(|id, _| still_nameless.iter().any(|member| member.id == *id));
+    fn forget_members_except(&mut self, still_unstarted: &[&Member]) {
+        self.members_awaiting_start
+            .retain(|id, _| still_unstarted.iter().any(|member| member.id == *id));
     }
 
     /// Returns a violation if a member has still not started after `START_TIMEOUT`. The time counts from the end of
     /// its join or from its first appearance in the list, whichever is later. `seq` is the current sample's event.
-    fn check_nameless_member(
+    fn check_unstarted_member(
         &mut self,
         member: &Member,
         now: Stamp,
@@ -171,7 +175,7 @@ impl MembersStart {
         state: &ClusterState,
     ) -> Result<(), Violation> {
         let first_listed = *self
-            .nameless_members
+            .members_awaiting_start
             .entry(member.id)
             .or_insert(FirstListed { time: now, seq });
         let attempt = StartAttempt::of_member(member, state);
@@ -188,6 +192,7 @@ impl MembersStart {
             return Ok(());
         }
 
+        // etcd lists a member without a name until it has started.
         let actual = format!(
             "member {} of {} is without a name, and no join of it has run for {}",
             member.id,

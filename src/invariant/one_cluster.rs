@@ -16,6 +16,9 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     ..InvariantInfo::DEFAULTS
 };
 
+/// etcd's cluster IDs have the same format as its member IDs.
+type ClusterId = MemberId;
+
 #[derive(Default)]
 pub(super) struct OneCluster {
     first_report: Option<ClusterReport>,
@@ -25,7 +28,7 @@ pub(super) struct OneCluster {
 }
 
 struct ClusterReport {
-    cluster: MemberId,
+    cluster_id: ClusterId,
     node: String,
     seq: u64,
 }
@@ -54,17 +57,17 @@ impl Rule for OneCluster {
         };
 
         let first = self.first_report.get_or_insert_with(|| ClusterReport {
-            cluster: cluster_id,
+            cluster_id,
             node: node.clone(),
             seq: record.seq,
         });
-        if cluster_id != first.cluster {
+        if cluster_id != first.cluster_id {
             // Name another node if possible, because the first report may be from this very node.
             let other_node =
-                find_other_node_in(first.cluster, node, context.state).unwrap_or(&first.node);
+                find_other_node_in(first.cluster_id, node, context.state).unwrap_or(&first.node);
             let actual = format!(
                 "{node} is in cluster {cluster_id}, but {other_node} is in {}",
-                first.cluster
+                first.cluster_id
             );
             return Err(Violation::new(actual, [first.seq, record.seq]));
         }
@@ -79,22 +82,21 @@ impl Rule for OneCluster {
             return context.result_if_etcd_gave_no_evidence("no member reported a cluster ID");
         };
 
-        let actual = format!("{}, of {} members", first.cluster, self.members.len());
+        let actual = format!("{}, of {} members", first.cluster_id, self.members.len());
         RuleResult::held(actual, [first.seq, self.last_report_seq])
     }
 }
 
-/// Finds a node, other than `except`, whose member last reported this cluster ID. Cluster IDs have the same format as
-/// member IDs, and so share their type.
+/// Finds a node, other than `except`, whose member last reported this cluster ID.
 fn find_other_node_in<'a>(
-    cluster: MemberId,
+    cluster_id: ClusterId,
     except: &str,
     state: &'a ClusterState,
 ) -> Option<&'a str> {
     for (name, node) in &state.nodes {
         if name != except
             && let Some(status) = &node.status
-            && status.value.cluster_id == Some(cluster)
+            && status.value.cluster_id == Some(cluster_id)
         {
             return Some(name);
         }

@@ -96,6 +96,7 @@ impl OneLeader {
             }
             Some(first) if first.leader == report.leader => {}
             Some(first) => {
+                // For example: `in term 2 cp-1 follows LEADER, and cp-2 OTHER_LEADER`.
                 let actual = format!(
                     "in term {term} {} follows {}, and {} {}",
                     first.node, first.leader, report.node, report.leader

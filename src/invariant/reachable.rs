@@ -21,9 +21,8 @@ pub(super) type Reachable = AfterJoin<AdvertisedUrls>;
 pub(super) struct AdvertisedUrls;
 
 impl JoinCheck for AdvertisedUrls {
-    /// Evaluates the connections that the other control planes have tried to the URLs that the joined node
-    /// advertises. A URL that leads to another node is a flaw. A URL that got no answer is only `NoAnswer`, because
-    /// a fault or a busy machine may explain it.
+    /// Checks that the other control planes reach the joined node at its URLs. A URL that leads to another node is a
+    /// flaw.
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let attempts = connection_attempts(join.probes()?)?;
 
@@ -32,12 +31,12 @@ impl JoinCheck for AdvertisedUrls {
         for ConnectionAttempt {
             caller,
             url,
-            reached,
+            outcome,
         } in attempts
         {
-            match reached {
+            match outcome {
                 Ok(address) => {
-                    if let Some(node) = find_wrong_node(*address, caller, join) {
+                    if let Some(node) = other_node_reached_at(*address, caller, join) {
                         flaws.push(format!("its URL {url} leads to {node}"));
                     }
                 }
@@ -47,6 +46,8 @@ impl JoinCheck for AdvertisedUrls {
             }
         }
 
+        // A fault or a busy machine may explain a missing answer, so that is only reported if there is no certain
+        // flaw.
         if flaws.is_empty() && !unanswered.is_empty() {
             return Err(NoVerdict::NoAnswer(unanswered));
         }
@@ -59,11 +60,11 @@ struct ConnectionAttempt<'a> {
     caller: &'a str,
     url: &'a str,
     /// The address at which a server answered.
-    reached: &'a Result<IpAddr, NotCollected>,
+    outcome: &'a Result<IpAddr, NotCollected>,
 }
 
-/// Lists the attempts of all other control planes. Fails if there was nothing to try, if the URLs could not be
-/// read, or if a control plane could not be asked.
+/// Lists the attempts of the other control planes to connect to the joined node's URLs. Fails if there was nothing to
+/// try, if the URLs could not be read, or if a control plane could not be asked.
 fn connection_attempts(probes: &ProbeResults) -> Result<Vec<ConnectionAttempt<'_>>, NoVerdict> {
     let advertised_urls = probes.advertised.as_ref()?;
     if advertised_urls.is_empty() || probes.neighbours.is_empty() {
@@ -73,24 +74,26 @@ fn connection_attempts(probes: &ProbeResults) -> Result<Vec<ConnectionAttempt<'_
 
     let mut attempts = Vec::new();
     for (caller, report) in &probes.neighbours {
-        for (url, reached) in &report.as_ref()?.reached {
+        let report = report.as_ref()?;
+        for (url, outcome) in &report.reached {
             attempts.push(ConnectionAttempt {
                 caller,
                 url,
-                reached,
+                outcome,
             });
         }
     }
     Ok(attempts)
 }
 
-/// Returns the control plane that `caller` really reaches at `address`, if that is not the joined
-/// node. A loopback or unspecified address leads to the caller itself.
-fn find_wrong_node<'a>(
+/// If `address` leads to another control plane than the joined one, returns the name of that node. `caller` is the
+/// other control plane that has connected to the address.
+fn other_node_reached_at<'a>(
     address: IpAddr,
     caller: &'a str,
     join: &InspectedJoin<'a>,
 ) -> Option<&'a str> {
+    // These addresses lead to the caller itself.
     if address.is_loopback() || address.is_unspecified() {
         return Some(caller);
     }

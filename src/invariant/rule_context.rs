@@ -99,10 +99,11 @@ impl RuleContext<'_> {
         RuleResult::NotApplicable(reason.into())
     }
 
-    /// If this event is the successful end of a join on a control plane with stacked etcd, returns
-    /// the name of that node.
+    /// If this event is the successful end of a join on a control plane that is meant to run etcd, returns the name
+    /// of that node.
     pub(super) fn control_plane_joined_by<'e>(&self, event: &'e Event) -> Option<&'e str> {
         match event {
+            // A join only publishes this event if it has succeeded.
             Event::OperationFinished {
                 operation: Operation::Join,
                 target: node,

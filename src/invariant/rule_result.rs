@@ -70,7 +70,11 @@ pub(super) struct PassedChecks {
 impl PassedChecks {
     /// Adds a passed check with the numbers of the events that show it. Once the list is full,
     /// further checks are only counted.
-    pub(super) fn push(&mut self, description: String, evidence: impl IntoIterator<Item = u64>) {
+    pub(super) fn add_with_evidence(
+        &mut self,
+        description: String,
+        evidence: impl IntoIterator<Item = u64>,
+    ) {
         if self.descriptions.len() < MAX_LISTED_CHECKS {
             self.descriptions.push(description);
             self.evidence.extend(evidence);
@@ -85,14 +89,14 @@ impl PassedChecks {
 
     /// Returns the result that the invariant held. Its text is `prefix`, followed by the
     /// descriptions of the passed checks: `true of cp-2, cp-3, and 4 more`.
-    pub(super) fn to_held_result_with_prefix(&self, prefix: &str) -> RuleResult {
+    pub(super) fn held_with_list_after(&self, prefix: &str) -> RuleResult {
         let list = self.join_descriptions(", ");
         RuleResult::held(format!("{prefix}{list}"), self.evidence.clone())
     }
 
     /// Returns the result that the invariant held, for passed checks whose descriptions are whole
     /// sentences. Its text separates them with semicolons.
-    pub(super) fn to_held_result_of_sentences(&self) -> RuleResult {
+    pub(super) fn held_with_all_descriptions(&self) -> RuleResult {
         RuleResult::held(self.join_descriptions("; "), self.evidence.clone())
     }
 

@@ -34,13 +34,14 @@ impl JoinCheck for Certificates {
     /// each of its other certificates with the same file on the first control plane.
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let nodes = join.pair_with_first_control_plane()?;
-        let mut flaws = find_foreign_keys(join, nodes)?;
+        let mut flaws = compare_shared_keys(join, nodes)?;
 
         for path in nodes.files_written_on_both() {
+            // These files have just been compared.
             if SHARED_KEYS.contains(&path) {
                 continue;
             }
-            for difference in compare_certificate_files(path, join, nodes)? {
+            for difference in compare_certificates_at_path(path, join, nodes)? {
                 flaws.push(format!("{} {difference}", short_path(path)));
             }
         }
@@ -48,17 +49,15 @@ impl JoinCheck for Certificates {
     }
 }
 
-/// Describes each CA or service account key of the joined node that is not the cluster's. A key is
-/// the cluster's if the first control plane had it at `init`, or if another control plane has it
-/// now, because it may have been replaced since.
-fn find_foreign_keys(
+/// Describes each CA or service account key of the joined node that is not the cluster's.
+fn compare_shared_keys(
     join: &InspectedJoin<'_>,
     nodes: ControlPlanePair<'_>,
 ) -> Result<Vec<String>, NoVerdict> {
     let mut flaws = Vec::new();
     for path in SHARED_KEYS {
         // Another invariant reports a file that is missing.
-        let Some(file_on_first) = nodes.first.files.get(path) else {
+        let Some(file_at_init) = nodes.first.files.get(path) else {
             continue;
         };
         let Some(file_on_joined) = nodes.joined.files.get(path) else {
@@ -66,8 +65,11 @@ fn find_foreign_keys(
         };
 
         let keys = file_on_joined.content.public_keys();
-        let is_same_as_at_init = keys == file_on_first.content.public_keys();
-        if !is_same_as_at_init && !does_another_node_have_keys(join, path, &keys)? {
+        // The first control plane was inspected at `init`. Keys may have been replaced since, so those that another
+        // control plane has now are accepted too.
+        let are_keys_of_cluster = keys == file_at_init.content.public_keys()
+            || does_another_node_have_keys(join, path, &keys)?;
+        if !are_keys_of_cluster {
             flaws.push(format!(
                 "{} has another key than on the other control planes",
                 short_path(path)
@@ -79,16 +81,15 @@ fn find_foreign_keys(
 
 /// Describes how the certificate at `path` on the joined control plane differs from the one on the first. Returns
 /// nothing if the file holds no certificate on one of the nodes.
-fn compare_certificate_files(
+fn compare_certificates_at_path(
     path: &str,
     join: &InspectedJoin<'_>,
     nodes: ControlPlanePair<'_>,
 ) -> Result<Vec<String>, NoVerdict> {
-    // A file may hold a chain, which begins with the node's own certificate.
-    let Some(on_first) = nodes.first.certificates(path).first() else {
+    let Some(on_first) = leaf_certificate(nodes.first, path) else {
         return Ok(Vec::new());
     };
-    let Some(on_joined) = nodes.joined.certificates(path).first() else {
+    let Some(on_joined) = leaf_certificate(nodes.joined, path) else {
         return Ok(Vec::new());
     };
 
@@ -98,6 +99,11 @@ fn compare_certificate_files(
         differences.push("does not belong to its key".to_owned());
     }
     Ok(differences)
+}
+
+/// Returns the node's own certificate from the file at `path`. The file may hold a chain, which begins with that one.
+fn leaf_certificate<'a>(node: &'a Inspection, path: &str) -> Option<&'a Certificate> {
+    node.certificates(path).first()
 }
 
 /// Whether a control plane other than the joined one now has exactly these public keys in its file
@@ -128,73 +134,79 @@ fn does_another_node_have_keys(
 /// changed `ClusterConfiguration` or another version of kubeadm are left out. The alternative names
 /// are not compared here.
 pub(super) fn compare_certificates(
-    first: &Certificate,
-    joined: &Certificate,
+    first_cert: &Certificate,
+    joined_cert: &Certificate,
     join: &InspectedJoin<'_>,
 ) -> Result<Vec<String>, NoVerdict> {
     let nodes = join.pair_with_first_control_plane()?;
-    let mut flaws = compare_subjects(first, joined, nodes);
+    let mut flaws = compare_subjects(first_cert, joined_cert, nodes);
 
-    let validity = joined.not_before..=joined.not_after;
+    let validity = joined_cert.not_before..=joined_cert.not_after;
     if !validity.contains(&join.inspected_at.wall) {
         flaws.push(format!(
             "is only valid from {} to {}",
-            joined.not_before, joined.not_after
+            joined_cert.not_before, joined_cert.not_after
         ));
     }
 
-    if let Some(ca_file) = find_issuer(first, nodes.first)
-        && find_issuer(joined, nodes.joined) != Some(ca_file)
+    if let Some(ca_file) = find_issuer(first_cert, nodes.first)
+        && find_issuer(joined_cert, nodes.joined) != Some(ca_file)
     {
         flaws.push(format!("is not signed by {}", short_path(ca_file)));
     }
 
-    if first.key_type != joined.key_type
+    if first_cert.key_type != joined_cert.key_type
         && !nodes.has_cluster_setting_changed("encryptionAlgorithm")?
     {
         flaws.push(format!(
             "has a key that is {:?}, but {:?} on the first control plane",
-            joined.key_type, first.key_type
+            joined_cert.key_type, first_cert.key_type
         ));
     }
 
-    if first.lifetime.abs_diff(joined.lifetime) > LIFETIME_TOLERANCE
+    if first_cert.lifetime.abs_diff(joined_cert.lifetime) > LIFETIME_TOLERANCE
         && !nodes.has_cluster_setting_changed("certificateValidityPeriod")?
     {
         flaws.push(format!(
             "expires after {}, but after {} on the first control plane",
-            describe_lifetime(joined.lifetime),
-            describe_lifetime(first.lifetime)
+            describe_lifetime(joined_cert.lifetime),
+            describe_lifetime(first_cert.lifetime)
         ));
     }
 
     if !nodes.has_version_skew() {
-        flaws.extend(compare_sets("usages", &joined.usages, &first.usages));
+        flaws.extend(compare_sets(
+            "usages",
+            &joined_cert.usages,
+            &first_cert.usages,
+        ));
     }
     Ok(flaws)
 }
 
 /// Whether both certificates are for the same one of kubeadm's fixed users, such as `kube-apiserver`. That name stays
 /// the same on all nodes, even if the first node happens to have it as its own name.
-fn are_for_same_fixed_user(first: &Certificate, joined: &Certificate) -> bool {
-    first.common_name == joined.common_name && first.common_name.starts_with("kube")
+fn are_for_same_kubernetes_user(first_cert: &Certificate, joined_cert: &Certificate) -> bool {
+    first_cert.common_name == joined_cert.common_name && first_cert.common_name.starts_with("kube")
 }
 
 /// Describes how the user (common name) and the groups (organizations) of a joined node's
 /// certificate differ from those in the same certificate of the first control plane.
 pub(super) fn compare_subjects(
-    first: &Certificate,
-    joined: &Certificate,
+    first_cert: &Certificate,
+    joined_cert: &Certificate,
     nodes: ControlPlanePair<'_>,
 ) -> Vec<String> {
     let mut flaws = Vec::new();
 
     // A common name such as `system:node:cp-1` must become `system:node:cp-2`.
-    let expected = nodes.with_joined_identity(&first.common_name);
-    if joined.common_name != expected && !are_for_same_fixed_user(first, joined) {
+    let expected = nodes.with_joined_name_or_addresses(&first_cert.common_name);
+    // A name such as `kube-apiserver` stays the same, even if the first node happens to be called like that.
+    if joined_cert.common_name != expected && !are_for_same_kubernetes_user(first_cert, joined_cert)
+    {
         flaws.push(format!(
             "is for {:?}, not for {expected:?}",
-            joined.common_name
+            joined_cert.common_name
         ));
     }
 
@@ -202,8 +214,8 @@ pub(super) fn compare_subjects(
     if !nodes.has_version_skew() {
         flaws.extend(compare_sets(
             "groups",
-            &joined.organizations,
-            &first.organizations,
+            &joined_cert.organizations,
+            &first_cert.organizations,
         ));
     }
     flaws
@@ -212,10 +224,10 @@ pub(super) fn compare_subjects(
 /// Describes how one of a certificate's sets differs from the expected one: `lacks localhost among its names`.
 fn compare_sets(
     set_name: &str,
-    joined: &BTreeSet<String>,
+    actual: &BTreeSet<String>,
     expected: &BTreeSet<String>,
 ) -> Vec<String> {
-    describe_set_difference(joined, expected)
+    describe_set_difference(actual, expected)
         .into_iter()
         .map(|difference| format!("{difference} among its {set_name}"))
         .collect()
@@ -224,39 +236,42 @@ fn compare_sets(
 /// Describes how the subject alternative names of a joined node's certificate differ from the expected ones.
 /// Nothing is compared if the cluster's `networking` has changed, because kubeadm derives some names from it.
 fn compare_alt_names(
-    path: &str,
-    first: &Certificate,
-    joined: &Certificate,
+    cert_path: &str,
+    first_cert: &Certificate,
+    joined_cert: &Certificate,
     nodes: ControlPlanePair<'_>,
 ) -> Result<Vec<String>, NoVerdict> {
     if nodes.has_cluster_setting_changed("networking")? {
         return Ok(Vec::new());
     }
 
-    let expected = expected_alt_names(path, first, joined, nodes)?;
-    Ok(compare_sets("names", &joined.alt_names, &expected))
+    let expected = expected_alt_names(cert_path, first_cert, joined_cert, nodes)?;
+    Ok(compare_sets("names", &joined_cert.alt_names, &expected))
 }
 
-/// Returns the subject alternative names that the joined node's certificate at `path` should have: those of the
+/// Returns the subject alternative names that the joined node's certificate at `cert_path` should have: those of the
 /// first control plane, with the joined node's own name and address, and the configured ones.
 fn expected_alt_names(
-    path: &str,
-    first: &Certificate,
-    joined: &Certificate,
+    cert_path: &str,
+    first_cert: &Certificate,
+    joined_cert: &Certificate,
     nodes: ControlPlanePair<'_>,
 ) -> Result<BTreeSet<String>, NoVerdict> {
-    let mut expected: BTreeSet<String> = first
+    let mut expected: BTreeSet<String> = first_cert
         .alt_names
         .iter()
-        .map(|name| nodes.with_joined_identity(name))
+        .map(|name| nodes.with_joined_name_or_addresses(name))
         .collect();
 
-    let configured_at_init = configured_names(path, nodes.first.kubeadm_inputs.cluster.as_ref()?);
-    let configured_at_join = configured_names(path, nodes.joined.kubeadm_inputs.cluster.as_ref()?);
+    let configured_at_init =
+        configured_names(cert_path, nodes.first.kubeadm_inputs.cluster.as_ref()?);
+    let configured_at_join =
+        configured_names(cert_path, nodes.joined.kubeadm_inputs.cluster.as_ref()?);
 
-    // A name that was removed from the configuration after `init` is optional.
+    // A name that was removed from the configuration after `init` is optional. So it is only expected if the joined
+    // node's certificate has it.
     for removed_name in configured_at_init.difference(&configured_at_join) {
-        if !joined.alt_names.contains(removed_name) {
+        if !joined_cert.alt_names.contains(removed_name) {
             expected.remove(removed_name);
         }
     }
@@ -264,7 +279,7 @@ fn expected_alt_names(
     // kubeadm skips invalid names, so a configured name is only required if one of the certificates has it.
     for name in configured_at_join {
         let was_accepted_by_kubeadm =
-            first.alt_names.contains(&name) || joined.alt_names.contains(&name);
+            first_cert.alt_names.contains(&name) || joined_cert.alt_names.contains(&name);
         if was_accepted_by_kubeadm {
             expected.insert(name);
         }
@@ -299,6 +314,7 @@ fn lowercase_items(list: &Value) -> BTreeSet<String> {
 
 /// Returns the host of an endpoint, whose port is optional: `lb` for `lb:6443`, and `::1` for `[::1]:6443`.
 fn host_of(endpoint: &str) -> &str {
+    // An IPv6 address without a port, such as `::1` or `[::1]`, must not be split at its last colon.
     let without_brackets = endpoint.trim_matches(['[', ']']);
     if without_brackets.parse::<Ipv6Addr>().is_ok() {
         return without_brackets;
@@ -315,6 +331,7 @@ fn host_of(endpoint: &str) -> &str {
 /// node's CAs has.
 fn find_issuer(certificate: &Certificate, node: &Inspection) -> Option<&'static str> {
     let issuer = certificate.issuer_key_id.as_ref()?;
+    // Of the files that all control planes share, only those of the CAs hold certificates.
     for path in SHARED_KEYS {
         for ca in node.certificates(path) {
             if ca.key_id.as_ref() == Some(issuer) {
@@ -336,6 +353,7 @@ fn mismatches_its_key(path: &str, certificate: &Certificate, node: &Inspection) 
     };
 
     match &key_file.content {
+        // Of a private key, only the fingerprint of its public key is recorded.
         FileContent::PrivateKey(Some(public_key)) => *public_key != certificate.public_key,
         _ => false,
     }

@@ -153,8 +153,8 @@ fn has_acceptable_mode(file: &InspectedFile, mode_on_first: u32) -> bool {
     }
 }
 
-/// Describes what is wrong with a file of a joined control plane, regardless of the first one: it
-/// must not be there, is invalid, or exposes a secret. `None` if the file is fine.
+/// Describes what is wrong with a file of a joined control plane, without comparing it with the first control
+/// plane's. `None` if the file is fine.
 fn check_file_by_itself(path: &str, file: &InspectedFile) -> Option<String> {
     if path == SUPER_ADMIN {
         return Some("belongs only on the first control plane".into());

@@ -26,7 +26,7 @@ pub(super) struct Kubeconfigs;
 
 impl JoinCheck for Kubeconfigs {
     /// Compares each kubeconfig of the joined control plane with the same file on the first one:
-    /// its settings, its server and its user.
+    /// its settings, its server and its client certificate.
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let nodes = join.pair_with_first_control_plane()?;
 
@@ -68,7 +68,8 @@ impl<'a> KubeconfigPair<'a> {
         })
     }
 
-    /// Describes what is wrong with the joined node's kubeconfig: its settings, its CA, its server and its user.
+    /// Describes what is wrong with the joined node's kubeconfig: its settings, its CA, its server and its client
+    /// certificate.
     fn describe_differences(&self, join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let mut differences =
             describe_set_difference(&self.joined.other_settings, &self.first.other_settings);
@@ -83,7 +84,7 @@ impl<'a> KubeconfigPair<'a> {
             differences.push(format!("leads to {server}, not to {expected}"));
         }
 
-        differences.extend(self.compare_users(join)?);
+        differences.extend(self.compare_client_certificates(join)?);
         Ok(differences)
     }
 
@@ -104,7 +105,8 @@ impl<'a> KubeconfigPair<'a> {
         }
     }
 
-    /// Whether the joined node's kubeconfig has a good reason to name another server than the expected one.
+    /// Whether the joined node's kubeconfig has a good reason to name another server than the one that follows from
+    /// the first control plane's kubeconfig.
     fn is_other_server_allowed(&self) -> Result<bool, NoVerdict> {
         // Versions of kubeadm differ in which server they give to the components.
         if self.path != ADMIN_CONF && self.nodes.has_version_skew() {
@@ -117,13 +119,14 @@ impl<'a> KubeconfigPair<'a> {
         }
 
         // Depending on its version, `kubeadm join` gives the kubelet the cluster's endpoint or the local API server.
-        let joined_uses_cluster_endpoint = self.joined.server == self.first.server;
-        if self.path == KUBELET_CONF
-            && (joined_uses_cluster_endpoint || self.joined_uses_local_server())
-        {
+        let cluster_endpoint = &self.first.server;
+        let is_endpoint_or_local =
+            self.joined.server == *cluster_endpoint || self.joined_uses_local_server();
+        if self.path == KUBELET_CONF && is_endpoint_or_local {
             return Ok(true);
         }
 
+        // If the endpoint was changed after `init`, only the joined node has the new one.
         let has_endpoint_changed = self
             .nodes
             .has_cluster_setting_changed("controlPlaneEndpoint")?;
@@ -147,20 +150,23 @@ impl<'a> KubeconfigPair<'a> {
     }
 
     /// Describes how the client certificate in the joined node's kubeconfig differs from the first node's.
-    fn compare_users(&self, join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
-        let Some(first) = &self.first.client else {
+    fn compare_client_certificates(
+        &self,
+        join: &InspectedJoin<'_>,
+    ) -> Result<Vec<String>, NoVerdict> {
+        let Some(first_cert) = &self.first.client else {
             return Ok(Vec::new());
         };
-        let Some(joined) = &self.joined.client else {
+        let Some(joined_cert) = &self.joined.client else {
             return Ok(vec!["has no client certificate".into()]);
         };
 
         if self.path == KUBELET_CONF {
             // kubeadm signs the first kubelet's certificate, and the controller manager signs the later ones.
             // So only the subjects must be alike.
-            Ok(compare_subjects(first, joined, self.nodes))
+            Ok(compare_subjects(first_cert, joined_cert, self.nodes))
         } else {
-            compare_certificates(first, joined, join)
+            compare_certificates(first_cert, joined_cert, join)
         }
     }
 }

@@ -43,10 +43,10 @@ impl JoinCheck for KubeletSettings {
     }
 }
 
-/// Returns how the kubelet's configuration file at `path` may differ between the two nodes: in the
+/// Returns how the kubelet's configuration file at `file_path` may differ between the two nodes: in the
 /// settings that have changed in the cluster since `init`, and in what patches change.
 fn allowed_config_differences(
-    path: &str,
+    file_path: &str,
     nodes: ControlPlanePair<'_>,
 ) -> Result<AllowedDifferences, NoVerdict> {
     let changed_settings = nodes.changed_kubelet_settings()?;
@@ -56,11 +56,12 @@ fn allowed_config_differences(
             .into_iter()
             .map(|setting| setting.path)
             .collect(),
-        // All nodes get the same configuration, so an address in any field need not become the joined node's.
+        // Normally each node must have its own address in a field. But all nodes get this same configuration, so any
+        // field (the root includes all) may be equal on both.
         cluster_wide_fields: vec![FieldPath::root()],
         ..AllowedDifferences::default()
     };
-    allowed.add_patches(PATCH_TARGET, path, nodes);
+    allowed.add_patches(PATCH_TARGET, file_path, nodes);
     Ok(allowed)
 }
 

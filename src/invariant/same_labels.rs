@@ -32,19 +32,19 @@ pub(super) type SameLabels = AfterJoin<LabelsAndTaints>;
 pub(super) struct LabelsAndTaints;
 
 impl JoinCheck for LabelsAndTaints {
-    /// Checks the labels and taints of the joined control plane's Node object. Those that kubeadm's
-    /// phase `mark-control-plane` sets are only required if neither node has skipped that phase.
+    /// Checks the labels and taints of the joined control plane's Node object.
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let nodes = join.pair_with_first_control_plane()?;
-        let first = nodes.first.node_object.as_ref()?;
-        let joined = nodes.joined.node_object.as_ref()?;
+        let first_object = nodes.first.node_object.as_ref()?;
+        let joined_object = nodes.joined.node_object.as_ref()?;
 
         let mut flaws = Vec::new();
-        for difference in compare_labels(first, joined, nodes) {
+        for difference in compare_labels(first_object, joined_object, nodes) {
             flaws.push(format!("its Node {difference} among its labels"));
         }
-        if !skips_mark_control_plane(nodes) {
-            for difference in compare_taints(joined, nodes) {
+        // kubeadm sets the taints in its phase `mark-control-plane`, which can be skipped.
+        if were_both_marked_as_control_plane(nodes) {
+            for difference in compare_taints(joined_object, nodes) {
                 flaws.push(format!("its Node {difference} among its taints"));
             }
         }
@@ -58,21 +58,21 @@ fn marks_control_plane(phase: &str) -> bool {
     phase.ends_with("mark-control-plane") || phase == "control-plane-join"
 }
 
-fn skips_mark_control_plane(nodes: ControlPlanePair<'_>) -> bool {
-    nodes.skipped_phases().any(marks_control_plane)
+fn were_both_marked_as_control_plane(nodes: ControlPlanePair<'_>) -> bool {
+    !nodes.skipped_phases().any(marks_control_plane)
 }
 
 /// Describes how the labels of the joined node differ from those of the first control plane.
 fn compare_labels(
-    first: &NodeObject,
-    joined: &NodeObject,
+    first_object: &NodeObject,
+    joined_object: &NodeObject,
     nodes: ControlPlanePair<'_>,
 ) -> Vec<String> {
-    let keys = comparable_label_keys(first, joined, nodes);
-    let actual = labels_with_keys(joined, &keys);
+    let keys = comparable_label_keys(first_object, joined_object, nodes);
+    let actual = labels_with_keys(joined_object, &keys);
 
-    let mut expected = labels_with_keys(first, &keys);
-    if !skips_mark_control_plane(nodes) {
+    let mut expected = labels_with_keys(first_object, &keys);
+    if were_both_marked_as_control_plane(nodes) {
         // The role label is required even if the first control plane lacks it too.
         expected.insert(CONTROL_PLANE_LABEL.to_owned());
     }
@@ -99,7 +99,7 @@ fn comparable_label_keys<'a>(
         keys.remove(key);
     }
     // A node that has skipped the phase `mark-control-plane` lacks the labels that this phase sets.
-    if skips_mark_control_plane(nodes) {
+    if !were_both_marked_as_control_plane(nodes) {
         keys.retain(|key| !MARKING_LABELS.contains(key));
     }
     keys
@@ -134,22 +134,22 @@ fn describe_label(key: &str, value: &str) -> String {
 /// Describes how the taints of the joined node differ from those that its own kubeadm configuration
 /// asks for, by default the control-plane taint. Taints that Kubernetes sets for a node's condition
 /// are ignored.
-fn compare_taints(joined: &NodeObject, nodes: ControlPlanePair<'_>) -> Vec<String> {
+fn compare_taints(joined_object: &NodeObject, nodes: ControlPlanePair<'_>) -> Vec<String> {
     let settings = &nodes.joined.kubeadm_inputs.node;
     let mut expected = match &settings.taints {
         Some(taints) => taints.clone(),
         None => BTreeSet::from([CONTROL_PLANE_TAINT.to_owned()]),
     };
 
-    // The kubelet's taints are allowed, but not required.
+    // The kubelet's own taints are optional, so each is only expected if the node has it.
     for taint in taints_of_kubelet(settings) {
-        if joined.taints.contains(&taint) {
+        if joined_object.taints.contains(&taint) {
             expected.insert(taint);
         }
     }
 
     describe_set_difference(
-        &without_condition_taints(&joined.taints),
+        &without_condition_taints(&joined_object.taints),
         &without_condition_taints(&expected),
     )
 }

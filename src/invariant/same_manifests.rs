@@ -23,25 +23,25 @@ pub(super) struct Manifests;
 /// A static pod, and the part of the `ClusterConfiguration` that is about it.
 struct StaticPod {
     name: &'static str,
-    config_path: &'static [&'static str],
+    config_section: &'static [&'static str],
 }
 
 const STATIC_PODS: [StaticPod; 4] = [
     StaticPod {
         name: "etcd",
-        config_path: &["etcd", "local"],
+        config_section: &["etcd", "local"],
     },
     StaticPod {
         name: "kube-apiserver",
-        config_path: &["apiServer"],
+        config_section: &["apiServer"],
     },
     StaticPod {
         name: "kube-controller-manager",
-        config_path: &["controllerManager"],
+        config_section: &["controllerManager"],
     },
     StaticPod {
         name: "kube-scheduler",
-        config_path: &["scheduler"],
+        config_section: &["scheduler"],
     },
 ];
 
@@ -97,8 +97,8 @@ impl StaticPod {
     ) -> Result<AllowedDifferences, NoVerdict> {
         let cluster_configuration = nodes.joined.kubeadm_inputs.cluster.as_ref()?;
         let mut allowed = AllowedDifferences {
-            ignored_fields: self.node_specific_fields(nodes),
-            cluster_wide_fields: self.configured_fields(cluster_configuration),
+            ignored_fields: self.fields_to_ignore(nodes),
+            cluster_wide_fields: self.cluster_wide_fields(cluster_configuration),
             changed_values: Vec::new(),
             defaults_may_differ: nodes.has_version_skew(),
         };
@@ -112,7 +112,7 @@ impl StaticPod {
 
     /// Returns the fields of this pod's manifest that rightly have another value on the joined
     /// control plane than on the first.
-    fn node_specific_fields(&self, nodes: ControlPlanePair<'_>) -> Vec<FieldPath> {
+    fn fields_to_ignore(&self, nodes: ControlPlanePair<'_>) -> Vec<FieldPath> {
         // These flags of etcd depend on who was a member at the time. Another invariant checks them.
         let mut fields = vec![
             self.flag("initial-cluster"),
@@ -129,9 +129,9 @@ impl StaticPod {
         fields
     }
 
-    /// Extends `allowed` by the differences that one changed setting causes in this pod's manifest.
-    /// The setting of the `ClusterConfiguration` was changed after `kubeadm init`, so only the
-    /// joined node's manifest has its new value.
+    /// Extends `allowed` by the differences that one changed setting of the `ClusterConfiguration` causes in this
+    /// pod's manifest. If `apiServer.extraArgs.v` was changed after `kubeadm init`, for example, only the joined
+    /// node's API server has the new `--v`.
     fn allow_changed_setting(&self, setting: ChangedSetting, allowed: &mut AllowedDifferences) {
         let full_path = setting.path.segments();
         if self.is_setting_of_another_pod(&full_path) {
@@ -141,17 +141,17 @@ impl StaticPod {
         // For the API server, `apiServer.extraArgs.v` becomes `extraArgs.v`. The path of a setting
         // for the whole cluster stays as it is.
         let path = full_path
-            .strip_prefix(self.config_path)
+            .strip_prefix(self.config_section)
             .unwrap_or(&full_path);
         if is_absent_from_manifests(path) {
             return;
         }
 
-        match self.fields_for_extra_setting(path) {
+        match self.fields_for_extra_arg_env_or_volume(path) {
             // An item of `extraArgs`, `extraEnvs` or `extraVolumes` shows in known fields.
             Some(fields) => allowed.ignored_fields.extend(fields),
             // Other settings, such as versions, images and networks, can show anywhere.
-            None => allowed.allow_values_anywhere(setting.values),
+            None => allowed.allow_effects_of_changed_setting(setting.values),
         }
     }
 
@@ -160,13 +160,13 @@ impl StaticPod {
     fn is_setting_of_another_pod(&self, setting_path: &[&str]) -> bool {
         STATIC_PODS
             .iter()
-            .any(|pod| pod.name != self.name && setting_path.starts_with(pod.config_path))
+            .any(|pod| pod.name != self.name && setting_path.starts_with(pod.config_section))
     }
 
     /// Returns the fields of this pod's manifest that kubeadm writes for one item of `extraArgs`,
     /// `extraEnvs` or `extraVolumes`: the flag `--v` for the setting `extraArgs.v.value`. Returns `None` for any
     /// other setting.
-    fn fields_for_extra_setting(&self, setting_path: &[&str]) -> Option<Vec<FieldPath>> {
+    fn fields_for_extra_arg_env_or_volume(&self, setting_path: &[&str]) -> Option<Vec<FieldPath>> {
         match setting_path {
             ["extraArgs", name, ..] => Some(vec![self.flag(name)]),
             ["extraEnvs", name, ..] => Some(vec![self.container_field("env").join(name)]),
@@ -181,10 +181,10 @@ impl StaticPod {
 
     /// Returns the fields of this pod's manifest that the `ClusterConfiguration` in `cluster` sets
     /// alike on all nodes: the environment, and the flags from `extraArgs`.
-    fn configured_fields(&self, cluster: &Value) -> Vec<FieldPath> {
+    fn cluster_wide_fields(&self, cluster: &Value) -> Vec<FieldPath> {
         // The settings of etcd, for example, are at `cluster["etcd"]["local"]`.
         let mut pod_settings = cluster;
-        for key in self.config_path {
+        for key in self.config_section {
             pod_settings = &pod_settings[key];
         }
 

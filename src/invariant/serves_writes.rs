@@ -17,15 +17,14 @@ pub(super) type ServesWrites = AfterJoin<Writes>;
 pub(super) struct Writes;
 
 impl JoinCheck for Writes {
-    /// Evaluates the test writes to the joined node's etcd and API server. A failed write is
-    /// returned as `NoAnswer` and not as a flaw, because a fault or a busy machine may explain it.
+    /// Evaluates the test writes to the joined node's etcd and API server. This check never finds a certain flaw: it
+    /// returns a failed write as `NoAnswer`, and the caller decides whether a fault or a busy machine explains that.
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let probes = join.probes()?;
 
         let mut unanswered = Vec::new();
-        if !join.context.setup.has_external_etcd
-            && let Err(error) = &probes.etcd_write
-        {
+        let node_runs_etcd = !join.context.setup.has_external_etcd;
+        if node_runs_etcd && let Err(error) = &probes.etcd_write {
             unanswered.push(format!("its etcd does not serve a write: {error}"));
         }
         if let Err(error) = &probes.api_write {

@@ -65,23 +65,21 @@ impl Rule for StableLeader {
             return Err(self.violation_for_too_many_changes(context.state));
         }
 
-        self.record_term(node, sample, record.seq);
+        self.record_leader_if_new(node, sample, record.seq);
         Ok(())
     }
 
-    /// The invariant has held if there were no more changes of leader without an observed cause
-    /// than joins. Recent changes, whose cause was still awaited, count too.
+    /// The invariant has held unless the leader changed too often without an observed cause, such as a fault. Each
+    /// join may cause one such change.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
         let Some(term) = self.highest_term else {
             return context.result_if_etcd_gave_no_evidence("no voter named a leader");
         };
 
+        let evidence = [term.seq];
         let without_cause = self.changes_without_cause(context.state);
         if without_cause.len() > context.state.join_count {
-            return RuleResult::Violated(Violation::new(
-                describe_changes(without_cause),
-                [term.seq],
-            ));
+            return RuleResult::Violated(Violation::new(describe_changes(without_cause), evidence));
         }
 
         let actual = match self.change_count {
@@ -91,7 +89,7 @@ impl Rule for StableLeader {
                 without_cause.len()
             ),
         };
-        RuleResult::held(actual, [term.seq])
+        RuleResult::held(actual, evidence)
     }
 }
 
@@ -123,7 +121,7 @@ impl StableLeader {
     /// If the sampled voter names a leader in a higher Raft term than any before, remembers that
     /// term. Every such term but the first is a change of leader. `seq` is the number of the
     /// sample's event.
-    fn record_term(&mut self, node: &str, sample: &EtcdSample, seq: u64) {
+    fn record_leader_if_new(&mut self, node: &str, sample: &EtcdSample, seq: u64) {
         let Some(status) = &sample.status else {
             return;
         };
@@ -155,10 +153,10 @@ impl StableLeader {
         });
     }
 
-    /// Builds the violation that the leader has changed without a cause more often than the joins
-    /// allow.
+    /// Builds the violation for too many changes of leader without an observed cause. One is allowed for each join.
     fn violation_for_too_many_changes(&self, state: &ClusterState) -> Violation {
         let changes = describe_changes(&self.unexplained_changes);
+        // Without kubeadm, `join_count` counts each addition and each promotion of a member instead.
         let unit = if state.has_kubeadm {
             "joins"
         } else {

@@ -47,8 +47,8 @@ struct Acknowledgement {
 }
 
 impl Rule for WritesAcknowledged {
-    /// Tracks from the samples of etcd whether there is a quorum, and checks with each write of
-    /// joinder's test clients how long none has been acknowledged.
+    /// Tracks from the samples of etcd whether there is a quorum. After each write of joinder's test clients, checks
+    /// that etcd has not gone too long without acknowledging one.
     fn check_event(
         &mut self,
         record: &EventRecord,
@@ -87,6 +87,7 @@ impl WritesAcknowledged {
     /// grown from one voter to two. Both excuse a gap between acknowledged writes.
     fn track_quorum(&mut self, state: &ClusterState) {
         let Some(list) = state.last_changed_member_list() else {
+            // Without a member list, no quorum is known.
             self.last_without_quorum = Some(state.now);
             return;
         };
@@ -96,11 +97,13 @@ impl WritesAcknowledged {
             .iter()
             .filter(|member| !member.is_learner)
             .count();
+        // From now on, every write needs the new voter too.
         if self.voter_count == 1 && voter_count == 2 {
             self.second_voter_promoted = Some(state.now);
         }
         self.voter_count = voter_count;
 
+        // A removed member may still call itself a voter, so only those in the list count.
         let answering_voters = state
             .voter_reports()
             .filter(|voter| contains_voter(&list.value, voter.status.value.id));
@@ -117,7 +120,9 @@ impl WritesAcknowledged {
         seq: u64,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        let first_attempt = self.update_first_attempt(write.began);
+        // The gap begins with the first write that was sent after the last acknowledgement, or later if etcd had an
+        // excuse.
+        let first_attempt = self.note_attempt_and_get_earliest(write.began);
         let gap = TimeRange::new(self.start_of_gap(first_attempt, state), write.ended);
         let evidence = match self.last_acknowledgement {
             Some(last) => vec![last.seq, seq],
@@ -145,7 +150,7 @@ impl WritesAcknowledged {
 
     /// Records when a write was sent, and returns the earliest such time since the last acknowledgement. Several
     /// writes can be in flight, and their results can arrive out of order.
-    fn update_first_attempt(&mut self, sent: Stamp) -> Stamp {
+    fn note_attempt_and_get_earliest(&mut self, sent: Stamp) -> Stamp {
         let first_attempt = match self.first_attempt {
             Some(other_attempt) => other_attempt.min(sent),
             None => sent,
@@ -160,10 +165,11 @@ impl WritesAcknowledged {
         self.first_attempt = None;
     }
 
-    /// Returns the time from which etcd is to blame for acknowledging no write. `first_attempt` is
-    /// when the first write after the last acknowledged one was sent.
+    /// Returns the time from which etcd is to blame for acknowledging no write. `first_attempt` is when the earliest
+    /// of the writes was sent that have finished since the last acknowledgement.
     fn start_of_gap(&self, first_attempt: Stamp, state: &ClusterState) -> Stamp {
         let mut start = first_attempt;
+        // Writes overlap, so this one may have been sent before the last acknowledgement arrived.
         if let Some(acknowledgement) = self.last_acknowledgement {
             start = start.max(acknowledgement.time);
         }

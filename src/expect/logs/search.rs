@@ -24,7 +24,7 @@ pub(super) struct Search<'a> {
     pub(super) text: &'a str,
     pub(super) from: Timestamp,
     /// Did the component run at that time? Then a log that begins later is incomplete.
-    pub(super) was_running: bool,
+    pub(super) was_running_at_start: bool,
 }
 
 /// The result of a search in a log that could be read.
@@ -93,8 +93,8 @@ impl Search<'_> {
         // The script compares containerd's timestamps as text, so it needs all nine decimals.
         let from_timestamp = format!("{:.9}", self.from);
         let from_unix_second = self.from.as_second().to_string();
-        let was_running = self.was_running.to_string();
-        // etcd logs the connections that joinder opens to see them refused. Those do not count.
+        let was_running_at_start = self.was_running_at_start.to_string();
+        // joinder itself probes etcd with connections that must be refused. etcd's lines about them do not count.
         let ignored_text = if self.component == Component::Etcd {
             probe_address()
         } else {
@@ -102,6 +102,8 @@ impl Search<'_> {
         };
 
         let script_name = "joinder";
+        // `bash -c` takes the word after the script as its name (`$0`). The rest are its arguments, in the order in
+        // which `search.sh` reads them.
         let words = [
             "bash",
             "-c",
@@ -111,7 +113,7 @@ impl Search<'_> {
             self.text,
             &from_timestamp,
             &from_unix_second,
-            &was_running,
+            &was_running_at_start,
             &ignored_text,
             var_dir,
         ];
@@ -191,12 +193,12 @@ mod tests {
     const NEW: &str = "2026-12-01T10:00:05.000000000Z stderr F all well\n";
     const PANIC: &str = "2026-12-01T10:00:06.000000000Z stderr F panic\n";
 
-    fn search(component: Component, was_running: bool) -> Search<'static> {
+    fn search(component: Component, was_running_at_start: bool) -> Search<'static> {
         Search {
             component,
             text: "panic",
             from: "2026-12-01T10:00:01Z".parse().expect("a time"),
-            was_running,
+            was_running_at_start,
         }
     }
 
@@ -232,7 +234,7 @@ mod tests {
         let never_started = "echo 0";
         let started = "echo 77";
 
-        for (journalctl, systemctl, was_running, expected) in [
+        for (journalctl, systemctl, was_running_at_start, expected) in [
             ("echo 1.0 panic", started, true, "Found"),
             ("echo 1.0 all well", started, true, "NotFound"),
             ("true", never_started, false, "NeverRan"),
@@ -254,7 +256,7 @@ mod tests {
             ("echo 1.0 all well", "exit 3", true, "journald does not run"),
         ] {
             let result = run_script(
-                &search(Component::Kubelet, was_running),
+                &search(Component::Kubelet, was_running_at_start),
                 &[
                     ("bin/journalctl".into(), journalctl),
                     ("bin/systemctl".into(), systemctl),
@@ -268,7 +270,7 @@ mod tests {
     fn a_pod_log_that_is_unreadable_or_incomplete_proves_nothing() {
         let probe =
             format!("2026-12-01T10:00:06.000000000Z stderr F panic from {PROBE_SOURCE}:4711\n");
-        for (logs, was_running, expected) in [
+        for (logs, was_running_at_start, expected) in [
             (&[("0.log", OLD), ("1.log", PANIC)][..], true, "Found"),
             (
                 &[("0.log", NEW), ("0.log.20261201-100004", PANIC)],
@@ -296,7 +298,7 @@ mod tests {
                 .iter()
                 .map(|(name, log)| (format!("log/pods/kube-system_etcd-a_1/etcd/{name}"), *log))
                 .collect();
-            let result = run_script(&search(Component::Etcd, was_running), &files);
+            let result = run_script(&search(Component::Etcd, was_running_at_start), &files);
             assert!(result.starts_with(expected), "{logs:?}: {result}");
         }
     }

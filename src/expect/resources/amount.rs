@@ -47,11 +47,11 @@ pub struct Amount<T> {
     /// The bounds are percentages, as in `150%`, of this amount. Not for `cpuSeconds` and `peerBytes`, and not with `over: run`.
     pub ratio_to: Option<RatioTo>,
     /// The time that is covered.
-    #[serde(default)]
-    pub over: TimeScope,
+    #[serde(default, rename = "over")]
+    pub time_scope: TimeScope,
     /// Which nodes' amounts count.
-    #[serde(default)]
-    pub of: NodeScope,
+    #[serde(default, rename = "of")]
+    pub node_scope: NodeScope,
 }
 
 /// What percentages refer to.
@@ -66,21 +66,21 @@ pub enum RatioTo {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit<T> {
     Absolute(T),
-    Relative(Percent),
+    Percentage(Percent),
 }
 
 impl<T> Limit<T> {
     fn absolute(self) -> Option<T> {
         match self {
             Self::Absolute(amount) => Some(amount),
-            Self::Relative(_) => None,
+            Self::Percentage(_) => None,
         }
     }
 
-    fn relative(self) -> Option<Percent> {
+    fn percentage(self) -> Option<Percent> {
         match self {
             Self::Absolute(_) => None,
-            Self::Relative(percent) => Some(percent),
+            Self::Percentage(percent) => Some(percent),
         }
     }
 }
@@ -89,7 +89,9 @@ impl<'de, T: FromStr<Err: Display>> Deserialize<'de> for Limit<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         if text.trim_end().ends_with('%') {
-            text.parse().map(Self::Relative).map_err(de::Error::custom)
+            text.parse()
+                .map(Self::Percentage)
+                .map_err(de::Error::custom)
         } else {
             text.parse().map(Self::Absolute).map_err(de::Error::custom)
         }
@@ -126,8 +128,8 @@ impl Unit for DurationSpec {
 }
 
 /// An [`Amount`] of any unit.
-pub(super) trait AnyAmount {
-    fn is_relative(&self) -> bool;
+pub(super) trait MeasureBounds {
+    fn has_ratio_to(&self) -> bool;
 
     fn check(&self, context: &mut CheckContext<'_, '_>);
 
@@ -144,8 +146,8 @@ pub(super) trait AnyAmount {
     ) -> Conclusion;
 }
 
-impl<T: Unit> AnyAmount for Amount<T> {
-    fn is_relative(&self) -> bool {
+impl<T: Unit> MeasureBounds for Amount<T> {
+    fn has_ratio_to(&self) -> bool {
         self.ratio_to.is_some()
     }
 
@@ -154,32 +156,32 @@ impl<T: Unit> AnyAmount for Amount<T> {
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         match self.ratio_to {
             None => self.check_absolute_bounds(context),
-            Some(RatioTo::Before) => self.check_relative_bounds(context),
+            Some(RatioTo::Before) => self.check_percentage_bounds(context),
         }
     }
 
     fn describe_bounds(&self) -> String {
         match self.ratio_to {
-            Some(RatioTo::Before) => format!("{} of what it was before", self.relative_bounds()),
+            Some(RatioTo::Before) => format!("{} of what it was before", self.percentage_bounds()),
             None => self.absolute_bounds().to_string(),
         }
     }
 
     /// Describes the bounds, with the nodes and the time that they apply to.
     fn describe(&self) -> String {
-        let nodes = match self.of {
+        let nodes = match self.node_scope {
             NodeScope::Each => "on each node",
             NodeScope::Sum => "on all nodes together",
             NodeScope::Leader => "on the leader's node",
         };
-        let time = match self.over {
+        let time = match self.time_scope {
             TimeScope::Step => "",
             TimeScope::Run => ", since the start of the run",
         };
         format!("{} {nodes}{time}", self.describe_bounds())
     }
 
-    /// Compares what was measured of one component with the bounds, on each node or in sum.
+    /// Compares what was measured of one component with the bounds.
     fn judge(
         &self,
         component: Component,
@@ -190,17 +192,17 @@ impl<T: Unit> AnyAmount for Amount<T> {
             state: context.state,
             component,
             measure,
-            range: context.covered_range(self.over),
-            needs_earlier_values: self.is_relative(),
+            range: context.covered_range(self.time_scope),
+            needs_earlier_values: self.has_ratio_to(),
         };
-        let node_scope = self.of;
-        self.judge_measurements(&Measurements::collect(&query, node_scope))
+
+        self.judge_measurements(&Measurements::collect(&query, self.node_scope))
     }
 }
 
 impl<T: Unit> Amount<T> {
-    /// Compares each node's measured value with the bounds, and combines the results. A node that was not measured
-    /// makes the result inconclusive, unless it has already failed.
+    /// Compares each node's measured value with the bounds, and merges the results. A node that was not measured
+    /// makes the result inconclusive, unless a measured value fails.
     fn judge_measurements(&self, measurements: &Measurements) -> Conclusion {
         let mut node_conclusions = match self.ratio_to {
             None => self.judge_amounts(measurements),
@@ -219,7 +221,7 @@ impl<T: Unit> Amount<T> {
         if node_conclusions.is_empty() {
             return Conclusion::inconclusive(measurements.describe_missing_values());
         }
-        Conclusion::combine(node_conclusions, ", ")
+        Conclusion::merge_with_worst_verdict(node_conclusions, ", ")
     }
 
     /// Compares each measured value with bounds such as `max: 300MiB`.
@@ -238,26 +240,27 @@ impl<T: Unit> Amount<T> {
     fn judge_percentages(&self, measurements: &Measurements) -> Vec<Conclusion> {
         let mut conclusions = Vec::new();
         for (node, &value) in &measurements.values {
-            let Some(earlier_value) = measurements.base_for_percentage(node) else {
+            let Some(value_before_task) = measurements.base_for_percentage(node) else {
                 continue;
             };
-            let percent = percentage(value, earlier_value);
-            let holds = measurements.meets_bounds(node, percent, self.relative_bounds());
+            let percent = percentage(value, value_before_task);
+            let holds = measurements.meets_bounds(node, percent, self.percentage_bounds());
 
             let amount = T::from_measurement(value);
-            let earlier_amount = T::from_measurement(earlier_value);
-            let actual = format!("{node} {percent}, {earlier_amount} before and {amount} then");
+            let amount_before_task = T::from_measurement(value_before_task);
+            // For example: `cp-1 150%, 100MiB before and 150MiB then`.
+            let actual = format!("{node} {percent}, {amount_before_task} before and {amount} then");
             conclusions.push(Conclusion::pass_if(holds, actual));
         }
         conclusions
     }
 
-    /// Checks bounds without `ratioTo`: they must not be percentages, and some value must be able
-    /// to meet them.
+    /// Checks bounds that should be amounts, such as `max: 300MiB`. Percentages are only allowed with `ratioTo`,
+    /// which says what they refer to.
     fn check_absolute_bounds(&self, context: &mut CheckContext<'_, '_>) {
         let has_percentage = [self.equals, self.min, self.max]
             .iter()
-            .any(|limit| matches!(limit, Some(Limit::Relative(_))));
+            .any(|limit| matches!(limit, Some(Limit::Percentage(_))));
 
         if has_percentage {
             context.report_with_help(
@@ -269,9 +272,8 @@ impl<T: Unit> Amount<T> {
         }
     }
 
-    /// Checks bounds with `ratioTo: before`: they must be percentages, there must be a time before
-    /// the one that they cover (`over`), and some value must be able to meet them.
-    fn check_relative_bounds(&self, context: &mut CheckContext<'_, '_>) {
+    /// Checks bounds that should be percentages of the value before the task, such as `max: 150%`.
+    fn check_percentage_bounds(&self, context: &mut CheckContext<'_, '_>) {
         let has_absolute = [self.equals, self.min, self.max]
             .iter()
             .any(|limit| matches!(limit, Some(Limit::Absolute(_))));
@@ -281,11 +283,12 @@ impl<T: Unit> Amount<T> {
                 "with `ratioTo` bounds are percentages",
                 "write them as in `max: 150%`",
             );
-        } else if self.over == TimeScope::Run {
+        } else if self.time_scope == TimeScope::Run {
+            // With `over: run`, the percentages would refer to a value from before the run.
             context
                 .at_key("over")
                 .report("there is no value before the run");
-        } else if let Some(mistake) = self.relative_bounds().invalid_reason() {
+        } else if let Some(mistake) = self.percentage_bounds().invalid_reason() {
             context.report(mistake);
         }
     }
@@ -298,11 +301,11 @@ impl<T: Unit> Amount<T> {
         }
     }
 
-    fn relative_bounds(&self) -> Bounds<Percent> {
+    fn percentage_bounds(&self) -> Bounds<Percent> {
         Bounds {
-            equals: self.equals.and_then(Limit::relative),
-            min: self.min.and_then(Limit::relative),
-            max: self.max.and_then(Limit::relative),
+            equals: self.equals.and_then(Limit::percentage),
+            min: self.min.and_then(Limit::percentage),
+            max: self.max.and_then(Limit::percentage),
         }
     }
 }
@@ -317,7 +320,7 @@ struct Measurements {
     scope: NodeScope,
     values: ValuesByNode,
     /// The last values before the covered time.
-    earlier_values: ValuesByNode,
+    values_before_task: ValuesByNode,
     unmeasured: BTreeMap<String, Unmeasured>,
 }
 
@@ -328,17 +331,17 @@ impl Measurements {
     /// leader.
     fn collect(query: &MeasurementQuery<'_>, scope: NodeScope) -> Self {
         let mut values = query.values_by_node();
-        let mut earlier_values = query.earlier_values_by_node();
+        let mut values_before_task = query.earlier_values_by_node();
         let mut unmeasured = query.unmeasured_nodes();
 
         match scope {
             NodeScope::Each => {}
             NodeScope::Sum => {
                 values = sum_up(&values);
-                earlier_values = sum_up(&earlier_values);
+                values_before_task = sum_up(&values_before_task);
             }
             NodeScope::Leader => {
-                // `earlier_values` needs no filter: it is only read for the nodes in `values`.
+                // `values_before_task` needs no filter: it is only read for the nodes in `values`.
                 let leader = query.state.leader_at(query.range.end);
                 values.retain(|node, _| leader.as_ref() == Some(node));
                 unmeasured.retain(|node, _| leader.as_ref() == Some(node));
@@ -347,7 +350,7 @@ impl Measurements {
         Self {
             scope,
             values,
-            earlier_values,
+            values_before_task,
             unmeasured,
         }
     }
@@ -382,19 +385,19 @@ impl Measurements {
         }
     }
 
-    /// Returns the last value of this node before the task, which counts as 100 %. Returns `None` if
-    /// it is missing or zero. If the values are summed up over all nodes, it also returns `None` if
-    /// any node lacks its earlier value, because the sum would be too low.
+    /// Returns the value from before the task that counts as 100 %, or `None` if it is missing or zero. If the nodes
+    /// are summed up, `node` is the name of the one entry for their sum.
     fn base_for_percentage(&self, node: &str) -> Option<u64> {
         let any_node_lacks_earlier_value = self
             .unmeasured
             .values()
             .any(|reason| *reason == Unmeasured::NoEarlierValue);
+        // A sum that lacks a node would be too low.
         if self.scope == NodeScope::Sum && any_node_lacks_earlier_value {
             return None;
         }
 
-        match self.earlier_values.get(node) {
+        match self.values_before_task.get(node) {
             None | Some(0) => None,
             Some(value) => Some(*value),
         }

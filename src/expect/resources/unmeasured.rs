@@ -88,12 +88,13 @@ impl MeasurementQuery<'_> {
             .any(|down| down.node == node_name && down.released.is_none())
     }
 
-    /// Returns why the measurement is missing or incomplete for this node. Returns `None` if it is
-    /// complete, or if the component does not run there.
+    /// Returns why the measurement is missing or incomplete for this node, or `None` if nothing is missing.
     fn reason_if_unmeasured(&self, node_name: &str, node: &NodeState) -> Option<Unmeasured> {
+        // This comes first because it also applies to an etcd that has stopped during the time range.
         if let Some(metric) = self.missing_metric(node_name, node) {
             return Some(Unmeasured::NoMetric(metric));
         }
+        // Where the component does not run, there is nothing to measure.
         if !self.is_expected_to_run(node_name, node) {
             return None;
         }
@@ -104,7 +105,8 @@ impl MeasurementQuery<'_> {
             return Some(Unmeasured::NoValue);
         }
 
-        // Bounds in percent need a value from before the task, if the component ran then.
+        // Bounds such as `max: 150%` refer to the value before the task, which should exist if the component ran
+        // then.
         let should_have_earlier_value =
             self.needs_earlier_values && self.ran_before(node_name, node);
         if should_have_earlier_value && !self.has_earlier_value(node_name) {
@@ -117,7 +119,7 @@ impl MeasurementQuery<'_> {
     /// there should be measurements of it.
     fn is_expected_to_run(&self, node_name: &str, node: &NodeState) -> bool {
         match self.component {
-            Component::Node => self.is_monitored(node_name, node),
+            Component::Node => self.has_resource_monitor(node_name, node),
             Component::Etcd => {
                 // etcd runs if it has answered joinder's last request for its status.
                 let last_sample = self.state.last_sample(node_name);
@@ -125,32 +127,42 @@ impl MeasurementQuery<'_> {
             }
             // Only control planes, which are the nodes with an etcd member, have an API server.
             Component::KubeApiserver => {
-                node.has_member && self.is_process_expected(node_name, node)
+                node.has_member && self.should_kubernetes_process_run(node_name, node)
             }
-            Component::Kubelet | Component::Kubeadm => self.is_process_expected(node_name, node),
+            Component::Kubelet | Component::Kubeadm => {
+                self.should_kubernetes_process_run(node_name, node)
+            }
         }
     }
 
     /// Whether joinder measures this node. It does on all control planes. Of another node, a
     /// measurement or a lost connection shows that it did.
-    fn is_monitored(&self, node_name: &str, node: &NodeState) -> bool {
+    fn has_resource_monitor(&self, node_name: &str, node: &NodeState) -> bool {
         node.has_member
             || self.state.lost_reason(node_name).is_some()
             || self.was_ever_measured(node_name, Component::Node)
     }
 
     /// Whether the process that the query is about, such as the kubelet, should be running on this node. It should if
-    /// it was measured in the query's time range, or if the node has joined the cluster and the process has not ended.
-    fn is_process_expected(&self, node_name: &str, node: &NodeState) -> bool {
+    /// it was measured in the query's time range. Otherwise it should on a monitored node that has joined the
+    /// cluster, unless it has ended.
+    fn should_kubernetes_process_run(&self, node_name: &str, node: &NodeState) -> bool {
         if self.was_measured_in_range(node_name, self.component) {
             return true;
         }
 
-        // If joinder still measures the node as a whole, but no longer this process, the process has ended.
-        let has_ended = self.was_ever_measured(node_name, self.component)
-            && self.was_measured_in_range(node_name, Component::Node);
         let has_joined = joined_at(node).is_some();
-        self.is_monitored(node_name, node) && has_joined && !has_ended
+        self.has_resource_monitor(node_name, node)
+            && has_joined
+            && !self.has_process_ended(node_name)
+    }
+
+    /// Whether the process that the query is about has ended: joinder once measured it, but in the query's time range
+    /// only the node as a whole.
+    fn has_process_ended(&self, node_name: &str) -> bool {
+        self.was_ever_measured(node_name, self.component)
+            && !self.was_measured_in_range(node_name, self.component)
+            && self.was_measured_in_range(node_name, Component::Node)
     }
 
     /// Whether the component was measured on this node within the query's time range. Every
@@ -201,9 +213,15 @@ impl MeasurementQuery<'_> {
             Measure::DbSize if metrics.db_size == 0 => Some(metric::DB_SIZE),
             Measure::FsyncP99 if metrics.fsync_p99.is_none() => Some(metric::FSYNC),
             // etcd only creates these counters once it talks to a peer.
-            Measure::PeerBytes if !self.has_peer(node_name, metrics) => None,
-            Measure::PeerBytes if metrics.peer_sent_bytes == 0 => Some(metric::PEER_SENT),
-            Measure::PeerBytes if metrics.peer_received_bytes == 0 => Some(metric::PEER_RECEIVED),
+            Measure::PeerBytes if self.has_peer(node_name, metrics) => {
+                if metrics.peer_sent_bytes == 0 {
+                    Some(metric::PEER_SENT)
+                } else if metrics.peer_received_bytes == 0 {
+                    Some(metric::PEER_RECEIVED)
+                } else {
+                    None
+                }
+            }
             _ => None,
         }
     }

@@ -35,53 +35,51 @@ pub(super) struct GapJudge<'a> {
     second_voter_promotions: Vec<Observation>,
     outages: Vec<TimeRange>,
     /// Without separate bounds, gaps near the promotion of the second voter are ordinary ones.
-    has_bounds_for_second_voter: bool,
+    judges_promotion_separately: bool,
     etcd_gaps: Result<Vec<Gap>, NoWrites>,
 }
 
 impl<'a> GapJudge<'a> {
-    /// Finds, within this time range, the gaps between acknowledged writes to etcd and what may
-    /// explain them: the promotion of a second voter, and outages that the workflow has caused.
-    /// `has_bounds_for_second_voter` says whether gaps near that promotion are judged separately.
+    /// Finds the gaps between acknowledged writes to etcd in this time range, and what may explain them: outages that
+    /// the workflow has caused, and the promotion of a second voter, after which every write needs both members.
     pub(super) fn new(
         state: &'a ClusterState,
         range: TimeRange,
-        has_bounds_for_second_voter: bool,
+        judges_promotion_separately: bool,
     ) -> Self {
         Self {
             state,
             range,
             second_voter_promotions: second_voter_promotions(state, range),
             outages: planned_outages(state, range),
-            has_bounds_for_second_voter,
+            judges_promotion_separately,
             etcd_gaps: find_gaps(state.client_history.etcd_writes.iter(), range),
         }
     }
 
-    /// Compares the longest gap of one kind between acknowledged writes with the bounds.
-    ///
-    /// On an overloaded machine, a gap that is too long is only inconclusive, and the text says why.
-    /// Signs of overload (`Noise`), such as a slow disk or missed samples, count if they show in the
-    /// time range as a whole, or during the very gap that would fail.
+    /// Compares the longest gap between acknowledged writes with the bounds. Only gaps of this `kind` count, such as
+    /// those without a quorum. On a busy machine, a gap that is too long is only inconclusive.
     pub(super) fn judge(&self, kind: GapKind, bounds: Bounds<DurationSpec>) -> Conclusion {
-        let overload_in_range = self.state.measurements.find_unreliability(self.range);
+        let busy_signs_in_range = self.state.measurements.find_unreliability(self.range);
 
         let gaps = match self.gaps_of_kind(kind) {
             Ok(gaps) => gaps,
             Err(no_writes) => {
                 let conclusion = Conclusion::inconclusive(no_writes.to_string());
-                return conclusion.mention_busy_machine(overload_in_range.as_ref());
+                return conclusion.mention_busy_machine(busy_signs_in_range.as_ref());
             }
         };
 
-        let overload =
-            overload_in_range.or_else(|| self.overload_during_failing_gap(&gaps, bounds));
-        let machine = Machine::from_noise(overload.as_ref());
+        // A short stall may not show in the range as a whole, so the gap that would fail is examined too.
+        let busy_signs =
+            busy_signs_in_range.or_else(|| self.busy_signs_during_failing_gap(&gaps, bounds));
+        let machine = Machine::busy_if_any(busy_signs.as_ref());
         self.judge_gaps(kind, &gaps, bounds, machine)
-            .mention_busy_machine(overload.as_ref())
+            .mention_busy_machine(busy_signs.as_ref())
     }
 
-    /// Returns the gaps between acknowledged writes that are of this kind.
+    /// Returns the gaps between acknowledged writes that are of this kind. An outage is a time in which the workflow
+    /// kept so many voters down that etcd had no quorum.
     fn gaps_of_kind(&self, kind: GapKind) -> Result<Vec<Gap>, NoWrites> {
         match kind {
             GapKind::ThroughApiServer => {
@@ -96,8 +94,8 @@ impl<'a> GapJudge<'a> {
         }
     }
 
-    /// Cuts the gaps between direct writes to etcd into the parts during which the workflow had taken the quorum
-    /// away (outages), and the other parts.
+    /// Cuts each time in which etcd acknowledged no write (a gap) into the parts during outages, and the other parts.
+    /// In an outage, the workflow kept so many voters down that etcd had no quorum.
     fn split_etcd_gaps_at_outages(&self) -> Result<GapParts, NoWrites> {
         let etcd_gaps = match &self.etcd_gaps {
             Ok(gaps) => gaps,
@@ -113,25 +111,26 @@ impl<'a> GapJudge<'a> {
         Ok(all_parts)
     }
 
-    /// Classifies a gap between acknowledged writes during which there should have been a quorum. A
-    /// gap near the promotion of the second voter is only special if the workflow has separate bounds
-    /// for that.
+    /// Classifies a gap between acknowledged writes during which there should have been a quorum.
+    ///
+    /// The promotion of the second voter raises the quorum from one to two, so a workflow may allow longer gaps near
+    /// it.
     fn kind_outside_outages(&self, gap: &Gap) -> GapKind {
         let is_near_second_voter = self
             .second_voter_promotions
             .iter()
             .any(|promotion| is_near_promotion(gap.range, promotion));
 
-        if self.has_bounds_for_second_voter && is_near_second_voter {
+        if self.judges_promotion_separately && is_near_second_voter {
             GapKind::AtSecondVoterPromotion
         } else {
             GapKind::Ordinary
         }
     }
 
-    /// Returns the signs that the machine was overloaded during the longest of these gaps between acknowledged writes.
-    /// Returns `None` if there are no such signs, or if the gap needs no excuse because it does not fail the bounds.
-    fn overload_during_failing_gap(
+    /// Returns the signs of a busy machine during the longest of these gaps between acknowledged writes. Returns
+    /// `None` if there are no such signs, or if the gap needs no excuse.
+    fn busy_signs_during_failing_gap(
         &self,
         gaps: &[Gap],
         bounds: Bounds<DurationSpec>,
@@ -139,6 +138,7 @@ impl<'a> GapJudge<'a> {
         // The length of a gap is only known as a range, whose minimum is certain.
         let longest_gap = gaps.iter().max_by_key(|gap| gap.min_duration)?;
 
+        // The gap only needs an excuse if it would fail on a quiet machine.
         let verdict = judge_duration(self.state, &bounds, longest_gap.duration(), Machine::Quiet);
         if verdict == Verdict::Fail {
             self.state
@@ -149,9 +149,7 @@ impl<'a> GapJudge<'a> {
         }
     }
 
-    /// Judges the longest of these gaps between acknowledged writes, after handling the cases in
-    /// which there is nothing to measure: the situation that this kind of gap is about never
-    /// occurred, or the clients did not write.
+    /// Judges the longest of these gaps between acknowledged writes, unless there is nothing to measure.
     fn judge_gaps(
         &self,
         kind: GapKind,
@@ -161,10 +159,12 @@ impl<'a> GapJudge<'a> {
     ) -> Conclusion {
         let history = &self.state.client_history;
         match kind {
+            // The situation that this kind of gap is about never occurred.
             GapKind::AtSecondVoterPromotion if self.second_voter_promotions.is_empty() => {
                 Conclusion::inconclusive("no promotion of a second voter was seen")
             }
             GapKind::WithoutQuorum if self.outages.is_empty() => self.judge_no_outage(bounds),
+            // The test clients did not write.
             GapKind::Ordinary if self.were_clients_idle(history.etcd_writes.iter()) => {
                 no_writes_in_range()
             }
@@ -175,8 +175,8 @@ impl<'a> GapJudge<'a> {
         }
     }
 
-    /// Judges the bounds for gaps without a quorum (`whileDown`) if the workflow never took the
-    /// quorum away. That counts as a gap of zero, provided that any voter was observed.
+    /// Judges the bounds on the time without a quorum, if the workflow never kept enough voters down to lose it. That
+    /// counts as a time of zero.
     fn judge_no_outage(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
         let was_voter_seen = self
             .state
@@ -190,6 +190,7 @@ impl<'a> GapJudge<'a> {
         }
 
         let no_gap = DurationRange::exactly(Duration::ZERO);
+        // Nothing was timed, so it does not matter whether the machine was busy.
         let verdict = judge_duration(self.state, &bounds, no_gap, Machine::Quiet);
         Conclusion::new(verdict, "there always was a quorum")
     }
@@ -219,11 +220,11 @@ impl<'a> GapJudge<'a> {
             return no_writes_in_range();
         };
 
-        // Old writes are thinned out to save memory, which may hide a gap.
-        let max_duration = longest_possible
+        // Old writes are thinned out to save memory, so an even longer gap may be hidden among them.
+        let at_most = longest_possible
             .max_duration()
             .max(self.longest_hidden_gap());
-        let duration = DurationRange::new(longest_certain.min_duration, max_duration);
+        let duration = DurationRange::new(longest_certain.min_duration, at_most);
         let verdict = judge_duration(self.state, &bounds, duration, machine);
 
         // The user is shown the gap that proves the failure, or else the one that may have been the longest.
@@ -245,8 +246,8 @@ impl<'a> GapJudge<'a> {
         }
     }
 
-    /// Describes how long a gap between acknowledged writes was, and when it ended. For writes
-    /// directly to etcd, adds what became of the clients' calls.
+    /// Describes a gap between acknowledged writes: `3s (2s to 3s) until TIME`. Its length is only known as a range,
+    /// and the maximum stands first. For writes directly to etcd, adds what became of the clients' calls.
     fn describe_gap(&self, kind: GapKind, gap: &Gap) -> String {
         let min = human_duration(gap.min_duration);
         let max = human_duration(gap.max_duration());

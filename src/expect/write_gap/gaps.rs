@@ -50,10 +50,9 @@ impl Gap {
         let mut rest = self.range;
 
         for outage in outages {
-            let overlap = TimeRange::new(outage.start.max(rest.start), outage.end.min(rest.end));
-            if overlap.start >= overlap.end {
+            let Some(overlap) = intersection(*outage, rest) else {
                 continue;
-            }
+            };
 
             if rest.start < overlap.start {
                 let before_outage = TimeRange::new(rest.start, overlap.start);
@@ -81,6 +80,13 @@ impl Gap {
     }
 }
 
+/// Returns the time that two ranges have in common, or `None` if they at most touch.
+fn intersection(first: TimeRange, second: TimeRange) -> Option<TimeRange> {
+    let start = first.start.max(second.start);
+    let end = first.end.min(second.end);
+    (start < end).then(|| TimeRange::new(start, end))
+}
+
 /// Why there is no gap to judge.
 #[derive(Clone, Copy, Debug, Error)]
 pub(super) enum NoWrites {
@@ -105,7 +111,7 @@ pub(super) fn find_gaps<'a>(
     range: TimeRange,
 ) -> Result<Vec<Gap>, NoWrites> {
     let attempts = Attempts::new(writes.clone(), range);
-    let Some(first_attempt) = attempts.starts.first() else {
+    let Some(first_attempt) = attempts.start_times.first() else {
         return Err(NoWrites::AtAll);
     };
 
@@ -116,8 +122,8 @@ pub(super) fn find_gaps<'a>(
     };
     for gap_end in possible_gap_ends(writes, range.end) {
         if gap_end.time <= gap_start.time {
-            // A write that was acknowledged before `range`, for example, cannot end the gap. The last such write is
-            // the evidence for where the gap starts.
+            // This acknowledgement is too early to end the gap, as when it came before `range`. The last such one is
+            // kept as the evidence for where the gap starts.
             gap_start.event_number = gap_end.event_number;
             continue;
         }
@@ -126,6 +132,7 @@ pub(super) fn find_gaps<'a>(
         let events_at_ends = [gap_start.event_number, gap_end.event_number];
         gaps.push(Gap {
             range: gap_range,
+            // etcd is only certain to have been unavailable while the clients were trying to write.
             min_duration: attempts.time_spent_trying(gap_range),
             evidence: events_at_ends.into_iter().flatten().collect(),
         });
@@ -163,7 +170,7 @@ fn possible_gap_ends<'a>(
 /// When the clients tried to write.
 struct Attempts {
     /// In order, up to the end of the covered time.
-    starts: Vec<Stamp>,
+    start_times: Vec<Stamp>,
     max_normal_pause: Duration,
 }
 
@@ -181,7 +188,7 @@ impl Attempts {
         let max_normal_pause =
             mean_pause(&starts, range) * MAX_PAUSE_TO_MEAN_RATIO + PAUSE_TOLERANCE;
         Self {
-            starts,
+            start_times: starts,
             max_normal_pause,
         }
     }
@@ -191,7 +198,8 @@ impl Attempts {
     /// The clients keep starting new writes while etcd does not answer them. An unusually long pause between two
     /// attempts therefore means that the machine stalled, and not etcd, so it does not count.
     fn time_spent_trying(&self, gap: TimeRange) -> Duration {
-        let attempts = times_within(&self.starts, gap);
+        // The time before the first attempt does not count, because nothing was tried in it.
+        let attempts = times_within(&self.start_times, gap);
         let Some(last_attempt) = attempts.last() else {
             return Duration::ZERO;
         };

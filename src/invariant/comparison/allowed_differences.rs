@@ -34,8 +34,11 @@ impl AllowedDifferences {
 
     /// Allows the differences that a changed setting may cause anywhere in a document: a field may differ if it
     /// contains the old or the new value.
-    pub(in crate::invariant) fn allow_values_anywhere(&mut self, old_and_new_value: Vec<String>) {
-        for value in old_and_new_value {
+    pub(in crate::invariant) fn allow_effects_of_changed_setting(
+        &mut self,
+        old_and_new_values: Vec<String>,
+    ) {
+        for value in old_and_new_values {
             // These values would excuse fields that have nothing to do with the setting.
             let is_too_common = matches!(value.as_str(), "" | "true" | "false");
             if !is_too_common {
@@ -67,7 +70,8 @@ impl AllowedDifferences {
 
             let fields = patched_fields(patch, document);
             if other_node.kubeadm_inputs.patches.contains(patch) {
-                // Both nodes have this patch, so its values may be equal even if they contain the first node's address.
+                // Normally the joined node must have its own address wherever the first node has its own. But both
+                // have this patch, which gives them the same values, even if those contain an address.
                 self.cluster_wide_fields.extend(fields);
             } else {
                 // Only one node has this patch, so its fields are not compared.
@@ -90,6 +94,7 @@ impl AllowedDifferences {
         let Some(joined_fields) = nodes.joined.document(path).map(flatten) else {
             return Vec::new();
         };
+        // Each field is visited once: first those of the first node, then those that only the joined node has.
         let only_on_joined = joined_fields
             .keys()
             .filter(|field| !first_fields.contains_key(field));
@@ -107,8 +112,10 @@ impl AllowedDifferences {
         differences
     }
 
-    /// Whether a field may have these values on the first and on the joined control plane. A value
-    /// is `None` if the field is not set on that node.
+    /// Whether a field may have these values on the first and on the joined control plane. A value is `None` if the
+    /// field is not set on that node.
+    ///
+    /// Normally the values must be equal, except that each node must have its own address in them.
     fn allows_field(
         &self,
         field: &FieldPath,
@@ -119,8 +126,7 @@ impl AllowedDifferences {
         if field.is_within_any(&self.ignored_fields) {
             return true;
         }
-        // Normally the joined node must have its own address where the first node has its own. A value that is
-        // configured for the whole cluster may be equal instead.
+        // A value that is configured for the whole cluster may contain the first node's address on both nodes.
         if first_value == joined_value && field.is_within_any(&self.cluster_wide_fields) {
             return true;
         }
@@ -140,9 +146,11 @@ impl AllowedDifferences {
         joined: &str,
         nodes: ControlPlanePair<'_>,
     ) -> bool {
+        // The defaults of the two nodes can differ, as with two versions of kubeadm.
         if self.may_have_other_default(field) {
             return true;
         }
+        // The cluster's configuration was changed after `init`, so the first node has the old value of that setting.
         if self.contains_changed_setting(first) || self.contains_changed_setting(joined) {
             return true;
         }
@@ -163,16 +171,17 @@ impl AllowedDifferences {
     }
 }
 
-/// Returns the value that a field should have on the joined control plane: the one on the first
-/// control plane, but with the joined node's own address. The node's name is only replaced in the
-/// flag `--name`, because a node may be called `control-plane`, which is also the value of a label.
+/// Returns the value that a field should have on the joined control plane: the one on the first control plane, but
+/// with the joined node's own address.
 fn expected_on_joined_node(
     field: &FieldPath,
     first_value: &str,
     nodes: ControlPlanePair<'_>,
 ) -> String {
+    // The node's name is only replaced in `--name`. A node may be called `control-plane`, and a label that happens to
+    // have this value must stay as it is.
     if field.flag() == Some("--name") {
-        nodes.with_joined_identity(first_value)
+        nodes.with_joined_name_or_addresses(first_value)
     } else {
         nodes.with_joined_addresses(first_value)
     }

@@ -120,7 +120,7 @@ impl<'a> ControlPlanePair<'a> {
     /// Turns a text from the first control plane into the text that the joined one should have. The
     /// first node's name, or its kubelet's user `system:node:NAME`, becomes that of the joined
     /// node. In any other text, the addresses are replaced.
-    pub(in crate::invariant) fn with_joined_identity(self, text: &str) -> String {
+    pub(in crate::invariant) fn with_joined_name_or_addresses(self, text: &str) -> String {
         if text == self.first.name {
             self.joined.name.clone()
         } else if text == format!("system:node:{}", self.first.name) {

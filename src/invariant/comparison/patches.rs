@@ -62,9 +62,11 @@ fn value_added_by(operation: &Value) -> Option<&Value> {
 fn fields_of_merge_patch(path: &FieldPath, patch: &Value, kind: PatchKind) -> Vec<FieldPath> {
     let mut fields = Vec::new();
     match patch {
-        // A map is normally merged key by key, so only the keys in the patch change.
+        // A map is merged key by key, so only the keys in the patch change. With a directive such as `$patch:
+        // replace`, the whole map changes instead.
         Value::Object(map) if is_merged_by_key(map) => {
             for (key, value) in map {
+                // A key is the name of a field, or a directive about one, as in `$deleteFromPrimitiveList/command`.
                 let child_path = path.join(field_changed_by(key));
                 fields.extend(fields_of_merge_patch(&child_path, value, kind));
             }
@@ -108,12 +110,8 @@ fn field_changed_by(key: &str) -> &str {
     key.strip_prefix("$deleteFromPrimitiveList/").unwrap_or(key)
 }
 
-/// Converts the JSON pointer of a patch operation to a field path, which has the names of list
-/// items instead of their indexes: `/spec/containers/0/image` becomes `spec.containers.etcd.image`.
-///
-/// The names are looked up in `patched_document`, or in `added_value` if the operation adds the
-/// item. If an item's name is unknown, as after its removal, the path of its whole list is
-/// returned.
+/// Converts the JSON pointer of a patch operation to a field path, which has the names of list items instead of their
+/// indexes: `/spec/containers/0/image` becomes `spec.containers.etcd.image`.
 fn resolve_pointer(
     pointer: &str,
     added_value: Option<&Value>,
@@ -126,7 +124,8 @@ fn resolve_pointer(
     for (depth, segment) in segments.iter().enumerate() {
         let is_last_segment = depth + 1 == segments.len();
         let child = match value_at_path {
-            // The operation changes this very item, so the patched list may have another one at its index.
+            // The operation adds, replaces or removes this very item, so the patched list may have another one at its
+            // index. The name is only known if the operation adds the item.
             Value::Array(_) if is_last_segment => added_value.and_then(NamedValue::from_list_item),
             Value::Array(items) => item_at(items, segment).and_then(NamedValue::from_list_item),
             // In a map, the segment is already a name.
@@ -136,7 +135,8 @@ fn resolve_pointer(
             }),
         };
         let Some(child) = child else {
-            break;
+            // The item's name is unknown, as after its removal, so its whole list counts as changed.
+            return path;
         };
 
         path = path.join(child.name);
