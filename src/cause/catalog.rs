@@ -39,15 +39,17 @@ pub(super) struct Catalog {
 #[serde(deny_unknown_fields)]
 pub(super) struct Symptom {
     pub(super) id: String,
-    pub(super) says: String,
-    #[serde(default)]
-    pub(super) kubeadm: Patterns,
+    #[serde(rename = "says")]
+    pub(super) meaning: String,
+    #[serde(default, rename = "kubeadm")]
+    pub(super) kubeadm_patterns: Patterns,
     /// What the logs show of it, if kubeadm's output is missing.
-    #[serde(default)]
-    pub(super) logs: Patterns,
+    #[serde(default, rename = "logs")]
+    pub(super) log_patterns: Patterns,
     pub(super) check: Check,
     /// What kubeadm has left to undo at this point, whatever the cause is.
-    pub(super) then: Option<Retry>,
+    #[serde(rename = "then")]
+    pub(super) to_undo: Option<Retry>,
 }
 
 /// A command that changes nothing, and decides between the causes of a symptom.
@@ -55,7 +57,8 @@ pub(super) struct Symptom {
 #[serde(deny_unknown_fields)]
 pub(super) struct Check {
     /// Where to run it, and how to read its output.
-    pub(super) how: String,
+    #[serde(rename = "how")]
+    pub(super) instructions: String,
     pub(super) command: String,
 }
 
@@ -160,31 +163,35 @@ pub(super) struct Sign {
     pub(super) etcd: Patterns,
     pub(super) api_server: Patterns,
     /// Another message, of any program.
-    pub(super) with: Patterns,
+    #[serde(rename = "with")]
+    pub(super) any_program: Patterns,
     /// No message of the input may match these.
-    pub(super) unless: Patterns,
+    #[serde(rename = "unless")]
+    pub(super) ruled_out_by: Patterns,
     /// A message does not count if one of these follows it in the same log.
-    pub(super) until: Patterns,
+    #[serde(rename = "until")]
+    pub(super) recovery_messages: Patterns,
     /// Two values in its messages that must not be equal.
     pub(super) differ: Option<[String; 2]>,
     /// It only counts if no other cause is proven.
     pub(super) last_resort: bool,
     /// The cause in a sentence. Default: its title.
-    pub(super) says: Option<String>,
+    #[serde(rename = "says")]
+    pub(super) description: Option<String>,
 }
 
 impl Sign {
-    /// Returns the messages that this sign requires, each with the program that must print it (`None`: any program).
-    pub(super) fn messages(&self) -> impl Iterator<Item = (Option<Program>, &Patterns)> {
+    /// Returns the messages that the input must have, each with the program that must print it (`None`: any program).
+    pub(super) fn required_messages(&self) -> impl Iterator<Item = (Option<Program>, &Patterns)> {
         [
             (Some(Program::Kubeadm), &self.kubeadm),
             (Some(Program::Kubelet), &self.kubelet),
             (Some(Program::Etcd), &self.etcd),
             (Some(Program::ApiServer), &self.api_server),
-            (None, &self.with),
+            (None, &self.any_program),
         ]
         .into_iter()
-        .filter(|(_, patterns)| !patterns.written.is_empty())
+        .filter(|(_, patterns)| !patterns.is_empty())
     }
 
     fn pattern_lists(&self) -> [&Patterns; 7] {
@@ -193,9 +200,9 @@ impl Sign {
             &self.kubelet,
             &self.etcd,
             &self.api_server,
-            &self.with,
-            &self.unless,
-            &self.until,
+            &self.any_program,
+            &self.ruled_out_by,
+            &self.recovery_messages,
         ]
     }
 }
@@ -249,7 +256,7 @@ impl Catalog {
             lists.push(&harmless.message);
         }
         for symptom in &self.symptoms {
-            lists.extend([&symptom.kubeadm, &symptom.logs]);
+            lists.extend([&symptom.kubeadm_patterns, &symptom.log_patterns]);
         }
         for cause in &self.causes {
             lists.push(&cause.hints);

@@ -11,9 +11,9 @@ use super::catalog::CATALOG;
 use super::etcdctl::EtcdctlOutput;
 use super::fact::{Fact, FactKind};
 use super::log_entries::{Entry, EntryJoiner, EntryKind, kind_of_entry_begun_by, read_lines};
-use super::member_facts::{facts_of_members, facts_of_statuses};
-use super::pattern::{NO_PATTERNS, Pattern, Patterns, write_skeleton};
-use super::template::Values;
+use super::member_facts::{facts_of_member_list, facts_of_statuses};
+use super::pattern::{NO_PATTERNS, Pattern, Patterns, condense_into};
+use super::template::PlaceholderValues;
 use crate::event::failure::Program;
 use crate::sys::repeated_lines::FoldedLine;
 use crate::sys::secret;
@@ -23,7 +23,7 @@ const MAX_ERROR_CHARS: usize = 400;
 /// Evidence from the logs of a run names the program and the node instead of a line.
 const NO_LINE_NUMBER: usize = 0;
 
-static SEARCH: LazyLock<PatternSearch> = LazyLock::new(PatternSearch::new);
+static KNOWN_MESSAGES: LazyLock<PatternSearch> = LazyLock::new(PatternSearch::new);
 
 /// Finds in one pass over an entry which of the catalog's patterns can match it.
 struct PatternSearch {
@@ -43,11 +43,11 @@ impl PatternSearch {
         Self { patterns, keywords }
     }
 
-    /// Returns the patterns whose keyword occurs in `skeleton`. No other pattern can match it.
-    fn candidates(&self, skeleton: &[u8]) -> Vec<&'static Pattern> {
-        // Each match has the index of its keyword, which is also an index into `self.patterns`.
-        let matches = self.keywords.find_overlapping_iter(skeleton);
-        let mut indexes: Vec<usize> = matches.map(|found| found.pattern().as_usize()).collect();
+    /// Returns the patterns whose keyword occurs in a message. No other pattern can match that message.
+    fn candidates(&self, condensed_message: &[u8]) -> Vec<&'static Pattern> {
+        // To `AhoCorasick`, the "patterns" are the keywords. They are in the same order as `self.patterns`.
+        let hits = self.keywords.find_overlapping_iter(condensed_message);
+        let mut indexes: Vec<usize> = hits.map(|hit| hit.pattern().as_usize()).collect();
         indexes.sort_unstable();
         indexes.dedup();
 
@@ -84,11 +84,11 @@ impl Source {
 #[derive(Clone, Debug)]
 struct Occurrences {
     /// Those of the first message, as is `line_number`.
-    values: Values,
+    values: PlaceholderValues,
     line_number: usize,
     count: u64,
     /// The number of the last message among the entries of its source.
-    last_position: usize,
+    last_entry_number: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,13 +105,13 @@ enum ErrorRank {
     /// The entry matches the pattern at this position of the catalog's `failure`.
     Stated(usize),
     /// Only the line that follows the entry shows that it is an error.
-    Inferred,
+    InferredFromNextLine,
 }
 
 #[derive(Debug)]
 struct SearchedSource {
     source: Source,
-    found: OccurrencesByPattern,
+    matches: OccurrencesByPattern,
 }
 
 /// A message that was found in the input.
@@ -123,13 +123,13 @@ pub(super) struct Message<'a> {
 }
 
 impl Message<'_> {
-    pub(super) fn values(&self) -> &Values {
+    pub(super) fn values(&self) -> &PlaceholderValues {
         &self.occurrences.values
     }
 
     /// Whether kubeadm has only logged it while it retried, so that it need not be why kubeadm gave up.
-    pub(super) fn is_attempt(&self) -> bool {
-        self.kind == EntryKind::Attempt
+    pub(super) fn is_from_retry(&self) -> bool {
+        self.kind == EntryKind::RetryLog
     }
 
     fn may_be_from(&self, wanted: Program) -> bool {
@@ -189,17 +189,19 @@ impl Clues {
         clues
     }
 
-    /// Searches a pasted text for known messages, and for the output of etcdctl.
+    /// Searches a pasted text for known messages, and for the output of etcdctl. A log entry of several lines is
+    /// searched as a whole.
     pub(crate) fn read_text(&mut self, source: Source, text: impl BufRead) -> io::Result<()> {
         let mut search = SourceSearch::default();
-        let mut joiner = EntryJoiner::default();
+        let mut entry_joiner = EntryJoiner::default();
         let mut etcdctl = EtcdctlOutput::default();
 
         read_lines(text, |line, line_number| {
             etcdctl.read_line(line);
-            joiner.push(line, line_number, |entry| search.read_entry(entry));
+            entry_joiner.push(line, line_number, |entry| search.read_entry(entry));
         })?;
-        joiner.flush(|entry| search.read_entry(entry));
+        // The end of the text completes the last entry.
+        entry_joiner.flush(|entry| search.read_entry(entry));
 
         self.add_source(source, search);
         self.add_etcdctl_facts(&etcdctl);
@@ -208,17 +210,18 @@ impl Clues {
 
     fn add_etcdctl_facts(&mut self, etcdctl: &EtcdctlOutput) {
         // The output of etcdctl does not show whether a member is still joining, so no member counts as joining.
-        let member_facts = facts_of_members(&etcdctl.members, |_member| false);
+        let member_facts = facts_of_member_list(&etcdctl.members, |_member| false);
         self.facts.extend(member_facts);
         self.facts.extend(facts_of_statuses(&etcdctl.statuses));
     }
 
-    /// Searches a log that a run has collected.
+    /// Searches one program's log for known messages. Each of the `lines` has a text, and how often it was repeated.
     pub(super) fn read_log(&mut self, source: Source, lines: &[FoldedLine]) {
         let mut search = SourceSearch::default();
 
         for line in lines {
-            // Only kubeadm makes attempts and announces progress. Lines of other programs may merely look the same.
+            // Only kubeadm's lines are classified, as retries or as progress. Those of other programs may look the
+            // same.
             let kind = if source.is_log_of(Program::Kubeadm) {
                 kind_of_entry_begun_by(&line.text).unwrap_or(EntryKind::Other)
             } else {
@@ -239,17 +242,17 @@ impl Clues {
         self.facts.push(fact);
     }
 
-    /// Stores what the `search` through a whole source has found.
+    /// Stores what the `search` through a whole log or file has found.
     fn add_source(&mut self, source: Source, mut search: SourceSearch) {
-        // The source has ended, so kubeadm never got past its last attempts.
-        search.keep_attempts_as_evidence();
+        // The log ends here, so whatever kubeadm was still retrying has never succeeded.
+        search.keep_retries_as_evidence();
 
         if self.kubeadm_error.is_none() {
             self.kubeadm_error = search.best_error().cloned();
         }
         self.sources.push(SearchedSource {
             source,
-            found: search.found,
+            matches: search.matches,
         });
     }
 
@@ -258,7 +261,7 @@ impl Clues {
         // Every member list gives one of these two facts.
         let has_member_list = self.has_fact(FactKind::AbandonedLearner)
             || self.has_fact(FactKind::NoAbandonedLearner);
-        let has_known_message = self.sources.iter().any(|source| !source.found.is_empty());
+        let has_known_message = self.sources.iter().any(|source| !source.matches.is_empty());
 
         has_member_list || has_known_message
     }
@@ -277,27 +280,27 @@ impl Clues {
 
     /// Finds a message of any program that matches one of the patterns.
     pub(super) fn find_message(&self, patterns: &'static Patterns) -> Option<Message<'_>> {
-        self.find_best_message(None, patterns, &NO_PATTERNS)
+        self.find_unresolved_message(None, patterns, &NO_PATTERNS)
     }
 
     pub(super) fn find_kubeadm_message(&self, patterns: &'static Patterns) -> Option<Message<'_>> {
-        self.find_best_message(Some(Program::Kubeadm), patterns, &NO_PATTERNS)
+        self.find_unresolved_message(Some(Program::Kubeadm), patterns, &NO_PATTERNS)
     }
 
-    /// Finds a message of `program` (`None`: of any program) that matches one of `patterns`. A message does not count
-    /// if a match of `until` follows it, because the program has then recovered.
-    pub(super) fn find_best_message(
+    /// Finds a message of `program` (`None`: of any program) that matches one of `patterns`, and that is not followed
+    /// by one of the `recovery_messages` in the same log.
+    pub(super) fn find_unresolved_message(
         &self,
         program: Option<Program>,
         patterns: &'static Patterns,
-        until: &'static Patterns,
+        recovery_messages: &'static Patterns,
     ) -> Option<Message<'_>> {
         let mut messages = Vec::new();
         for pattern in &patterns.expanded {
             for source in &self.sources {
                 let unresolved = source
                     .messages(pattern)
-                    .filter(|message| !source.has_match_after(message, until));
+                    .filter(|message| !source.has_match_after(message, recovery_messages));
                 messages.extend(unresolved);
             }
         }
@@ -305,16 +308,16 @@ impl Clues {
         if let Some(program) = program {
             messages.retain(|message| message.may_be_from(program));
         }
-        // An attempt that kubeadm has retried is the weakest evidence, so it goes last.
-        messages.sort_by_key(Message::is_attempt);
-        messages.into_iter().next()
+        // An error that kubeadm has only logged while it retried is the weakest evidence.
+        messages.into_iter().min_by_key(Message::is_from_retry)
     }
 }
 
 impl SearchedSource {
-    /// Returns the messages of this source that match `pattern`: at most one for each kind of entry.
+    /// Returns the messages in this log or file that match `pattern`. Those of the same `EntryKind` are counted
+    /// together, as one `Message`.
     fn messages(&self, pattern: &'static Pattern) -> impl Iterator<Item = Message<'_>> {
-        self.found
+        self.matches
             .iter()
             .filter(|(key, _)| key.pattern_text == pattern.text)
             .map(move |(key, occurrences)| Message {
@@ -330,22 +333,24 @@ impl SearchedSource {
             .expanded
             .iter()
             .flat_map(|pattern| self.messages(pattern))
-            .any(|other| other.occurrences.last_position > message.occurrences.last_position)
+            .any(|other| {
+                other.occurrences.last_entry_number > message.occurrences.last_entry_number
+            })
     }
 }
 
 /// The search through one source.
 #[derive(Default)]
 struct SourceSearch {
-    found: OccurrencesByPattern,
+    matches: OccurrencesByPattern,
     /// Matches in kubeadm's attempts at its current step. They only count if it never gets further.
-    attempts: OccurrencesByPattern,
+    matches_in_retries: OccurrencesByPattern,
     /// The first error of each rank.
     errors: BTreeMap<ErrorRank, String>,
     /// The number of the current entry.
-    position: usize,
-    /// The skeleton of the current entry.
-    skeleton: Vec<u8>,
+    entry_number: usize,
+    /// The current entry without spaces and quotes.
+    condensed_entry: Vec<u8>,
 }
 
 impl SourceSearch {
@@ -353,25 +358,26 @@ impl SourceSearch {
         self.read_repeated_entry(entry, 1);
     }
 
-    /// Searches the source's next entry, which has occurred `count` times, for all patterns of the catalog.
+    /// Searches the next entry of a log, which has occurred `count` times, for all known messages.
     fn read_repeated_entry(&mut self, entry: &Entry, count: u64) {
-        self.position += 1;
+        self.entry_number += 1;
         if entry.kind == EntryKind::Progress {
             // kubeadm has reached its next step, so its failed attempts at the previous step no longer matter.
-            self.attempts.clear();
+            self.matches_in_retries.clear();
         }
 
-        write_skeleton(&entry.text, &mut self.skeleton);
-        for pattern in SEARCH.candidates(&self.skeleton) {
-            if let Some(ranges) = pattern.find(&self.skeleton) {
+        // Patterns ignore spaces and quotes.
+        condense_into(&entry.text, &mut self.condensed_entry);
+        for pattern in KNOWN_MESSAGES.candidates(&self.condensed_entry) {
+            if let Some(ranges) = pattern.find(&self.condensed_entry) {
                 self.count_match(pattern, &ranges, entry, count);
                 self.track_kubeadm_outcome(pattern, entry);
             }
         }
     }
 
-    /// Records that `entry`, which has occurred `count` times, matches `pattern` at `part_ranges`. The values and the
-    /// line number are those of the pattern's first match.
+    /// Records that a log `entry`, which has occurred `count` times, matches `pattern`. `part_ranges` says where the
+    /// pattern's literal parts were found.
     fn count_match(
         &mut self,
         pattern: &'static Pattern,
@@ -379,42 +385,44 @@ impl SourceSearch {
         entry: &Entry,
         count: u64,
     ) {
+        // What kubeadm logs while it retries is kept apart, because it is discarded if kubeadm gets further.
         let matches = match entry.kind {
-            EntryKind::Attempt => &mut self.attempts,
-            _ => &mut self.found,
+            EntryKind::RetryLog => &mut self.matches_in_retries,
+            _ => &mut self.matches,
         };
         let key = MatchKey {
             pattern_text: &pattern.text,
             entry_kind: entry.kind,
         };
 
+        // The values and the line number are those of the first match.
         let occurrences = matches.entry(key).or_insert_with(|| Occurrences {
-            values: pattern.read_values(&entry.text, &self.skeleton, part_ranges),
+            values: pattern.read_values(&entry.text, &self.condensed_entry, part_ranges),
             line_number: entry.line_number,
             count: 0,
-            last_position: 0,
+            last_entry_number: 0,
         });
         occurrences.count = occurrences.count.saturating_add(count);
-        occurrences.last_position = self.position;
+        occurrences.last_entry_number = self.entry_number;
     }
 
     /// Notes whether an `entry` that matches `pattern` shows that kubeadm has given up, or has got further.
     fn track_kubeadm_outcome(&mut self, pattern: &Pattern, entry: &Entry) {
-        if let Some(rank) = CATALOG.failure.position(pattern) {
-            // The pattern begins kubeadm's error.
-            self.keep_attempts_as_evidence();
+        if let Some(priority) = CATALOG.failure.position(pattern) {
+            // The pattern begins kubeadm's final error. The catalog lists the most telling of these patterns first.
+            self.keep_retries_as_evidence();
             self.errors
-                .entry(ErrorRank::Stated(rank))
+                .entry(ErrorRank::Stated(priority))
                 .or_insert_with(|| quote_from(&entry.text, &pattern.text));
         } else if CATALOG.after_failure.contains(pattern) {
             // The pattern follows kubeadm's error, so that error is the line before it.
-            self.keep_attempts_as_evidence();
+            self.keep_retries_as_evidence();
             self.errors
-                .entry(ErrorRank::Inferred)
+                .entry(ErrorRank::InferredFromNextLine)
                 .or_insert_with(|| quote_before(&entry.text, &pattern.text));
         } else if CATALOG.progress.contains(pattern) {
-            // kubeadm has finished a step, so its failed attempts at that step no longer matter.
-            self.attempts.clear();
+            // kubeadm has finished a step, so the errors that it logged while it retried that step no longer matter.
+            self.matches_in_retries.clear();
         }
     }
 
@@ -422,9 +430,9 @@ impl SourceSearch {
         self.errors.values().next()
     }
 
-    fn keep_attempts_as_evidence(&mut self) {
-        for (key, attempts) in std::mem::take(&mut self.attempts) {
-            self.found.entry(key).or_insert(attempts);
+    fn keep_retries_as_evidence(&mut self) {
+        for (key, occurrences) in std::mem::take(&mut self.matches_in_retries) {
+            self.matches.entry(key).or_insert(occurrences);
         }
     }
 }

@@ -8,7 +8,7 @@ use super::diagnosis::{Candidate, Diagnosis, Finding, ProvenCause, Undecided};
 use super::fact::FactKind;
 use super::pattern::Patterns;
 use super::repair::{FailedJoin, repair_steps};
-use super::template::Values;
+use super::template::PlaceholderValues;
 use crate::event::failure::Program;
 
 /// A symptom that the input shows.
@@ -18,60 +18,76 @@ struct SeenSymptom<'a> {
     is_from_kubeadm: bool,
 }
 
+impl SeenSymptom<'_> {
+    fn is_in_final_error(&self) -> bool {
+        self.is_from_kubeadm && !self.message.is_from_retry()
+    }
+}
+
 /// A sign that the input meets.
 struct Proof {
     cause: &'static Cause,
     sign: &'static Sign,
     /// Whether it rests on the error with which kubeadm has ended.
-    is_from_error: bool,
+    rests_on_final_error: bool,
     evidence: Vec<String>,
-    values: Values,
+    values: PlaceholderValues,
 }
 
 impl Proof {
     /// Returns whether the proven cause can be why kubeadm has failed. `causes_in_error` are the ids of the causes that
     /// kubeadm's final error proves.
-    fn fits_error(&self, causes_in_error: &[&str], symptoms: &[SeenSymptom<'_>]) -> bool {
+    fn can_be_reason_for_error(
+        &self,
+        causes_in_error: &[&str],
+        symptoms: &[SeenSymptom<'_>],
+    ) -> bool {
         let cause = self.cause;
         if causes_in_error.contains(&cause.id.as_str()) {
             return true;
         }
-        // An attempt that kubeadm has retried is not why it gave up, if its final error shows another cause.
-        let is_from_attempt = self.is_from_kubeadm() && !self.is_from_error;
-        let error_shows_other_cause = !causes_in_error.is_empty();
-        if is_from_attempt && error_shows_other_cause {
+
+        // kubeadm's final error proves another cause, so what it has only logged while it retried is not the reason.
+        if self.rests_on_retries() && !causes_in_error.is_empty() {
             return false;
         }
 
+        // Otherwise the cause must be able to bring about what kubeadm shows: a symptom, or a cause in its error.
         let leads_to_symptom = symptoms.iter().any(|seen| cause.can_lead_to(seen.symptom));
-        let explains_error = cause
+        let leads_to_cause_in_error = cause
             .explains
             .iter()
             .any(|id| causes_in_error.contains(&id.as_str()));
-        leads_to_symptom || explains_error
+        leads_to_symptom || leads_to_cause_in_error
     }
 
-    fn add_evidence(&mut self, description: String, values: &Values) {
+    /// Whether it rests on what kubeadm has logged while it retried, and not on its final error.
+    fn rests_on_retries(&self) -> bool {
+        self.rests_on_kubeadm_output() && !self.rests_on_final_error
+    }
+
+    fn add_evidence(&mut self, description: String, values: &PlaceholderValues) {
         self.evidence.push(description);
-        self.values.add_all(values);
+        self.values.add_missing(values);
     }
 
     /// Whether it rests on kubeadm's output: on its error, or on a failed attempt.
-    fn is_from_kubeadm(&self) -> bool {
-        self.is_from_error || !self.sign.kubeadm.written.is_empty()
+    fn rests_on_kubeadm_output(&self) -> bool {
+        self.rests_on_final_error || !self.sign.kubeadm.is_empty()
     }
 }
 
-/// Draws the most specific conclusion that the clues allow.
+/// Draws the most specific conclusion from the messages and facts in `clues`: proven causes, a symptom that several
+/// causes share, an unknown error, or no failure.
 pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
     let symptoms = find_symptoms(clues);
-    let values = common_values(clues, &symptoms);
-    let causes = find_proven_causes(clues, &symptoms, &values);
+    let placeholders = common_placeholders(clues, &symptoms);
+    let causes = find_proven_causes(clues, &symptoms, &placeholders);
 
     let finding = if !causes.is_empty() {
         Finding::Proven { causes }
     } else if let Some(symptom) = symptoms.first() {
-        Finding::Undecided(leave_undecided(symptom, clues, &values))
+        Finding::Undecided(leave_undecided(symptom, clues, &placeholders))
     } else if let Some(error) = &clues.kubeadm_error {
         Finding::UnknownError {
             evidence: evidence_with_exited_components(error.clone(), clues),
@@ -89,30 +105,33 @@ pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
     }
 }
 
-/// Returns each cause that the clues prove and that can be why kubeadm has failed, with its evidence and repair.
+/// Returns each known cause that the input proves and that can be why kubeadm has failed, with its evidence and repair.
+/// `common_placeholders` fill the `{name}`s in its texts.
 fn find_proven_causes(
     clues: &Clues,
     symptoms: &[SeenSymptom<'_>],
-    common_values: &Values,
+    common_placeholders: &PlaceholderValues,
 ) -> Vec<ProvenCause> {
     let mut proofs = find_proofs(clues, symptoms);
     drop_proofs_of_other_failures(&mut proofs, clues, symptoms);
-    drop_last_resorts(&mut proofs);
+    drop_weak_causes(&mut proofs);
     drop_consequences(&mut proofs);
     let failed_join = find_failed_join(clues, symptoms, &proofs);
 
     // The proofs of one cause are next to each other.
     proofs
         .chunk_by(|a, b| a.cause.id == b.cause.id)
-        .map(|proofs_of_cause| describe_cause(proofs_of_cause, common_values, failed_join))
+        .map(|proofs_of_cause| describe_cause(proofs_of_cause, common_placeholders, failed_join))
         .collect()
 }
 
-/// Finds the symptoms in kubeadm's output. The logs of other programs are only used if that output shows nothing.
+/// Finds the messages that several causes can lead to, such as a timeout. They are taken from kubeadm's output if
+/// possible.
 fn find_symptoms(clues: &Clues) -> Vec<SeenSymptom<'_>> {
     let from_kubeadm = find_symptoms_of_kubeadm(clues);
     let has_kubeadm_ended = clues.kubeadm_error.is_some() || clues.has_message(&CATALOG.success);
 
+    // The logs of other programs only stand in if the input does not show how kubeadm has ended.
     if from_kubeadm.is_empty() && !has_kubeadm_ended {
         find_symptoms_in_logs(clues)
     } else {
@@ -123,7 +142,7 @@ fn find_symptoms(clues: &Clues) -> Vec<SeenSymptom<'_>> {
 fn find_symptoms_of_kubeadm(clues: &Clues) -> Vec<SeenSymptom<'_>> {
     let mut symptoms = Vec::new();
     for symptom in &CATALOG.symptoms {
-        if let Some(message) = clues.find_kubeadm_message(&symptom.kubeadm) {
+        if let Some(message) = clues.find_kubeadm_message(&symptom.kubeadm_patterns) {
             symptoms.push(SeenSymptom {
                 symptom,
                 message,
@@ -133,9 +152,8 @@ fn find_symptoms_of_kubeadm(clues: &Clues) -> Vec<SeenSymptom<'_>> {
     }
 
     // What kubeadm has logged while it retried only counts if its final error shows no symptom.
-    let has_error_symptom = symptoms.iter().any(|seen| !seen.message.is_attempt());
-    if has_error_symptom {
-        symptoms.retain(|seen| !seen.message.is_attempt());
+    if symptoms.iter().any(SeenSymptom::is_in_final_error) {
+        symptoms.retain(SeenSymptom::is_in_final_error);
     }
     symptoms
 }
@@ -143,7 +161,7 @@ fn find_symptoms_of_kubeadm(clues: &Clues) -> Vec<SeenSymptom<'_>> {
 fn find_symptoms_in_logs(clues: &Clues) -> Vec<SeenSymptom<'_>> {
     let mut symptoms = Vec::new();
     for symptom in &CATALOG.symptoms {
-        if let Some(message) = clues.find_message(&symptom.logs) {
+        if let Some(message) = clues.find_message(&symptom.log_patterns) {
             symptoms.push(SeenSymptom {
                 symptom,
                 message,
@@ -154,23 +172,25 @@ fn find_symptoms_in_logs(clues: &Clues) -> Vec<SeenSymptom<'_>> {
     symptoms
 }
 
-/// The values that any sentence can use: the node, its member, and those in kubeadm's error.
-fn common_values(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Values {
-    let mut values = Values::default();
+/// Collects the values for placeholders such as `{node}` that the text of any cause can use: the failed node, its etcd
+/// member, and the values in the symptoms' messages.
+fn common_placeholders(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> PlaceholderValues {
+    let mut values = PlaceholderValues::default();
 
     if let Some(node) = &clues.failed_node {
         values.add("node", node);
     }
     if let Some(member) = clues.find_fact(FactKind::OwnMember) {
-        values.add_all(&member.values);
+        values.add_missing(&member.values);
     }
     for seen in symptoms {
-        values.add_all(seen.message.values());
+        values.add_missing(seen.message.values());
     }
 
     values
 }
 
+/// Checks the input against all known causes. A cause lists several `signs`, each of which is enough to prove it.
 fn find_proofs(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Vec<Proof> {
     let mut proofs = Vec::new();
     for cause in &CATALOG.causes {
@@ -191,7 +211,7 @@ fn prove(
     clues: &Clues,
     symptoms: &[SeenSymptom<'_>],
 ) -> Option<Proof> {
-    let is_ruled_out = clues.has_message(&sign.unless);
+    let is_ruled_out = clues.has_message(&sign.ruled_out_by);
     if is_ruled_out {
         return None;
     }
@@ -199,9 +219,9 @@ fn prove(
     let mut proof = Proof {
         cause,
         sign,
-        is_from_error: false,
+        rests_on_final_error: false,
         evidence: Vec::new(),
-        values: Values::default(),
+        values: PlaceholderValues::default(),
     };
 
     if let Some(kind) = sign.fact {
@@ -209,11 +229,12 @@ fn prove(
         proof.add_evidence(fact.description.clone(), &fact.values);
     }
 
-    for (program, patterns) in sign.messages() {
-        let message = clues.find_best_message(program, patterns, &sign.until)?;
+    for (program, patterns) in sign.required_messages() {
+        let message = clues.find_unresolved_message(program, patterns, &sign.recovery_messages)?;
         proof.add_evidence(message.describe(), message.values());
-        if program == Some(Program::Kubeadm) && !message.is_attempt() {
-            proof.is_from_error = true;
+        let is_final_error = program == Some(Program::Kubeadm) && !message.is_from_retry();
+        if is_final_error {
+            proof.rests_on_final_error = true;
         }
     }
 
@@ -228,14 +249,16 @@ fn prove(
 
     if let Some(id) = &sign.symptom {
         let seen = symptoms.iter().find(|seen| seen.symptom.id == *id)?;
+        // A symptom, such as a timeout, counts as the error with which kubeadm has ended.
         proof.evidence.push(seen.message.describe());
-        proof.is_from_error = true;
+        proof.rests_on_final_error = true;
     }
 
     Some(proof)
 }
 
-/// Drops the proofs of problems that the logs show, but that are not why kubeadm has failed.
+/// Each proof shows some problem in the input. This keeps only those that fit how kubeadm has ended: with a known
+/// error, with an unknown error, or with success.
 fn drop_proofs_of_other_failures(
     proofs: &mut Vec<Proof>,
     clues: &Clues,
@@ -243,27 +266,32 @@ fn drop_proofs_of_other_failures(
 ) {
     let causes_in_error: Vec<&str> = proofs
         .iter()
-        .filter(|proof| proof.is_from_error)
+        .filter(|proof| proof.rests_on_final_error)
         .map(|proof| proof.cause.id.as_str())
         .collect();
-    let is_error_recognized =
+    let is_error_known =
         !causes_in_error.is_empty() || symptoms.iter().any(|seen| seen.is_from_kubeadm);
-    let has_kubeadm_failed = clues.kubeadm_error.is_some();
+    if is_error_known {
+        proofs.retain(|proof| proof.can_be_reason_for_error(&causes_in_error, symptoms));
+        return;
+    }
 
-    if is_error_recognized {
-        // Keep the causes that can lead to this error.
-        proofs.retain(|proof| proof.fits_error(&causes_in_error, symptoms));
-    } else if has_kubeadm_failed {
-        // The error is unknown, so it is not that of a cause which always prints its own, known error.
+    let has_unknown_error = clues.kubeadm_error.is_some();
+    if has_unknown_error {
+        // A cause that always prints its own error would have been recognised by that error.
         proofs.retain(|proof| !proof.cause.always_has_own_error());
-    } else if clues.has_message(&CATALOG.success) {
+        return;
+    }
+
+    let has_kubeadm_succeeded = clues.has_message(&CATALOG.success);
+    if has_kubeadm_succeeded {
         // Errors in the logs did no harm. Keep kubeadm's own errors: the input may also have a second, failing join.
-        proofs.retain(Proof::is_from_kubeadm);
+        proofs.retain(Proof::rests_on_kubeadm_output);
     }
 }
 
-/// Drops the causes that only have a sign marked `last_resort`, unless no other cause is proven.
-fn drop_last_resorts(proofs: &mut Vec<Proof>) {
+/// If any cause has firm evidence, drops the causes whose evidence is all marked `last_resort` in the catalog.
+fn drop_weak_causes(proofs: &mut Vec<Proof>) {
     let firm_causes: BTreeSet<&String> = proofs
         .iter()
         .filter(|proof| !proof.sign.last_resort)
@@ -294,7 +322,7 @@ fn find_failed_join(
 ) -> Option<FailedJoin> {
     let has_kubeadm_failed = clues.kubeadm_error.is_some()
         || symptoms.iter().any(|seen| seen.is_from_kubeadm)
-        || proofs.iter().any(Proof::is_from_kubeadm);
+        || proofs.iter().any(Proof::rests_on_kubeadm_output);
     if !has_kubeadm_failed {
         return None;
     }
@@ -303,34 +331,43 @@ fn find_failed_join(
         return None;
     }
 
-    // Each symptom can show that the join has left something to undo. The most thorough clean-up covers the others.
-    let to_undo = symptoms.iter().filter_map(|seen| seen.symptom.then).max();
+    // A symptom, such as a timeout, shows how far the join has got. The greatest `to_undo` includes all others.
+    let to_undo = symptoms
+        .iter()
+        .filter_map(|seen| seen.symptom.to_undo)
+        .max();
     Some(FailedJoin {
         is_worker: clues.has_fact(FactKind::Worker),
         to_undo,
     })
 }
 
-/// Describes a cause in the words of its first proof, with the evidence of all its `proofs`.
+/// Describes a cause in the words of its first proof, with the evidence of all its `proofs`. There must be at least
+/// one.
 fn describe_cause(
     proofs: &[Proof],
-    common_values: &Values,
+    common_placeholders: &PlaceholderValues,
     failed_join: Option<FailedJoin>,
 ) -> ProvenCause {
-    let Proof { cause, sign, .. } = proofs[0];
-    let sentence = sign.says.as_ref().unwrap_or(&cause.title);
+    let first_proof = &proofs[0];
+    let cause = first_proof.cause;
+    let template = first_proof
+        .sign
+        .description
+        .as_ref()
+        .unwrap_or(&cause.title);
 
-    let mut values = Values::default();
+    let mut placeholders = PlaceholderValues::default();
     for proof in proofs {
-        values.add_all(&proof.values);
+        placeholders.add_missing(&proof.values);
     }
-    values.add_all(common_values);
+    placeholders.add_missing(common_placeholders);
 
     ProvenCause {
         id: &cause.id,
-        cause: values.fill(sentence),
+        cause: placeholders.fill(template),
         evidence: distinct_evidence(proofs),
-        repair: repair_steps(cause, &values, failed_join),
+        repair: repair_steps(cause, &placeholders, failed_join),
         reproduce: cause.reproduce.command(),
     }
 }
@@ -346,8 +383,12 @@ fn distinct_evidence(proofs: &[Proof]) -> Vec<String> {
 }
 
 /// Describes a symptom whose cause is not proven: the causes that can lead to it, and the command that decides between
-/// them. Causes with a hint in the input come first.
-fn leave_undecided(seen: &SeenSymptom<'_>, clues: &Clues, values: &Values) -> Undecided {
+/// them.
+fn leave_undecided(
+    seen: &SeenSymptom<'_>,
+    clues: &Clues,
+    placeholders: &PlaceholderValues,
+) -> Undecided {
     let symptom = seen.symptom;
 
     let mut candidates: Vec<Candidate> = CATALOG
@@ -360,14 +401,15 @@ fn leave_undecided(seen: &SeenSymptom<'_>, clues: &Clues, values: &Values) -> Un
             hint: quote_message(clues, &cause.hints),
         })
         .collect();
+    // Causes with a hint in the input come first.
     candidates.sort_by_key(|candidate| candidate.hint.is_none());
 
     Undecided {
-        symptom: values.fill(&symptom.says),
+        symptom: placeholders.fill(&symptom.meaning),
         evidence: evidence_with_exited_components(seen.message.describe(), clues),
         candidates,
-        check: values.fill(&symptom.check.how),
-        command: values.fill(&symptom.check.command),
+        check: placeholders.fill(&symptom.check.instructions),
+        command: placeholders.fill(&symptom.check.command),
     }
 }
 

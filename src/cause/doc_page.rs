@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::catalog::{CATALOG, Cause, Reproduction, Retry, Sign, Symptom};
 use super::pattern::{Patterns, expand_choices};
-use super::template::Values;
+use super::template::PlaceholderValues;
 
 const PAGE: &str = "docs/errors.md";
 const BEGIN: &str = "<!-- Made from causes/: JOINDER_UPDATE=1 cargo test --lib doc_page -->\n";
@@ -26,7 +26,7 @@ fn render_catalog() -> String {
         let _ = writeln!(
             text,
             "| {} | {} |",
-            quote_all(&harmless.message).join(", "),
+            quote_example_messages(&harmless.message).join(", "),
             harmless.why
         );
     }
@@ -34,11 +34,12 @@ fn render_catalog() -> String {
     text + "\n"
 }
 
+/// Appends the Markdown section about a message that has several causes, with the command that decides between them.
 fn write_symptom(text: &mut String, symptom: &Symptom) {
     let _ = writeln!(text, "### {}\n", symptom.id);
-    for message in [&symptom.kubeadm, &symptom.logs]
+    for message in [&symptom.kubeadm_patterns, &symptom.log_patterns]
         .into_iter()
-        .flat_map(quote_all)
+        .flat_map(quote_example_messages)
     {
         let _ = writeln!(text, "- {message}");
     }
@@ -53,11 +54,19 @@ fn write_symptom(text: &mut String, symptom: &Symptom) {
     let _ = writeln!(
         text,
         "\nIt means: {}. Causes: {}.\n",
-        fill(&symptom.says),
+        with_generic_placeholders(&symptom.meaning),
         causes.join(", ")
     );
-    let _ = writeln!(text, "To decide, {}:\n", fill(&symptom.check.how));
-    let _ = writeln!(text, "```sh\n{}\n```\n", fill(&symptom.check.command));
+    let _ = writeln!(
+        text,
+        "To decide, {}:\n",
+        with_generic_placeholders(&symptom.check.instructions)
+    );
+    let _ = writeln!(
+        text,
+        "```sh\n{}\n```\n",
+        with_generic_placeholders(&symptom.check.command)
+    );
 }
 
 /// Appends the Markdown section about a cause: its description, its messages, its repair and how to reproduce it.
@@ -69,14 +78,19 @@ fn write_cause(text: &mut String, cause: &Cause) {
     );
 
     for sign in &cause.signs {
+        // Each sign is one way to prove the cause. The page lists those that a reader can search a log for.
         let is_proven_by_messages_alone = sign.symptom.is_none() && sign.fact.is_none();
         if is_proven_by_messages_alone {
             write_messages(text, sign);
         }
     }
 
-    let mut steps: Vec<String> = cause.repair.iter().map(|step| fill(step)).collect();
-    if let Some(last_step) = describe_retry(cause.then) {
+    let mut steps: Vec<String> = cause
+        .repair
+        .iter()
+        .map(|step| with_generic_placeholders(step))
+        .collect();
+    if let Some(last_step) = describe_how_to_join_again(cause.then) {
         steps.push(last_step.to_owned());
     }
     let _ = writeln!(text, "- Repair: {}.", steps.join("; "));
@@ -90,13 +104,17 @@ fn write_cause(text: &mut String, cause: &Cause) {
 }
 
 fn write_messages(text: &mut String, sign: &Sign) {
-    for (program, patterns) in sign.messages() {
+    for (program, patterns) in sign.required_messages() {
         let label = program.map_or("Any program", |program| program.as_str());
-        let _ = writeln!(text, "- {label}: {}", quote_all(patterns).join(" · "));
+        let _ = writeln!(
+            text,
+            "- {label}: {}",
+            quote_example_messages(patterns).join(" · ")
+        );
     }
 }
 
-fn describe_retry(retry: Retry) -> Option<&'static str> {
+fn describe_how_to_join_again(retry: Retry) -> Option<&'static str> {
     match retry {
         Retry::Nothing => None,
         Retry::Join => Some("join again"),
@@ -107,7 +125,7 @@ fn describe_retry(retry: Retry) -> Option<&'static str> {
     }
 }
 
-fn quote_all(patterns: &Patterns) -> Vec<String> {
+fn quote_example_messages(patterns: &Patterns) -> Vec<String> {
     patterns
         .written
         .iter()
@@ -119,11 +137,12 @@ fn quote_all(patterns: &Patterns) -> Vec<String> {
 fn quote(written: &str) -> String {
     let first_choice = expand_choices(written).remove(0);
     let wanted = first_choice.split(" !! ").next().unwrap_or_default();
-    format!("`{}`", fill(wanted).trim())
+    format!("`{}`", with_generic_placeholders(wanted).trim())
 }
 
-fn fill(template: &str) -> String {
-    Values::default().fill(template)
+/// Turns `remove {member}` into `remove MEMBER`.
+fn with_generic_placeholders(template: &str) -> String {
+    PlaceholderValues::default().fill(template)
 }
 
 #[test]

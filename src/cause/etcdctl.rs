@@ -35,18 +35,22 @@ pub(super) struct EtcdctlOutput {
 }
 
 impl EtcdctlOutput {
-    /// Reads one line of pasted text, in any of etcdctl's formats. Other lines add no member and no status.
+    /// Reads one line of pasted text, in any of etcdctl's formats. JSON is buffered until its document is complete.
+    /// Other lines add no member and no status.
     pub(super) fn read_line(&mut self, line: &str) {
         // The text may be indented, or quoted with `>` as in Markdown.
         let line = line.trim_start_matches(['>', ' ', '\t']).trim_end();
 
+        let could_be_row_or_field = line.len() <= MAX_ROW_BYTES;
+
         if self.begins_json(line) {
-            self.discard_json();
+            // An earlier document may have been cut off.
+            self.clear_json_buffer();
             self.read_json_line(line);
         } else if self.continues_json(line) {
             self.read_json_line(line);
-        } else if line.len() <= MAX_ROW_BYTES {
-            self.discard_json();
+        } else if could_be_row_or_field {
+            self.clear_json_buffer();
             match split_field(line) {
                 Some((key, value)) => self.read_field(key, value),
                 None => self.read_row(line),
@@ -76,11 +80,11 @@ impl EtcdctlOutput {
             if let Ok(document) = serde_json::from_str(&self.json) {
                 self.read_document(&document);
             }
-            self.discard_json();
+            self.clear_json_buffer();
         }
     }
 
-    fn discard_json(&mut self) {
+    fn clear_json_buffer(&mut self) {
         self.json.clear();
         self.json_depth = 0;
     }
@@ -98,7 +102,8 @@ impl EtcdctlOutput {
         }
     }
 
-    /// Collects one line of the format `fields`, and adds the member or the status once its last field has arrived.
+    /// Collects one line of `etcdctl -w fields`, such as `"RaftTerm" : 2`. There, a member ends with the line
+    /// `IsLearner`, and a status with the line `Endpoint`.
     fn read_field(&mut self, key: &str, value: &str) {
         // No member or status has this many fields, so the lines so far were not from etcdctl.
         if self.fields.len() > MAX_FIELDS {
@@ -235,13 +240,21 @@ fn split_cells(line: &str) -> Vec<&str> {
     Vec::new()
 }
 
-/// Reads a row such as `8e9e05c52164694d, started, cp-1, https://10.0.0.1:2380, https://10.0.0.1:2379, false`.
+/// Reads a pasted row of `etcdctl member list`, such as `8e9e05c52164694d, started, cp-1, https://10.0.0.1:2380,
+/// https://10.0.0.1:2379, false`.
 fn member_from_row(cells: &[&str]) -> Option<Member> {
-    let [id, "started" | "unstarted", name, peer_urls, rest @ ..] = cells else {
+    let [
+        id,
+        "started" | "unstarted",
+        name,
+        peer_urls,
+        last_cells @ ..,
+    ] = cells
+    else {
         return None;
     };
-    let is_learner = match rest {
-        // A paste may cut `true` short, or have a prompt after it.
+    let is_learner = match last_cells {
+        // The copied text may end in the middle of `true`, or have the shell's prompt after it.
         [_client_urls, learner_cell, ..] => learner_cell.starts_with('t'),
         _ => false,
     };

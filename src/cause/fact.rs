@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::template::Values;
+use super::template::PlaceholderValues;
 
 /// The names by which the files in `causes/` refer to facts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -73,7 +73,7 @@ pub(crate) struct Fact {
     pub(crate) kind: FactKind,
     /// What was seen, to be shown as evidence.
     pub(crate) description: String,
-    pub(super) values: Values,
+    pub(super) values: PlaceholderValues,
 }
 
 impl Fact {
@@ -81,7 +81,7 @@ impl Fact {
         Self {
             kind,
             description: description.into(),
-            values: Values::default(),
+            values: PlaceholderValues::default(),
         }
     }
 

@@ -16,7 +16,7 @@ const MAX_JOINED_BYTES: usize = 8 << 10;
 const MAX_PREFIX_BYTES: usize = 120;
 
 /// The byte that begins a terminal's code for a colour.
-const ESCAPE: u8 = b'\x1b';
+const ANSI_ESCAPE: u8 = b'\x1b';
 
 /// Ansible prints each stream twice: as a text, and under these keys as a list of lines.
 const ANSIBLE_LINE_LISTS: [&str; 2] = ["\"stderr_lines\": [\"", "\"stdout_lines\": [\""];
@@ -37,12 +37,13 @@ pub(super) enum EntryKind {
     /// etcd has logged it, so it is not an error of kubeadm even if the words are the same.
     EtcdLog,
     /// A line that kubeadm logs while it works, such as a failed attempt that it will repeat.
-    Attempt,
+    RetryLog,
     /// kubeadm announces a step, so its attempts at the previous one have succeeded.
     Progress,
 }
 
-/// Calls `on_line` with each line of a text, and with the number of that line.
+/// Calls `on_line` with each line of a text, and with the number of that line. A line with the escape `\n`, as Ansible
+/// prints it, counts as several lines with the same number.
 pub(super) fn read_lines(
     mut text: impl BufRead,
     mut on_line: impl FnMut(&str, usize),
@@ -59,7 +60,8 @@ pub(super) fn read_lines(
             return Ok(());
         }
 
-        split_escaped_lines(&decode(&bytes), |line| on_line(line, line_number));
+        let file_line = decode_utf8_lossy(&bytes);
+        split_escaped_lines(&file_line, |line| on_line(line, line_number));
 
         // A line that is longer than the limit arrives in pieces, which share its number.
         if bytes.ends_with(b"\n") {
@@ -69,7 +71,7 @@ pub(super) fn read_lines(
 }
 
 /// Gives the same result as `String::from_utf8_lossy`, but is faster for valid UTF-8.
-fn decode(bytes: &[u8]) -> Cow<'_, str> {
+fn decode_utf8_lossy(bytes: &[u8]) -> Cow<'_, str> {
     match str::from_utf8(bytes) {
         Ok(text) => Cow::Borrowed(text),
         Err(_) => String::from_utf8_lossy(bytes),
@@ -80,7 +82,8 @@ fn decode(bytes: &[u8]) -> Cow<'_, str> {
 fn split_escaped_lines(file_line: &str, mut on_line: impl FnMut(&str)) {
     let file_line = file_line.trim_end_matches(['\n', '\r']);
 
-    let is_plain = memchr::memchr3(b'\\', ESCAPE, b'\r', file_line.as_bytes()).is_none();
+    // Most lines have no escape, colour or carriage return, and need no further work.
+    let is_plain = memchr::memchr3(b'\\', ANSI_ESCAPE, b'\r', file_line.as_bytes()).is_none();
     if is_plain {
         on_line(file_line);
         return;
@@ -91,9 +94,9 @@ fn split_escaped_lines(file_line: &str, mut on_line: impl FnMut(&str)) {
     }
 }
 
-/// Removes colours. In a line that has the escape `\n`, also resolves the escapes `\n` and `\t`.
+/// Removes colours. In a line that has the escape `\n`, also turns `\n` into a line feed and `\t` into a space.
 fn unescape(line: &str) -> Cow<'_, str> {
-    let has_colours = memchr::memchr(ESCAPE, line.as_bytes()).is_some();
+    let has_colours = memchr::memchr(ANSI_ESCAPE, line.as_bytes()).is_some();
     let line = if has_colours {
         Cow::from(without_colours(line))
     } else {
@@ -105,12 +108,14 @@ fn unescape(line: &str) -> Cow<'_, str> {
         return line;
     }
 
-    let line = without_ansible_line_lists(line.into_owned());
+    // Such a line may be Ansible's JSON, which has the output of a command twice.
+    let line = without_ansible_duplicates(line.into_owned());
     line.replace(r"\n", "\n").replace(r"\t", " ").into()
 }
 
-/// Removes `"stderr_lines": […]` and `"stdout_lines": […]`, which would make every message count twice.
-fn without_ansible_line_lists(mut line: String) -> String {
+/// Ansible repeats `stdout` and `stderr` as `"stdout_lines": […]` and `"stderr_lines": […]`. This replaces those lists
+/// by a line break, so that no message counts twice.
+fn without_ansible_duplicates(mut line: String) -> String {
     for key in ANSIBLE_LINE_LISTS {
         if let Some(start) = line.find(key)
             && let Some(end) = find_end_of_list(&line, start)
@@ -149,10 +154,13 @@ impl EntryJoiner {
         let is_blank = line.trim_start().is_empty();
         let is_entry_full = self.current.text.len() > MAX_JOINED_BYTES;
 
-        if new_entry_kind.is_some() || is_blank || is_entry_full {
+        let has_entry_ended = new_entry_kind.is_some() || is_blank || is_entry_full;
+        if has_entry_ended {
+            // This leaves `self.current.text` empty.
             self.flush(on_entry);
-        } else if self.current.kind == EntryKind::Attempt && is_stack_trace_or_hint(line) {
-            self.split_error_from_attempt(on_entry);
+        } else if self.current.kind == EntryKind::RetryLog && is_stack_trace_or_hint(line) {
+            // A stack trace follows kubeadm's final error, so that error was joined to the log line above it.
+            self.split_error_from_log_line(on_entry);
         }
 
         let is_first_line_of_entry = self.current.text.is_empty();
@@ -167,9 +175,11 @@ impl EntryJoiner {
         }
     }
 
-    /// Separates kubeadm's error from the log line above it, to which it was joined because it begins without a prefix.
-    /// `on_entry` gets the log line, and the error becomes the current entry.
-    fn split_error_from_attempt(&mut self, on_entry: impl FnOnce(&Entry)) {
+    /// Splits the current entry after its first line. `on_entry` gets that log line, and the rest becomes the current
+    /// entry.
+    ///
+    /// The rest is kubeadm's error. It has no prefix, so it was taken for a continuation of the log line.
+    fn split_error_from_log_line(&mut self, on_entry: impl FnOnce(&Entry)) {
         let second_line_start = self.current.text.find('\n').map_or(0, |index| index + 1);
         let error = Entry {
             text: self.current.text.split_off(second_line_start),
@@ -204,6 +214,7 @@ pub(super) fn kind_of_entry_begun_by(line: &str) -> Option<EntryKind> {
         }
     }
 
+    // A message of any other form also begins an entry if it follows `kubelet[812]: `, or begins with `error: `.
     if has_journal_prefix(line) || line.starts_with("error: ") {
         return Some(EntryKind::Other);
     }
@@ -216,9 +227,11 @@ fn kind_of_entry_at(line: &str, start: usize) -> Option<EntryKind> {
 
     // This runs for many bytes of every line, so the first byte selects the one check that can succeed.
     match rest.first()? {
-        // klog begins a line with its level: Info, Warning, Error or Fatal.
-        b'I' if is_klog_header(rest) => Some(EntryKind::Attempt),
+        // klog begins a line with its level, as in `I0512 09:32:58`. kubeadm logs its retries at the level Info.
+        b'I' if is_klog_header(rest) => Some(EntryKind::RetryLog),
+        // The other levels are Warning, Error and Fatal.
         b'W' | b'E' | b'F' if is_klog_header(rest) => Some(EntryKind::Other),
+        // `error execution phase …`, or `Error: …`
         b'e' | b'E' if begins_error(rest) => Some(EntryKind::Other),
         b'T' if rest.starts_with(b"This node has joined") => Some(EntryKind::Progress),
         b'{' if is_json_log(&line[start..]) => Some(kind_of_json_entry(line)),
@@ -262,7 +275,7 @@ fn is_json_log(text: &str) -> bool {
 /// format, so the client is recognised by its `retry_interceptor`.
 fn kind_of_json_entry(line: &str) -> EntryKind {
     if memchr::memmem::find(line.as_bytes(), b"retry_interceptor").is_some() {
-        EntryKind::Attempt
+        EntryKind::RetryLog
     } else {
         EntryKind::EtcdLog
     }

@@ -11,7 +11,7 @@ const NAT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 
 /// Finds the problems in etcd's member list. A learner counts as abandoned unless `is_joining` says that kubeadm works
 /// on it, or has just failed on it.
-pub(super) fn facts_of_members(
+pub(super) fn facts_of_member_list(
     members: &[Member],
     is_joining: impl Fn(&Member) -> bool,
 ) -> Vec<Fact> {
@@ -35,7 +35,7 @@ pub(super) fn facts_of_members(
         }
     }
 
-    // This is evidence too: if etcd has too many learners and no abandoned one, joins ran in parallel.
+    // `causes/parallel-joins.yaml` needs this fact: too many learners, and no abandoned one, prove parallel joins.
     let has_abandoned_learner = facts
         .iter()
         .any(|fact| fact.kind == FactKind::AbandonedLearner);
@@ -72,8 +72,8 @@ pub(super) fn facts_of_statuses(statuses: &[EndpointStatus]) -> Vec<Fact> {
     facts
 }
 
-/// Finds two members that claim to lead in the same term. Leaders of different terms may be one cluster before and after
-/// an election.
+/// Finds two members that claim to lead in the same Raft term (the period between two elections). A cluster has at most
+/// one leader in a term, so such members belong to two clusters.
 fn find_leaders_of_one_term<'a>(
     leaders: &[&'a EndpointStatus],
 ) -> Option<(&'a EndpointStatus, &'a EndpointStatus)> {
@@ -86,10 +86,8 @@ fn find_leaders_of_one_term<'a>(
     None
 }
 
-/// Returns whether a member advertises the NAT address of VirtualBox, which other machines cannot reach.
-///
-/// An ordinary network can have that address too. So it only counts if another member has the same address, or an
-/// address outside 10.0.0.0/16.
+/// Returns whether a member advertises 10.0.2.15. VirtualBox gives that address to every machine, and other machines
+/// cannot reach it.
 fn is_behind_nat(member: &Member, members: &[Member]) -> bool {
     let has_nat_address = member
         .peer_addresses()
@@ -98,6 +96,7 @@ fn is_behind_nat(member: &Member, members: &[Member]) -> bool {
         return false;
     }
 
+    // An ordinary network can have that address too. But then it is unique, and the other members are in 10.0.0.0/16.
     let mut other_addresses = members
         .iter()
         .filter(|other| other.id != member.id)
@@ -128,19 +127,19 @@ pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
     } else {
         "voter"
     };
-    let state = if member.has_started() {
+    let name_or_status = if member.has_started() {
         &member.name
     } else {
         "never started"
     };
     let url = member.peer_urls.first().map_or("no URL", String::as_str);
     let description = format!(
-        "the member list has {role} {} ({state}) at {url}",
+        "the member list has {role} {} ({name_or_status}) at {url}",
         member.id
     );
 
-    // Repair steps get the id through a placeholder: `{member}` for the failed node's own member, and `{learner}` or
-    // `{voter}` for any other.
+    // The texts in `causes/` refer to the member's id as `{member}` if it is the failed node's own member, and
+    // otherwise as `{learner}` or `{voter}`.
     let placeholder = if kind == FactKind::OwnMember {
         "member"
     } else {

@@ -1,7 +1,7 @@
 //! The patterns by which messages are recognised. `causes/README.md` has their syntax.
 //!
 //! Terminals wrap lines, JSON escapes quotes, and editors replace them. So only a text's visible ASCII characters are compared, without
-//! quotes and backslashes: its *skeleton*.
+//! quotes and backslashes: the *condensed* text.
 
 use std::ops::Range;
 
@@ -9,7 +9,7 @@ use memchr::memmem;
 use serde::Deserialize;
 use thiserror::Error;
 
-use super::template::{MAX_VALUE_LENGTH, Values};
+use super::template::{MAX_VALUE_LENGTH, PlaceholderValues};
 
 const GAP: char = '…';
 const NOT_FOLLOWED_BY: &str = " !! ";
@@ -50,6 +50,10 @@ impl TryFrom<Vec<String>> for Patterns {
 }
 
 impl Patterns {
+    pub(super) fn is_empty(&self) -> bool {
+        self.written.is_empty()
+    }
+
     /// Where a pattern stands among these, if it does.
     pub(super) fn position(&self, pattern: &Pattern) -> Option<usize> {
         self.expanded
@@ -87,7 +91,8 @@ pub(super) struct Pattern {
 
 #[derive(Clone, Debug)]
 struct Part {
-    skeleton: Vec<u8>,
+    /// Condensed, as the messages are that it is compared with.
+    literal: Vec<u8>,
     /// The name of the value that follows; `None` before a gap, and at the end.
     value_name: Option<String>,
 }
@@ -102,30 +107,30 @@ impl Part {
     }
 }
 
-/// Cuts a pattern into its pieces of literal text, at each `{name}` and `…`. For example, `dial {host}: … refused` has
-/// the parts `dial` (followed by the value `host`), `:` and `refused`. Returns `None` if a part would be empty.
+/// Cuts a pattern at each wildcard (`{name}` or `…`) into its pieces of literal text: `member {id} not … found` has the
+/// parts `member`, `not` and `found`. Returns `None` if a part would be empty.
 fn parse_parts(pattern: &str) -> Option<Vec<Part>> {
     let mut parts = Vec::new();
     let mut rest = pattern;
 
     loop {
         let literal_end = rest.find([GAP, '{']).unwrap_or(rest.len());
-        let (literal, after_literal) = rest.split_at(literal_end);
-        let (value_name, after_part) = split_off_value_or_gap(after_literal);
+        let (written_literal, from_wildcard) = rest.split_at(literal_end);
+        let (value_name, after_wildcard) = split_off_value_or_gap(from_wildcard);
 
-        let skeleton = skeleton_of(literal);
-        if skeleton.is_empty() {
+        let literal = condense(written_literal);
+        if literal.is_empty() {
             return None;
         }
         parts.push(Part {
-            skeleton,
+            literal,
             value_name: value_name.map(str::to_owned),
         });
 
-        if after_part.is_empty() {
+        if after_wildcard.is_empty() {
             return Some(parts);
         }
-        rest = after_part;
+        rest = after_wildcard;
     }
 }
 
@@ -140,10 +145,10 @@ fn split_off_value_or_gap(text: &str) -> (Option<&str>, &str) {
 }
 
 impl Pattern {
-    /// Parses `WANTED`, or `WANTED !! UNWANTED`.
+    /// Parses a pattern. `a !! b` matches `a`, unless `b` follows it directly.
     fn parse(text: String) -> Result<Self, InvalidPattern> {
         let (wanted, not_followed_by) = match text.split_once(NOT_FOLLOWED_BY) {
-            Some((wanted, unwanted)) => (wanted, Some(skeleton_of(unwanted))),
+            Some((wanted, unwanted)) => (wanted, Some(condense(unwanted))),
             None => (text.as_str(), None),
         };
         let Some(parts) = parse_parts(wanted) else {
@@ -158,53 +163,53 @@ impl Pattern {
     }
 
     /// What a message that matches it says, with these values.
-    pub(super) fn quote(&self, values: &Values) -> String {
+    pub(super) fn quote(&self, values: &PlaceholderValues) -> String {
         let wanted = self.text.split(NOT_FOLLOWED_BY).next().unwrap_or_default();
         values.fill(wanted)
     }
 
-    /// Its longest piece of text, without which a skeleton cannot match.
+    /// Its longest piece of text, without which a message cannot match.
     pub(super) fn keyword(&self) -> &[u8] {
-        let skeletons = self.parts.iter().map(|part| part.skeleton.as_slice());
-        skeletons
-            .max_by_key(|bytes| bytes.len())
-            .unwrap_or_default()
+        let literals = self.parts.iter().map(|part| part.literal.as_slice());
+        literals.max_by_key(|bytes| bytes.len()).unwrap_or_default()
     }
 
-    /// Searches a message's `skeleton` (its text without spaces and quotes) for this pattern. Returns where each
-    /// literal part of the pattern was found.
-    pub(super) fn find(&self, skeleton: &[u8]) -> Option<Vec<Range<usize>>> {
-        let end = self.find_earliest_end(skeleton)?;
-        let (up_to_end, after_match) = skeleton.split_at(end);
+    /// Searches a `condensed` message (one without spaces and quotes) for this pattern. Returns where each literal part
+    /// of the pattern was found.
+    pub(super) fn find(&self, condensed: &[u8]) -> Option<Vec<Range<usize>>> {
+        let end = self.find_earliest_end(condensed)?;
+        let (up_to_end, after_match) = condensed.split_at(end);
 
         if let Some(unwanted) = &self.not_followed_by
             && after_match.starts_with(unwanted)
         {
             return None;
         }
+        // Searching again from the end gives the tightest match.
         self.find_parts_backwards(up_to_end)
     }
 
     /// Finds the parts one after the other, and returns the position after the last part.
-    fn find_earliest_end(&self, skeleton: &[u8]) -> Option<usize> {
+    fn find_earliest_end(&self, condensed: &[u8]) -> Option<usize> {
         let mut end = 0;
         for part in &self.parts {
-            let start = end + memmem::find(&skeleton[end..], &part.skeleton)?;
-            end = start + part.skeleton.len();
+            let start = end + memmem::find(&condensed[end..], &part.literal)?;
+            end = start + part.literal.len();
         }
         Some(end)
     }
 
-    /// Returns the range of each part in a skeleton that ends with the last part, unless two parts are too far apart.
+    /// Returns where each literal part of this pattern is in a `condensed` message that ends with the last part.
+    /// Returns `None` if two parts are too far apart.
     ///
     /// Searching backwards keeps values short: `dial {host}: refused` finds `b` in `dial a: ok, dial b: refused`.
-    fn find_parts_backwards(&self, skeleton: &[u8]) -> Option<Vec<Range<usize>>> {
+    fn find_parts_backwards(&self, condensed: &[u8]) -> Option<Vec<Range<usize>>> {
         let mut ranges = Vec::new();
-        let mut next_part_start = skeleton.len();
+        let mut next_part_start = condensed.len();
 
         for part in self.parts.iter().rev() {
-            let start = memmem::rfind(&skeleton[..next_part_start], &part.skeleton)?;
-            let end = start + part.skeleton.len();
+            let start = memmem::rfind(&condensed[..next_part_start], &part.literal)?;
+            let end = start + part.literal.len();
             if next_part_start - end > part.max_distance_to_next() {
                 return None;
             }
@@ -217,30 +222,31 @@ impl Pattern {
         Some(ranges)
     }
 
-    /// Extracts the value of each `{name}` in the pattern from a `text` that matches it.
+    /// Extracts the value of each `{name}` from a matching `text`, such as the port in `port {port} is in use`.
     ///
-    /// `skeleton` is `text` without spaces and quotes, and `part_ranges` says where the pattern's literal parts are in
+    /// `condensed` is `text` without spaces and quotes, and `part_ranges` says where the pattern's literal parts are in
     /// it.
     pub(super) fn read_values(
         &self,
         text: &str,
-        skeleton: &[u8],
+        condensed: &[u8],
         part_ranges: &[Range<usize>],
-    ) -> Values {
-        let mut values = Values::default();
+    ) -> PlaceholderValues {
+        let mut values = PlaceholderValues::default();
 
         for (index, part) in self.parts.iter().enumerate() {
             let Some(name) = &part.value_name else {
                 continue;
             };
+            // A value lies between its part and the next part.
             let value_start = part_ranges[index].end;
 
             if let Some(next_part) = part_ranges.get(index + 1) {
-                let value = &skeleton[value_start..next_part.start];
+                let value = &condensed[value_start..next_part.start];
                 values.add(name, &String::from_utf8_lossy(value));
-            } else {
-                // The last value ends with its word, which only the text shows: a skeleton has no spaces.
-                values.add(name, word_at(text, value_start));
+            } else if let Some(start_in_text) = position_in_text(text, value_start) {
+                // A value at the end of the pattern is one word. Only `text` has the spaces that show its end.
+                values.add(name, first_word(&text[start_in_text..]));
             }
         }
 
@@ -248,44 +254,39 @@ impl Pattern {
     }
 }
 
-fn skeleton_of(text: &str) -> Vec<u8> {
-    let mut skeleton = Vec::new();
-    write_skeleton(text, &mut skeleton);
-    skeleton
+fn condense(text: &str) -> Vec<u8> {
+    let mut condensed = Vec::new();
+    condense_into(text, &mut condensed);
+    condensed
 }
 
-/// Replaces the contents of `skeleton` with that of `text`.
-pub(super) fn write_skeleton(text: &str, skeleton: &mut Vec<u8>) {
-    skeleton.clear();
-    skeleton.extend_from_slice(text.as_bytes());
-    skeleton.retain(|byte| is_in_skeleton(*byte));
+/// Replaces the contents of `condensed` with the significant bytes of `text`.
+pub(super) fn condense_into(text: &str, condensed: &mut Vec<u8>) {
+    condensed.clear();
+    condensed.extend_from_slice(text.as_bytes());
+    condensed.retain(|byte| is_significant(*byte));
 }
 
 /// Returns whether a byte is visible ASCII other than a double quote, a single quote, a backtick or a backslash.
-fn is_in_skeleton(byte: u8) -> bool {
+fn is_significant(byte: u8) -> bool {
     matches!(byte, b'!' | b'#'..=b'&' | b'('..=b'[' | b']'..=b'_' | b'a'..=b'~')
 }
 
-/// Returns the word of `text` that begins at `skeleton_position`, without the punctuation after it. The position counts
-/// only the bytes of the skeleton, which leaves out spaces and quotes.
-fn word_at(text: &str, skeleton_position: usize) -> &str {
-    let Some(start) = position_in_text(text, skeleton_position) else {
-        return "";
-    };
-
-    let rest = &text[start..];
-    let word_length = rest
+/// Returns `text` up to its first space or quote, without trailing punctuation: `--x, sorry` gives `--x`.
+fn first_word(text: &str) -> &str {
+    let word_length = text
         .bytes()
-        .take_while(|byte| is_in_skeleton(*byte))
+        .take_while(|byte| is_significant(*byte))
         .count();
-    rest[..word_length].trim_end_matches([':', ',', '.', ')', '}', ']'])
+    text[..word_length].trim_end_matches([':', ',', '.', ')', '}', ']'])
 }
 
-fn position_in_text(text: &str, skeleton_position: usize) -> Option<usize> {
+/// Converts a position in the condensed form of `text`, which has no spaces and quotes, to one in `text` itself.
+fn position_in_text(text: &str, condensed_position: usize) -> Option<usize> {
     let bytes = text.as_bytes();
     (0..bytes.len())
-        .filter(|&index| is_in_skeleton(bytes[index]))
-        .nth(skeleton_position)
+        .filter(|&index| is_significant(bytes[index]))
+        .nth(condensed_position)
 }
 
 #[cfg(test)]
@@ -295,11 +296,11 @@ mod tests {
     /// The pattern that matches, with its values.
     fn quote(pattern: &str, text: &str) -> Option<String> {
         let patterns = Patterns::try_from(vec![pattern.to_owned()]).unwrap();
-        let skeleton = skeleton_of(text);
+        let condensed = condense(text);
 
         patterns.expanded.iter().find_map(|pattern| {
-            let ranges = pattern.find(&skeleton)?;
-            Some(pattern.quote(&pattern.read_values(text, &skeleton, &ranges)))
+            let ranges = pattern.find(&condensed)?;
+            Some(pattern.quote(&pattern.read_values(text, &condensed, &ranges)))
         })
     }
 

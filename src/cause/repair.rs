@@ -1,7 +1,7 @@
 //! The steps of a repair: those of its cause, then those that undo the failed join.
 
 use super::catalog::{Cause, Retry};
-use super::template::Values;
+use super::template::PlaceholderValues;
 
 const REMOVE_KNOWN_MEMBER: &str = "on a working control plane: `etcdctl member remove {member}`";
 const REMOVE_MEMBER: &str =
@@ -18,7 +18,7 @@ const JOIN: &str = "join again";
 const JOIN_AFTER_RESET: &str = "join again; the reset has emptied `/etc/kubernetes/pki`";
 
 /// Only a node whose join has failed may be reset.
-const IF_JOIN_HAS_FAILED: &str =
+const CONDITIONAL_CLEAN_UP_STEP: &str =
     "if a join has failed for this, follow \"Clean up after a failed join\" in docs/errors.md";
 
 /// A join that the input shows to have failed.
@@ -33,7 +33,7 @@ pub(super) struct FailedJoin {
 impl FailedJoin {
     /// Returns how much must be undone before the node joins again: what the cause or the symptom requires, whichever
     /// is more. A worker has no etcd member to remove, so it needs at most a reset.
-    fn retry(self, cause: &Cause) -> Retry {
+    fn required_retry(self, cause: &Cause) -> Retry {
         let retry = cause.then.max(self.to_undo.unwrap_or(Retry::Nothing));
         if self.is_worker {
             retry.min(Retry::Reset)
@@ -43,27 +43,30 @@ impl FailedJoin {
     }
 }
 
-/// Returns the cause's own steps, then those that lead to a new join, with the `values` filled in.
+/// Returns the instructions that repair a cause, then those that lead to a new join, with the `placeholders` filled in.
 pub(super) fn repair_steps(
     cause: &Cause,
-    values: &Values,
+    placeholders: &PlaceholderValues,
     failed_join: Option<FailedJoin>,
 ) -> Vec<String> {
     let mut steps: Vec<&str> = cause.repair.iter().map(String::as_str).collect();
 
     if let Some(join) = failed_join {
-        steps.extend(steps_to_join_again(join.retry(cause), values));
+        steps.extend(steps_to_join_again(
+            join.required_retry(cause),
+            placeholders,
+        ));
     } else if cause.needs_reset() {
         // The input shows no failed join, so the node may be in use and must not simply be reset.
-        steps.push(IF_JOIN_HAS_FAILED);
+        steps.push(CONDITIONAL_CLEAN_UP_STEP);
     }
 
-    steps.iter().map(|step| values.fill(step)).collect()
+    steps.iter().map(|step| placeholders.fill(step)).collect()
 }
 
-/// Returns the instructions that undo a failed join and start a new one, as templates for `values`.
-fn steps_to_join_again(retry: Retry, values: &Values) -> Vec<&'static str> {
-    let remove_member = match values.get("member") {
+/// Returns the instructions that undo a failed join and start a new one, as templates for `placeholders`.
+fn steps_to_join_again(retry: Retry, placeholders: &PlaceholderValues) -> Vec<&'static str> {
+    let remove_member = match placeholders.get("member") {
         Some(_) => REMOVE_KNOWN_MEMBER,
         None => REMOVE_MEMBER,
     };

@@ -3,7 +3,7 @@
 use super::clues::{Clues, Source};
 use super::fact::{Fact, FactKind};
 use super::log_entries::{EntryKind, kind_of_entry_begun_by};
-use super::member_facts::{fact_about, facts_of_members};
+use super::member_facts::{fact_about, facts_of_member_list};
 use crate::event::failure::{
     ComponentFacts, Connection, ConnectionResult, FailureFacts, Listener, NodeFacts, ProcessState,
     Program,
@@ -17,19 +17,20 @@ const ETCD_CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
 const MAX_QUOTE_CHARS: usize = 300;
 
 /// Searches the logs and facts that a run has collected after kubeadm failed on `failed_node`.
-pub(crate) fn collect_clues(failed_node: &str, facts: &FailureFacts) -> Clues {
+pub(crate) fn collect_clues(failed_node: &str, collected: &FailureFacts) -> Clues {
     let mut clues = Clues::default();
     clues.failed_node = Some(failed_node.to_owned());
     clues.read_log(
         Source::log(Program::Kubeadm, failed_node),
-        &facts.kubeadm_output,
+        &collected.kubeadm_output,
     );
 
+    // `read_log` has set the error if it has recognised one in kubeadm's output.
     if clues.kubeadm_error.is_none() {
-        clues.kubeadm_error.clone_from(&facts.kubeadm_error);
+        clues.kubeadm_error.clone_from(&collected.kubeadm_error);
     }
 
-    let Some(cluster) = FailedCluster::new(failed_node, facts) else {
+    let Some(cluster) = FailedCluster::new(failed_node, collected) else {
         return clues;
     };
 
@@ -129,12 +130,15 @@ impl<'a> FailedCluster<'a> {
         let mut facts = Vec::new();
 
         for &other in &self.others {
-            facts.extend(self.failed.blocked_port(other, Listener::EtcdClients));
-            facts.extend(self.failed.blocked_port(other, Listener::EtcdPeers));
+            facts.extend(
+                self.failed
+                    .blocked_port_towards(other, Listener::EtcdClients),
+            );
+            facts.extend(self.failed.blocked_port_towards(other, Listener::EtcdPeers));
 
-            // Only a working member needs to reach the failed node.
+            // In the other direction, only the etcd of a working member needs to reach the failed node, as its peer.
             if other.facts.etcd_status.is_ok() {
-                facts.extend(other.blocked_port(self.failed, Listener::EtcdPeers));
+                facts.extend(other.blocked_port_towards(self.failed, Listener::EtcdPeers));
             }
         }
 
@@ -143,26 +147,24 @@ impl<'a> FailedCluster<'a> {
 
     /// Finds out why the failed node gets no API server at the endpoint, if it has that problem.
     fn endpoint_fact(&self) -> Option<Fact> {
-        let result = self.failed.endpoint_connection()?.result;
-        if result == ConnectionResult::UnknownName {
+        let connection_result = self.failed.endpoint_connection()?.result;
+        if connection_result == ConnectionResult::UnknownName {
             // kubeadm's own error already says that the name cannot be resolved.
             return None;
         }
 
-        let Some(server) = self.nodes().find(|node| node.listens(Listener::ApiServer)) else {
+        let listening_node = self.nodes().find(|node| node.listens(Listener::ApiServer));
+        let fact = match listening_node {
+            // The endpoint works.
+            Some(_) if connection_result == ConnectionResult::Open => return None,
+            Some(server) => self.explain_unreachable_endpoint(connection_result, server),
             // Without an answer from another control plane, there is too little to conclude from.
-            if self.others.is_empty() {
-                return None;
-            }
-            let description = "no control plane listens on the API server's port";
-            let fact = Fact::new(FactKind::NoApiServer, description);
-            return Some(fact.with("endpoint", self.endpoint));
+            None if self.others.is_empty() => return None,
+            None => Fact::new(
+                FactKind::NoApiServer,
+                "no control plane listens on the API server's port",
+            ),
         };
-        if result == ConnectionResult::Open {
-            return None;
-        }
-
-        let fact = self.explain_unreachable_endpoint(result, server);
         Some(fact.with("endpoint", self.endpoint))
     }
 
@@ -198,20 +200,22 @@ impl<'a> FailedCluster<'a> {
         let members = self.members();
 
         let mut facts = Vec::new();
-        facts.extend(self.missing_leader());
-        facts.extend(facts_of_members(members, |member| self.is_joining(member)));
+        facts.extend(self.missing_leader_fact());
+        facts.extend(facts_of_member_list(members, |member| {
+            self.is_joining(member)
+        }));
         for member in members {
             if self.is_member_of_failed_node(member) {
-                facts.extend(own_member_facts(member));
+                facts.extend(facts_of_failed_nodes_member(member));
             } else {
-                facts.extend(self.voter_down(member));
+                facts.extend(self.voter_down_fact(member));
             }
         }
         facts
     }
 
     /// Returns a fact if `member` is a voter that does not answer.
-    fn voter_down(&self, member: &Member) -> Option<Fact> {
+    fn voter_down_fact(&self, member: &Member) -> Option<Fact> {
         if member.is_learner || self.is_answering(member) {
             return None;
         }
@@ -240,7 +244,7 @@ impl<'a> FailedCluster<'a> {
     }
 
     /// Returns a fact if etcd answers on at least one other control plane, and knows a leader on none of them.
-    fn missing_leader(&self) -> Option<Fact> {
+    fn missing_leader_fact(&self) -> Option<Fact> {
         let mut leaderless = Vec::new();
         for node in &self.others {
             match &node.facts.etcd_status {
@@ -333,21 +337,25 @@ impl<'a> Node<'a> {
 
     /// Returns a fact if etcd on `server` listens on a port that this node cannot connect to. For comparison, the fact
     /// also has the result for etcd's other port.
-    fn blocked_port(self, server: Node<'_>, listener: Listener) -> Option<Fact> {
+    fn blocked_port_towards(self, server: Node<'_>, listener: Listener) -> Option<Fact> {
         let Connection { target, result } = self.connection_to(server, listener)?;
         if *result == ConnectionResult::Open || !server.listens(listener) {
             return None;
         }
 
-        let (kind, other_listener) = match listener {
-            Listener::EtcdPeers => (FactKind::PeerPortBlocked, Listener::EtcdClients),
-            _ => (FactKind::ClientPortBlocked, Listener::EtcdPeers),
+        let (kind, other_listener) = if listener == Listener::EtcdPeers {
+            (FactKind::PeerPortBlocked, Listener::EtcdClients)
+        } else {
+            (FactKind::ClientPortBlocked, Listener::EtcdPeers)
         };
         let other = self.connection_to(server, other_listener)?;
 
+        // A result is displayed as a verb, such as "refuses connections".
+        let blocked = format!("port {} of {} {result}", target.port, server.name);
+        let comparison = format!("port {} {}", other.target.port, other.result);
         let description = format!(
-            "from {}, port {} of {} {result}, although etcd listens on it; port {} {}",
-            self.name, target.port, server.name, other.target.port, other.result
+            "from {}, {blocked}, although etcd listens on it; {comparison}",
+            self.name
         );
         Some(
             Fact::new(kind, description)
@@ -356,7 +364,8 @@ impl<'a> Node<'a> {
         )
     }
 
-    /// The alarms in its member's status, as lines of a log.
+    /// Returns the alarms of this node's etcd, such as `NOSPACE`, as lines of a log. etcd's status lists its alarms
+    /// among its `errors`.
     fn alarms(self) -> Vec<FoldedLine> {
         let Ok(status) = &self.facts.etcd_status else {
             return Vec::new();
@@ -459,7 +468,7 @@ impl<'a> Node<'a> {
 }
 
 /// Returns the facts about the member of the node on which kubeadm has failed.
-fn own_member_facts(member: &Member) -> Vec<Fact> {
+fn facts_of_failed_nodes_member(member: &Member) -> Vec<Fact> {
     let mut facts = vec![fact_about(FactKind::OwnMember, member)];
     if member.is_learner && member.has_started() {
         facts.push(fact_about(FactKind::OwnLearnerStarted, member));
@@ -472,6 +481,6 @@ fn own_member_facts(member: &Member) -> Vec<Fact> {
 fn quote_last_message(log: &[FoldedLine]) -> Option<String> {
     let line = log
         .iter()
-        .rfind(|line| kind_of_entry_begun_by(&line.text) != Some(EntryKind::Attempt))?;
+        .rfind(|line| kind_of_entry_begun_by(&line.text) != Some(EntryKind::RetryLog))?;
     Some(format!("{:.MAX_QUOTE_CHARS$}", secret::mask(&line.text)))
 }

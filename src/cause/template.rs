@@ -7,11 +7,11 @@ pub(super) const MAX_VALUE_LENGTH: usize = 120;
 
 /// Names, addresses and paths that the input has shown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Values {
+pub(super) struct PlaceholderValues {
     by_name: BTreeMap<String, String>,
 }
 
-impl Values {
+impl PlaceholderValues {
     /// Adds a value, unless `name` already has a value or this value is unsafe to copy into a shell.
     pub(super) fn add(&mut self, name: &str, value: &str) {
         if is_safe_in_command(value) {
@@ -21,7 +21,7 @@ impl Values {
         }
     }
 
-    pub(super) fn add_all(&mut self, other: &Self) {
+    pub(super) fn add_missing(&mut self, other: &Self) {
         for (name, value) in &other.by_name {
             self.add(name, value);
         }
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn a_value_that_a_shell_would_interpret_is_not_filled_in() {
-        let mut values = Values::default();
+        let mut values = PlaceholderValues::default();
         values.add("member", "1;reboot");
         values.add("path", "/etc/a.yaml");
 

@@ -120,7 +120,7 @@ fn the_files_refer_to_what_exists() {
         }
         for sign in &cause.signs {
             assert!(
-                sign.fact.is_some() || sign.messages().count() > 0,
+                sign.fact.is_some() || sign.required_messages().count() > 0,
                 "{}: a sign proves nothing",
                 cause.id
             );
