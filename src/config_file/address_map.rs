@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 
 use super::change_report::ConfigReport;
-use super::host_scanner::{Mention, replace_mentions};
+use super::host_scanner::{WrittenHost, replace_hosts};
 use crate::cluster::node::Role;
 use crate::cluster::{ClusterNetwork, FIRST_NODE_INDEX, Host, PlannedNode, PodSubnets};
 use crate::workflow::{Endpoint, IpVersion};
@@ -54,14 +54,14 @@ fn has_only_hosts(field: &str, text: &str) -> bool {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Machine {
+pub(super) enum TestMachine {
     Node(PlannedNode),
     Endpoint,
     /// Anything else, such as a server for logins; counted from 1. Nothing answers there.
     Other(u8),
 }
 
-impl Machine {
+impl TestMachine {
     fn describe(&self) -> String {
         match self {
             Self::Node(node) => node.numbered().to_string(),
@@ -73,8 +73,8 @@ impl Machine {
 
 /// An address or a name in the user's file, and the machine that stands for it.
 struct Assignment {
-    mention: Mention,
-    machine: Machine,
+    host: WrittenHost,
+    machine: TestMachine,
 }
 
 pub(super) struct AddressMap<'a> {
@@ -84,7 +84,7 @@ pub(super) struct AddressMap<'a> {
     service_ranges: Vec<IpNet>,
     /// In the order in which they were found.
     assignments: Vec<Assignment>,
-    other_ranges: Vec<IpNet>,
+    replaced_ranges: Vec<IpNet>,
 }
 
 impl<'a> AddressMap<'a> {
@@ -99,47 +99,52 @@ impl<'a> AddressMap<'a> {
             pod_ranges: subnets.iter().map(|subnet| subnet.pods).collect(),
             service_ranges: subnets.iter().map(|subnet| subnet.services).collect(),
             assignments: Vec::new(),
-            other_ranges: Vec::new(),
+            replaced_ranges: Vec::new(),
         }
     }
 
-    /// Lets `machine` stand for an address or a name, unless the mention already has a machine. Returns the machine
-    /// that stands for the mention afterwards.
-    pub(super) fn assign(&mut self, mention: Mention, machine: Machine) -> Machine {
-        if let Some(earlier) = self.find(&mention) {
+    /// Maps an address or a name in the user's file to a `machine` of the test cluster, unless it is mapped already.
+    /// Returns the machine that it is mapped to afterwards.
+    pub(super) fn assign_if_new(&mut self, host: WrittenHost, machine: TestMachine) -> TestMachine {
+        if let Some(earlier) = self.find(&host) {
             return earlier.clone();
         }
         self.assignments.push(Assignment {
-            mention,
+            host,
             machine: machine.clone(),
         });
         machine
     }
 
-    pub(super) fn find(&self, mention: &Mention) -> Option<&Machine> {
-        let assignment = self
-            .assignments
-            .iter()
-            .find(|known| known.mention == *mention)?;
+    fn find(&self, host: &WrittenHost) -> Option<&TestMachine> {
+        let assignment = self.assignments.iter().find(|known| known.host == *host)?;
         Some(&assignment.machine)
     }
 
-    /// If `text` is an address in a `field` such as `certSANs`, assigns it to the first control plane that has no
-    /// address yet. An unknown address in a certificate most likely belongs to a control plane.
+    /// Returns the test node that an address or a name in the user's file is mapped to.
+    pub(super) fn find_node(&self, host: &WrittenHost) -> Option<&PlannedNode> {
+        match self.find(host)? {
+            TestMachine::Node(node) => Some(node),
+            TestMachine::Endpoint | TestMachine::Other(_) => None,
+        }
+    }
+
+    /// If `text` is an address in a `field` such as `certSANs`, maps it to the first test control plane to which no
+    /// address is mapped yet. An unknown address in a certificate most likely belongs to a control plane.
     pub(super) fn assign_certificate_address(&mut self, field: &str, text: &str) {
         if !CERTIFICATE_NAME_FIELDS.contains(&field) {
             return;
         }
-        let mention = Mention::of_host(text);
-        let Mention::Address(address) = mention else {
+        let host = WrittenHost::of_host(text);
+        let WrittenHost::Address(address) = host else {
             return;
         };
-        if self.is_valid_in_test_cluster(&mention) {
+        if self.needs_no_replacement(&host) {
             return;
         }
 
         if let Some(node) = self.control_plane_without_address(IpVersion::of(address)) {
-            self.assign(mention, Machine::Node(node.clone()));
+            self.assign_if_new(host, TestMachine::Node(node.clone()));
         }
     }
 
@@ -150,27 +155,30 @@ impl<'a> AddressMap<'a> {
     }
 
     fn has_address(&self, node: &PlannedNode, version: IpVersion) -> bool {
-        let machine = Machine::Node(node.clone());
+        let machine = TestMachine::Node(node.clone());
         self.assignments
             .iter()
             .filter(|known| known.machine == machine)
-            .filter_map(|known| known.mention.as_address())
+            .filter_map(|known| known.host.as_address())
             .any(|address| IpVersion::of(address) == version)
     }
 
-    /// Replaces all addresses and names in `text`, which is the value of the key or flag `field`.
+    /// Replaces the user's addresses and host names in `text`, which is the value of the key or flag `field`.
     pub(super) fn replace_in(&mut self, field: &str, text: &str) -> String {
+        // The subnets of pods and Services stay as they are, and a domain such as `cluster.local` names no machine.
         if is_cluster_range_field(field) || DOMAIN_FIELDS.contains(&field) {
             return text.to_owned();
         }
 
-        let is_host_list = has_only_hosts(field, text);
+        let is_every_word_a_host = has_only_hosts(field, text);
         let text = if MEMBER_NAME_FIELDS.contains(&field) {
             self.replace_member_names(text)
         } else {
             text.to_owned()
         };
-        replace_mentions(&text, is_host_list, |mention| self.replace(mention))
+        replace_hosts(&text, is_every_word_a_host, |host| {
+            self.choose_replacement(host)
+        })
     }
 
     /// Gives etcd's members the names of the test cluster's nodes, in a text such as `NAME` or `NAME=URL,NAME=URL`.
@@ -178,56 +186,59 @@ impl<'a> AddressMap<'a> {
         let mut members = Vec::new();
         for member in text.split(',') {
             let name = member.split('=').next().unwrap_or(member);
-            match self.find(&Mention::Name(name.to_lowercase())) {
-                Some(Machine::Node(node)) => members.push(member.replacen(name, &node.name, 1)),
-                _ => members.push(member.to_owned()),
+            match self.find_node(&WrittenHost::Name(name.to_lowercase())) {
+                Some(node) => members.push(member.replacen(name, &node.name, 1)),
+                None => members.push(member.to_owned()),
             }
         }
         members.join(",")
     }
 
-    /// Returns the text that replaces a mention in the test cluster, or `None` if the mention stays.
-    fn replace(&mut self, mention: &Mention) -> Option<String> {
-        // A mere word is only replaced if the file uses it elsewhere as a host's name.
-        if let Mention::Word(word) = mention {
-            let machine = self.find(&Mention::Name(word.clone()))?;
-            return Some(self.replacement(mention, machine));
+    /// Returns what the test cluster has in place of an address, a range or a name in the user's file. Returns `None`
+    /// if it stays as it is.
+    fn choose_replacement(&mut self, host: &WrittenHost) -> Option<String> {
+        match host {
+            // Such a word is only replaced if the file uses it elsewhere as a host's name.
+            WrittenHost::PossibleName(word) => {
+                let machine = self.find(&WrittenHost::Name(word.clone()))?;
+                Some(self.address_or_name_of(host, machine))
+            }
+            _ if self.needs_no_replacement(host) => None,
+            WrittenHost::Range(range) => {
+                self.replaced_ranges.push(*range);
+                Some(self.range_of_test_nodes(*range).to_string())
+            }
+            WrittenHost::Address(_) | WrittenHost::Name(_) => {
+                // A host that is neither a node nor the endpoint is mapped to an unused address or name.
+                let machine = self.assign_if_new(host.clone(), self.next_unused_machine());
+                Some(self.address_or_name_of(host, &machine))
+            }
         }
-        if self.is_valid_in_test_cluster(mention) {
-            return None;
-        }
-        if let Mention::Range(range) = mention {
-            self.other_ranges.push(*range);
-            return Some(self.node_range_like(*range).to_string());
-        }
-
-        // A host that has no machine yet gets one that is not part of the cluster.
-        let machine = self.assign(mention.clone(), self.next_other_machine());
-        Some(self.replacement(mention, &machine))
     }
 
-    fn next_other_machine(&self) -> Machine {
+    fn next_unused_machine(&self) -> TestMachine {
         let others = self
             .assignments
             .iter()
-            .filter(|known| matches!(known.machine, Machine::Other(_)));
-        Machine::Other(u8::try_from(others.count() + 1).unwrap_or(u8::MAX))
+            .filter(|known| matches!(known.machine, TestMachine::Other(_)));
+        TestMachine::Other(u8::try_from(others.count() + 1).unwrap_or(u8::MAX))
     }
 
-    /// Returns whether a mention is also right in the test cluster, and so needs no replacement.
-    fn is_valid_in_test_cluster(&self, mention: &Mention) -> bool {
-        if mention.is_same_in_every_cluster() {
+    /// Returns whether an address or a name in the user's file is also right in the test cluster, as `localhost` is.
+    fn needs_no_replacement(&self, host: &WrittenHost) -> bool {
+        if host.is_local_or_service() {
             return true;
         }
-        let is_known_machine = self.find(mention).is_some();
+        // The user's own machines have other addresses and names in the test cluster.
+        let is_known_machine = self.find(host).is_some();
         if is_known_machine {
             return false;
         }
 
-        match mention {
-            Mention::Address(address) => self.is_of_well_known_service(*address),
-            Mention::Range(range) => self.covers_pods_or_services(range),
-            Mention::Name(_) | Mention::Word(_) => false,
+        match host {
+            WrittenHost::Address(address) => self.is_of_well_known_service(*address),
+            WrittenHost::Range(range) => self.covers_pods_or_services(range),
+            WrittenHost::Name(_) | WrittenHost::PossibleName(_) => false,
         }
     }
 
@@ -248,13 +259,14 @@ impl<'a> AddressMap<'a> {
             .any(|well_known| well_known == address)
     }
 
-    fn node_range_like(&self, range: IpNet) -> IpNet {
+    /// Returns the range of the test cluster's nodes that has the same version of IP as `range`.
+    fn range_of_test_nodes(&self, range: IpNet) -> IpNet {
         self.network.range(IpVersion::of(range.addr()))
     }
 
-    /// Returns the address of `machine` if the mention is an address, and otherwise its name.
-    fn replacement(&self, mention: &Mention, machine: &Machine) -> String {
-        let Mention::Address(original) = mention else {
+    /// Returns the address of `machine` if `host` is an address, and otherwise its name.
+    fn address_or_name_of(&self, host: &WrittenHost, machine: &TestMachine) -> String {
+        let WrittenHost::Address(original) = host else {
             return self.name_of(machine);
         };
 
@@ -263,41 +275,37 @@ impl<'a> AddressMap<'a> {
         address.to_string()
     }
 
-    fn name_of(&self, machine: &Machine) -> String {
+    fn name_of(&self, machine: &TestMachine) -> String {
         let network = self.network;
         match machine {
-            Machine::Node(node) => node.name.clone(),
-            Machine::Endpoint if network.options.endpoint == Endpoint::DnsName => {
+            TestMachine::Node(node) => node.name.clone(),
+            TestMachine::Endpoint if network.options.endpoint == Endpoint::DnsName => {
+                // For such an endpoint this is its DNS name, whichever node is the first.
                 network.endpoint_host(FIRST_NODE_INDEX)
             }
             // This endpoint has no name, so its address stands in.
-            Machine::Endpoint => network.address(self.host_of(machine)).to_string(),
-            Machine::Other(number) => network.dns_name(&format!("host-{number}")),
+            TestMachine::Endpoint => network.address(self.host_of(machine)).to_string(),
+            TestMachine::Other(number) => network.dns_name(&format!("host-{number}")),
         }
     }
 
-    fn host_of(&self, machine: &Machine) -> Host {
+    fn host_of(&self, machine: &TestMachine) -> Host {
         match machine {
-            Machine::Node(node) => node.host(),
-            Machine::Endpoint => self.network.endpoint_machine(FIRST_NODE_INDEX),
-            Machine::Other(number) => Host::unused(*number),
+            TestMachine::Node(node) => node.host(),
+            TestMachine::Endpoint => self.network.endpoint_machine(FIRST_NODE_INDEX),
+            TestMachine::Other(number) => Host::unused(*number),
         }
     }
 
+    /// Reports each address, name and range in the user's file, with what the test cluster has in its place.
     pub(super) fn add_to_report(&self, report: &mut ConfigReport) {
-        for Assignment { mention, machine } in &self.assignments {
-            report.add_if_changed(
-                machine.describe(),
-                mention.to_string(),
-                self.replacement(mention, machine),
-            );
+        for Assignment { host, machine } in &self.assignments {
+            let replacement = self.address_or_name_of(host, machine);
+            report.add_replacement(machine.describe(), host.to_string(), replacement);
         }
-        for range in &self.other_ranges {
-            report.add_if_changed(
-                "other range",
-                range.to_string(),
-                self.node_range_like(*range).to_string(),
-            );
+        for range in &self.replaced_ranges {
+            let replacement = self.range_of_test_nodes(*range).to_string();
+            report.add_replacement("other range", range.to_string(), replacement);
         }
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct Change {
 impl ConfigReport {
     /// Records that `subject` has another value in the test cluster than in the file. Equal values and repeated changes
     /// are left out.
-    pub(super) fn add_if_changed(
+    pub(super) fn add_replacement(
         &mut self,
         subject: impl Into<String>,
         in_file: impl Into<String>,

@@ -14,11 +14,12 @@ use crate::kubeadm::config::IGNORED_PREFLIGHT_ERRORS;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
 use crate::sys::secret::mask;
 
-const OF_NODE_IMAGE: &str = "that of the node image";
-const WHAT_WORKS_IN_CONTAINER: &str = "what works in a container";
-const OF_DNS_SERVICE: &str = "the address of CoreDNS";
-const A_SECRET: &str = "(a secret)";
-const NEW_SECRET: &str = "the test cluster's";
+// The report's words for what the test cluster has in place of a setting.
+const REPLACED_BY_NODE_IMAGE: &str = "that of the node image";
+const REPLACED_BY_CONTAINER_SETTING: &str = "what works in a container";
+const REPLACED_BY_COREDNS: &str = "the address of CoreDNS";
+const HIDDEN_SECRET: &str = "(a secret)";
+const REPLACED_BY_TEST_SECRET: &str = "the test cluster's";
 const REMOVED_SECRET: &str = "removed";
 
 /// Where images come from. Nodes pull nothing.
@@ -73,11 +74,6 @@ const KUBELET_MACHINE_SETTINGS: [(&str, &str); 19] = [
     ("systemReserved", "system-reserved"),
     ("systemReservedCgroup", "system-reserved-cgroup"),
 ];
-const OTHER_KUBELET_FLAGS: [(&str, &str); 3] = [
-    ("pod-infra-container-image", OF_NODE_IMAGE),
-    ("cloud-provider", "no cloud"),
-    ("cluster-dns", OF_DNS_SERVICE),
-];
 /// With these the API server finds an external etcd.
 const EXTERNAL_ETCD_FLAGS: [&str; 5] = [
     "etcd-servers",
@@ -87,6 +83,7 @@ const EXTERNAL_ETCD_FLAGS: [&str; 5] = [
     "etcd-keyfile",
 ];
 
+/// Removes the settings of a document that only fit the user's own machines, and reports what replaces them.
 pub(super) fn adapt_to_containers(document: &mut Document, report: &mut ConfigReport) {
     match document.kind {
         CLUSTER_CONFIGURATION => adapt_cluster(document, report),
@@ -94,38 +91,45 @@ pub(super) fn adapt_to_containers(document: &mut Document, report: &mut ConfigRe
         KUBELET_CONFIGURATION => adapt_kubelet(document, report),
         // A container shares the kernel's table of connections with the host.
         KUBE_PROXY_CONFIGURATION => {
-            remove_setting(document, "/conntrack", WHAT_WORKS_IN_CONTAINER, report);
+            remove_and_report(
+                document,
+                "/conntrack",
+                REPLACED_BY_CONTAINER_SETTING,
+                report,
+            );
         }
         _ => {}
     }
 
     for pointer in IMAGE_SETTINGS {
-        remove_setting(document, pointer, OF_NODE_IMAGE, report);
+        remove_and_report(document, pointer, REPLACED_BY_NODE_IMAGE, report);
     }
     remove_tokens_and_keys(document, report);
     remove_secrets_from_texts(document, report);
 }
 
+/// Removes the kubelet's settings that describe the user's machines, and reports what replaces them.
 fn adapt_kubelet(document: &mut Document, report: &mut ConfigReport) {
     for (setting, _flag) in KUBELET_MACHINE_SETTINGS {
-        remove_setting(
+        remove_and_report(
             document,
             &format!("/{setting}"),
-            WHAT_WORKS_IN_CONTAINER,
+            REPLACED_BY_CONTAINER_SETTING,
             report,
         );
     }
     // The address may be that of a DNS cache on each node, which the test cluster lacks.
-    remove_setting(document, "/clusterDNS", OF_DNS_SERVICE, report);
+    remove_and_report(document, "/clusterDNS", REPLACED_BY_COREDNS, report);
 }
 
+/// Removes the version and the external etcd from a `ClusterConfiguration`. The test cluster has its own.
 fn adapt_cluster(document: &mut Document, report: &mut ConfigReport) {
     // The node image decides the version.
     remove_value(&mut document.value, "/kubernetesVersion");
 
     let had_external_etcd = remove_value(&mut document.value, "/etcd/external").is_some();
     if had_external_etcd {
-        report.add_if_changed("etcd", "external", "on the control planes");
+        report.add_replacement("etcd", "external", "on the control planes");
         report.warn("the test cluster has no external etcd, so its joins also add etcd members");
         document.remove_flags(API_SERVER_FLAGS, &EXTERNAL_ETCD_FLAGS);
     }
@@ -135,9 +139,10 @@ fn adapt_cluster(document: &mut Document, report: &mut ConfigReport) {
 fn adapt_node(document: &mut Document, report: &mut ConfigReport) {
     remove_value(&mut document.value, "/dryRun");
 
+    // The document is a patch, so without this key joinder's own `criSocket` applies.
     let socket = remove_value(&mut document.value, "/nodeRegistration/criSocket");
     if let Some(Value::String(socket)) = socket {
-        report.add_if_changed("criSocket", socket, path::CRI_ENDPOINT);
+        report.add_replacement("criSocket", socket, path::CRI_ENDPOINT);
     }
 
     append_missing(
@@ -151,35 +156,34 @@ fn adapt_node(document: &mut Document, report: &mut ConfigReport) {
 }
 
 fn remove_unusable_kubelet_flags(flags: &mut Vec<Value>, report: &mut ConfigReport) {
-    for flag in std::mem::take(flags) {
-        let name = flag_name(&flag);
-        match replacement_of_kubelet_flag(name) {
-            Some(replacement) => {
-                report.add_if_changed(name, describe_value(&flag["value"]), replacement);
-            }
-            None => flags.push(flag),
-        }
-    }
+    flags.retain(|flag| {
+        let name = flag_name(flag);
+        let Some(description) = describe_flag_replacement(name) else {
+            return true;
+        };
+        report.add_replacement(name, describe_value(&flag["value"]), description);
+        false
+    });
 }
 
 /// For a flag of the kubelet that must be removed, returns the report's words for what the test cluster has instead.
 /// Returns `None` for a flag that stays.
-fn replacement_of_kubelet_flag(name: &str) -> Option<&'static str> {
+fn describe_flag_replacement(name: &str) -> Option<&'static str> {
     for (_setting, flag) in KUBELET_MACHINE_SETTINGS {
         if flag == name {
-            return Some(WHAT_WORKS_IN_CONTAINER);
+            return Some(REPLACED_BY_CONTAINER_SETTING);
         }
     }
-    for (flag, replacement) in OTHER_KUBELET_FLAGS {
-        if flag == name {
-            return Some(replacement);
-        }
+    match name {
+        "pod-infra-container-image" => Some(REPLACED_BY_NODE_IMAGE),
+        "cloud-provider" => Some("no cloud"),
+        "cluster-dns" => Some(REPLACED_BY_COREDNS),
+        _ => None,
     }
-    None
 }
 
-/// Adds the `needed` entries to the list at `pointer`, if the document has that list. A list in a patch replaces
-/// joinder's own, so it must also have joinder's entries.
+/// Adds the `needed` entries to the list at `pointer`, if the document has that list. That list will replace joinder's
+/// default one, so it must also have joinder's entries.
 pub(super) fn append_missing(document: &mut Document, pointer: &str, needed: &[&str]) {
     let Some(Value::Array(list)) = document.value.pointer_mut(pointer) else {
         return;
@@ -201,7 +205,7 @@ pub(super) fn append_missing(document: &mut Document, pointer: &str, needed: &[&
 }
 
 /// Removes the setting at `pointer`, and reports that the test cluster has `replacement` instead.
-fn remove_setting(
+fn remove_and_report(
     document: &mut Document,
     pointer: &str,
     replacement: &str,
@@ -212,8 +216,9 @@ fn remove_setting(
     };
 
     let value = describe_value(&value);
+    // A value such as `systemd` or `registry.k8s.io` is what the test cluster has anyway.
     if !DEFAULT_VALUES.contains(&value.as_str()) {
-        report.add_if_changed(setting_name(pointer), value, replacement);
+        report.add_replacement(setting_name(pointer), value, replacement);
     }
 }
 
@@ -228,38 +233,40 @@ fn describe_value(value: &Value) -> String {
 
 /// Removes the tokens and keys of the user's own cluster, and reports that the test cluster has other ones.
 fn remove_tokens_and_keys(document: &mut Document, report: &mut ConfigReport) {
-    let mut removed = Vec::new();
+    let mut removed_secrets = Vec::new();
     for pointer in SECRETS {
-        removed.extend(remove_value(&mut document.value, pointer));
+        removed_secrets.extend(remove_value(&mut document.value, pointer));
     }
 
     if let Some(Value::Array(tokens)) = document.value.get_mut("bootstrapTokens") {
-        // The first entry stays. It later gets the test cluster's token, for which the old date of expiry is wrong.
+        // The first entry stays, and later gets the test cluster's token.
         tokens.truncate(1);
         if let Some(entry) = tokens.first_mut() {
-            removed.extend(remove_value(entry, "/token"));
+            removed_secrets.extend(remove_value(entry, "/token"));
+            // This is no secret, but it would make the new token expire with the old one.
             remove_value(entry, "/expires");
         }
     }
 
-    if !removed.is_empty() {
-        report.add_if_changed("tokens and keys", A_SECRET, NEW_SECRET);
+    if !removed_secrets.is_empty() {
+        report.add_replacement("tokens and keys", HIDDEN_SECRET, REPLACED_BY_TEST_SECRET);
     }
 }
 
 fn remove_secrets_from_texts(document: &mut Document, report: &mut ConfigReport) {
     visit_texts(&mut document.value, &mut |field, text| {
-        if let Some(cleaned) = without_secret(field, text) {
-            report.add_if_changed(field, A_SECRET, REMOVED_SECRET);
+        if let Some(cleaned) = cleaned_if_secret(field, text) {
+            report.add_replacement(field, HIDDEN_SECRET, REMOVED_SECRET);
             *text = cleaned;
         }
     });
 }
 
 /// Returns `text`, the value of the flag or variable `field`, without its secret. Returns `None` if it has no secret.
-fn without_secret(field: &str, text: &str) -> Option<String> {
+fn cleaned_if_secret(field: &str, text: &str) -> Option<String> {
+    // `https://USER:PASSWORD@HOST/?token=SECRET` becomes `https://HOST/`.
     if text.contains("://") {
-        let cleaned = without_secret_query(without_logins(text));
+        let cleaned = remove_secret_url_query(remove_url_logins(text));
         return (cleaned != text).then_some(cleaned);
     }
 
@@ -270,6 +277,7 @@ fn without_secret(field: &str, text: &str) -> Option<String> {
         return Some(host.to_owned());
     }
 
+    // Any other secret is replaced as a whole.
     is_secret(field, text).then(|| REMOVED_SECRET.to_owned())
 }
 
@@ -292,7 +300,7 @@ fn has_secret(text: &str) -> bool {
 }
 
 /// Turns each `https://USER:PASSWORD@HOST` in a text into `https://HOST`.
-fn without_logins(text: &str) -> String {
+fn remove_url_logins(text: &str) -> String {
     let mut parts = text.split("://");
     let mut cleaned = parts.next().unwrap_or_default().to_owned();
 
@@ -308,7 +316,7 @@ fn without_logins(text: &str) -> String {
     cleaned
 }
 
-fn without_secret_query(url: String) -> String {
+fn remove_secret_url_query(url: String) -> String {
     match url.split_once('?') {
         Some((before_query, query)) if has_secret(query) => before_query.to_owned(),
         _ => url,

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::host_scanner::Mention;
+use super::host_scanner::WrittenHost;
 use super::kubeadm_shapes;
 use super::shape::Shape;
 use super::yaml_to_json::{Reader, position_at, text_of};
@@ -21,7 +21,7 @@ pub(super) const ENDPOINT: &str = "/controlPlaneEndpoint";
 pub(super) const DISCOVERY_SERVER: &str = "/discovery/bootstrapToken/apiServerEndpoint";
 pub(super) const API_SERVER_FLAGS: &str = "/apiServer/extraArgs";
 pub(super) const KUBELET_FLAGS: &str = "/nodeRegistration/kubeletExtraArgs";
-pub(super) const NODE_NAME: &str = "/nodeRegistration/name";
+pub(super) const NODE_NAME_POINTER: &str = "/nodeRegistration/name";
 pub(super) const NODE_NAME_FLAG: &str = "hostname-override";
 pub(super) const NODE_ADDRESS_FLAG: &str = "node-ip";
 
@@ -47,7 +47,7 @@ pub(super) struct Document {
     /// Its flags are lists, whichever version it has.
     pub(super) value: Value,
     /// The nodes that it is for; `None`: the whole cluster.
-    pub(super) nodes: Option<SelectorTerm>,
+    pub(super) node_selector: Option<SelectorTerm>,
     /// As it stands in the file.
     source: YamlNode,
 }
@@ -55,14 +55,10 @@ pub(super) struct Document {
 impl Document {
     /// Reads a document of kubeadm. If joinder cannot use it, reports why and returns `None`.
     pub(super) fn read(source: &YamlNode, reader: &mut Reader) -> Option<Self> {
-        let (kind, shape) = find_kind(source, reader)?;
+        let (kind, schema) = find_kind(source, reader)?;
         let api_version = text_of(source, "apiVersion");
 
-        // The documents of the kubelet and of kube-proxy have versions of their own.
-        let has_kubeadms_version =
-            !matches!(kind, KUBELET_CONFIGURATION | KUBE_PROXY_CONFIGURATION);
-        let is_version_supported = matches!(api_version, None | Some(V1BETA3 | V1BETA4));
-        if has_kubeadms_version && !is_version_supported {
+        if !is_version_supported(kind, api_version) {
             reader.error_with_help(
                 position_at(source, "/apiVersion"),
                 "joinder reads only v1beta3 and v1beta4",
@@ -73,14 +69,19 @@ impl Document {
             return None;
         }
 
-        let mut value = reader.read(source, shape, api_version);
+        let value = reader.read(source, schema, api_version);
+        Some(Self::for_whole_cluster(kind, value, source))
+    }
+
+    fn for_whole_cluster(kind: &'static str, mut value: Value, source: &YamlNode) -> Self {
+        // v1beta3 has flags as maps, and v1beta4 as lists. This way, other code only has to handle lists.
         write_flags_as_lists(&mut value);
-        Some(Self {
+        Self {
             kind,
             value,
-            nodes: None,
+            node_selector: None,
             source: source.clone(),
-        })
+        }
     }
 
     /// Makes a document that has only one `setting`, at `pointer`. `source` is the part of the file that asks for it.
@@ -92,16 +93,10 @@ impl Document {
     ) -> Self {
         let mut value = json!({"kind": kind});
         set_value(&mut value, pointer, setting);
-        write_flags_as_lists(&mut value);
-        Self {
-            kind,
-            value,
-            nodes: None,
-            source: source.clone(),
-        }
+        Self::for_whole_cluster(kind, value, source)
     }
 
-    pub(super) fn find_kubeadms_kind(kind: &str) -> Option<&'static str> {
+    pub(super) fn find_known_kind(kind: &str) -> Option<&'static str> {
         SHAPES
             .map(|(name, _)| name)
             .into_iter()
@@ -129,34 +124,40 @@ impl Document {
         }
     }
 
+    /// Whether it configures the whole cluster, and not the `kubeadm init` or `join` of one node.
+    pub(super) fn is_cluster_wide(&self) -> bool {
+        !matches!(self.kind, INIT_CONFIGURATION | JOIN_CONFIGURATION)
+    }
+
     /// Whether a `JoinConfiguration` is that of a control plane.
     pub(super) fn is_for_control_plane(&self) -> bool {
         self.value.get("controlPlane").is_some()
     }
 
     /// Returns the addresses and names that an `InitConfiguration` or a `JoinConfiguration` gives to its node.
-    pub(super) fn own_hosts(&self) -> Vec<Mention> {
+    pub(super) fn node_addresses_and_names(&self) -> Vec<WrittenHost> {
         let settings = [
             self.text(self.advertise_address_pointer()),
             self.kubelet_flag(NODE_ADDRESS_FLAG),
-            self.text(NODE_NAME),
+            self.text(NODE_NAME_POINTER),
             self.kubelet_flag(NODE_NAME_FLAG),
         ];
 
         let mut hosts = Vec::new();
         for setting in settings.into_iter().flatten() {
             // With IPv4 and IPv6, `--node-ip` has two addresses.
-            hosts.extend(setting.split(',').map(Mention::of_host));
+            hosts.extend(setting.split(',').map(WrittenHost::of_host));
         }
-        hosts.retain(|host| !host.is_same_in_every_cluster());
+        // `localhost` or `0.0.0.0` does not identify a node.
+        hosts.retain(|host| !host.is_local_or_service());
         hosts
     }
 
-    /// Returns a copy without the settings that `own_hosts` reads.
-    pub(super) fn without_own_hosts(&self) -> Self {
+    /// Returns a copy without the settings that `node_addresses_and_names` reads.
+    pub(super) fn without_node_identity(&self) -> Self {
         let mut copy = self.clone();
         remove_value(&mut copy.value, self.advertise_address_pointer());
-        remove_value(&mut copy.value, NODE_NAME);
+        remove_value(&mut copy.value, NODE_NAME_POINTER);
         copy.remove_flags(KUBELET_FLAGS, &[NODE_ADDRESS_FLAG, NODE_NAME_FLAG]);
         copy
     }
@@ -187,6 +188,12 @@ impl Document {
         }
         patch
     }
+}
+
+fn is_version_supported(kind: &str, api_version: Option<&str>) -> bool {
+    // The documents of the kubelet and of kube-proxy have versions of their own.
+    matches!(kind, KUBELET_CONFIGURATION | KUBE_PROXY_CONFIGURATION)
+        || matches!(api_version, None | Some(V1BETA3 | V1BETA4))
 }
 
 /// Returns the name of a flag in the form `{"name": …, "value": …}`.

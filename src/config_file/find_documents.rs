@@ -15,7 +15,8 @@ impl ConfigFile {
         let mut previous_document_end = 0;
 
         for (index, line) in lines.iter().enumerate() {
-            if index < previous_document_end || !names_wanted_kind(line) {
+            let is_already_read = index < previous_document_end;
+            if is_already_read || !declares_cluster_or_join(line) {
                 continue;
             }
 
@@ -35,7 +36,7 @@ impl ConfigFile {
     }
 }
 
-fn names_wanted_kind(line: &str) -> bool {
+fn declares_cluster_or_join(line: &str) -> bool {
     let kind = line.trim().strip_prefix("kind: ");
     matches!(kind, Some(CLUSTER_CONFIGURATION | JOIN_CONFIGURATION))
 }
@@ -67,6 +68,7 @@ fn belongs_to_map(line: &str, key_indentation: usize) -> bool {
 
     match indentation(line).cmp(&key_indentation) {
         Ordering::Less => false,
+        // In YAML, the items of a list may have the same indentation as the list's key.
         Ordering::Equal => begins_with_key(text) || text.starts_with("- "),
         Ordering::Greater => true,
     }

@@ -6,7 +6,7 @@ use std::num::NonZeroU16;
 use serde_json::Value;
 
 use super::document::{DISCOVERY_SERVER, Document, ENDPOINT, KUBELET_FLAGS};
-use super::host_scanner::{Mention, split_endpoint};
+use super::host_scanner::{WrittenHost, split_endpoint};
 use super::yaml_to_json::Reader;
 use crate::workflow::file::Position;
 
@@ -15,13 +15,14 @@ const BIND_PORTS: [&str; 2] = [
     "/controlPlane/localAPIEndpoint/bindPort",
 ];
 
-/// Warns of mistakes that the test cluster will not show, because it has its own values for those settings.
-pub(super) fn warn_of_hidden_mistakes(document: &Document, reader: &mut Reader) {
-    for pointer in [ENDPOINT, DISCOVERY_SERVER] {
-        if let Some(endpoint) = document.text(pointer)
+/// Adds a warning to `reader` for each wrong endpoint, address or port. The test cluster has its own values for those
+/// settings, so a run would not show the mistake.
+pub(super) fn warn_of_mistakes_in_replaced_values(document: &Document, reader: &mut Reader) {
+    for json_pointer in [ENDPOINT, DISCOVERY_SERVER] {
+        if let Some(endpoint) = document.text(json_pointer)
             && !is_endpoint(endpoint)
         {
-            warn_of_refused_value(document.position(pointer), "HOST or HOST:PORT", reader);
+            warn_of_refused_value(document.position(json_pointer), "HOST or HOST:PORT", reader);
         }
     }
 
@@ -32,11 +33,11 @@ pub(super) fn warn_of_hidden_mistakes(document: &Document, reader: &mut Reader) 
         warn_of_refused_value(document.position(address_pointer), "an IP address", reader);
     }
 
-    for pointer in BIND_PORTS {
-        if let Some(port) = document.value.pointer(pointer).and_then(Value::as_i64)
+    for json_pointer in BIND_PORTS {
+        if let Some(port) = document.value.pointer(json_pointer).and_then(Value::as_i64)
             && u16::try_from(port).is_err()
         {
-            warn_of_refused_value(document.position(pointer), "a port", reader);
+            warn_of_refused_value(document.position(json_pointer), "a port", reader);
         }
     }
 
@@ -59,10 +60,11 @@ fn warn_of_refused_value(position: Position, expected: &str, reader: &mut Reader
 pub(super) fn is_endpoint(text: &str) -> bool {
     let (host, port) = split_endpoint(text);
 
-    let is_host_valid = match Mention::of_host(host) {
-        Mention::Name(name) => name
+    let is_host_valid = match WrittenHost::of_host(host) {
+        WrittenHost::Name(name) => name
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || "-.".contains(c)),
+        // An IP address.
         _ => true,
     };
     let is_port_valid = port.is_none_or(|port| port.parse::<NonZeroU16>().is_ok());
@@ -72,8 +74,8 @@ pub(super) fn is_endpoint(text: &str) -> bool {
 /// Returns whether a document gives its node a second, different address of the same version of IP as the first one,
 /// for example in `advertiseAddress` and `node-ip`.
 fn has_conflicting_node_addresses(document: &Document) -> bool {
-    let hosts = document.own_hosts();
-    let addresses: Vec<IpAddr> = hosts.iter().filter_map(Mention::as_address).collect();
+    let hosts = document.node_addresses_and_names();
+    let addresses: Vec<IpAddr> = hosts.iter().filter_map(WrittenHost::as_address).collect();
 
     let Some((first, others)) = addresses.split_first() else {
         return false;

@@ -5,18 +5,18 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use serde_json::Value;
 
-/// What stands for a machine, or for several.
+/// An address, a range of addresses or a host name, as a user's file has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Mention {
+pub(super) enum WrittenHost {
     Address(IpAddr),
     Range(IpNet),
     /// A word that is a host by its place: in a URL, before a port, or in a list of hosts. In lower case.
     Name(String),
     /// Any other word with a dot, which may be a host that is known from elsewhere. In lower case.
-    Word(String),
+    PossibleName(String),
 }
 
-impl Mention {
+impl WrittenHost {
     /// A value that is nothing but a host, whatever it looks like: people also write placeholders there.
     pub(super) fn of_host(host: &str) -> Self {
         match host.trim_matches(['[', ']']).parse() {
@@ -39,21 +39,23 @@ impl Mention {
     }
 
     /// Whether it means the same in every cluster: loopback, all interfaces, or a Service.
-    pub(super) fn is_same_in_every_cluster(&self) -> bool {
+    pub(super) fn is_local_or_service(&self) -> bool {
         match self {
             Self::Address(address) => address.is_loopback() || address.is_unspecified(),
             Self::Range(range) => range.addr().is_loopback() || range.addr().is_unspecified(),
-            Self::Name(name) | Self::Word(name) => is_loopback_name(name) || is_service_name(name),
+            Self::Name(name) | Self::PossibleName(name) => {
+                is_loopback_name(name) || is_service_name(name)
+            }
         }
     }
 }
 
-impl std::fmt::Display for Mention {
+impl std::fmt::Display for WrittenHost {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Address(address) => address.fmt(f),
             Self::Range(range) => range.fmt(f),
-            Self::Name(name) | Self::Word(name) => f.write_str(name),
+            Self::Name(name) | Self::PossibleName(name) => f.write_str(name),
         }
     }
 }
@@ -107,10 +109,10 @@ fn visit_texts_of_field(field: &str, value: &mut Value, visit: &mut impl FnMut(&
 /// Calls `replace` with each address and host name in a text, and puts its result, if any, in that place.
 ///
 /// `is_host_list` says that the text has nothing but hosts, as `certSANs` does, so that every word is a host name.
-pub(super) fn replace_mentions(
+pub(super) fn replace_hosts(
     text: &str,
     is_host_list: bool,
-    mut replace: impl FnMut(&Mention) -> Option<String>,
+    mut replace: impl FnMut(&WrittenHost) -> Option<String>,
 ) -> String {
     let mut result = String::new();
     let mut offset = 0;
@@ -120,7 +122,7 @@ pub(super) fn replace_mentions(
         let token = find_address(before, rest).or_else(|| find_name(before, rest, is_host_list));
 
         if let Some(token) = token
-            && let Some(replacement) = replace(&token.mention)
+            && let Some(replacement) = replace(&token.host)
         {
             result += &replacement;
             offset += token.length;
@@ -134,13 +136,13 @@ pub(super) fn replace_mentions(
 }
 
 /// Returns the addresses and host names in a text. With `is_host_list`, every word counts as a host name.
-pub(super) fn find_mentions(text: &str, is_host_list: bool) -> Vec<Mention> {
-    let mut mentions = Vec::new();
-    replace_mentions(text, is_host_list, |mention| {
-        mentions.push(mention.clone());
+pub(super) fn find_hosts(text: &str, is_host_list: bool) -> Vec<WrittenHost> {
+    let mut hosts = Vec::new();
+    replace_hosts(text, is_host_list, |host| {
+        hosts.push(host.clone());
         None
     });
-    mentions
+    hosts
 }
 
 fn is_name_char(character: char) -> bool {
@@ -151,9 +153,9 @@ fn leading_chars(text: &str, is_part: impl Fn(char) -> bool) -> &str {
     &text[..text.len() - text.trim_start_matches(is_part).len()]
 }
 
-/// A mention at the start of a text.
+/// A host at the start of a text.
 struct Token {
-    mention: Mention,
+    host: WrittenHost,
     /// How many bytes of the text it takes up.
     length: usize,
 }
@@ -166,13 +168,13 @@ fn find_address(before: &str, rest: &str) -> Option<Token> {
     let is_in_url = before.ends_with("//");
     if !is_in_url && let Some((range, suffix_length)) = parse_range(address, &rest[length..]) {
         return Some(Token {
-            mention: Mention::Range(range),
+            host: WrittenHost::Range(range),
             length: length + suffix_length,
         });
     }
 
     Some(Token {
-        mention: Mention::Address(address),
+        host: WrittenHost::Address(address),
         length,
     })
 }
@@ -186,6 +188,7 @@ fn parse_range(address: IpAddr, after_address: &str) -> Option<(IpNet, usize)> {
 
 /// Returns the IPv4 address that `rest` begins with, and its length. `before` is the text that precedes `rest`.
 fn find_ipv4(before: &str, rest: &str) -> Option<(IpAddr, usize)> {
+    // In `110.0.0.1` or `1.10.0.0.1`, no address begins at `10`.
     let is_inside_number = before
         .trim_end_matches('.')
         .ends_with(|c: char| c.is_ascii_digit());
@@ -196,9 +199,9 @@ fn find_ipv4(before: &str, rest: &str) -> Option<(IpAddr, usize)> {
     let candidate = leading_chars(rest, |c| c.is_ascii_digit() || c == '.').trim_end_matches('.');
     let address: Ipv4Addr = candidate.parse().ok()?;
 
-    // `10.0.0.1.example.com` is a name, and no address.
-    let after = &rest[candidate.len()..];
-    let is_start_of_name = !before.ends_with(is_name_char) && begins_with_domain(after);
+    // `10.0.0.1.example.com` is a host name. But `etcd-10.0.0.1.log` is only a word with an address in it.
+    let is_start_of_word = !before.ends_with(is_name_char);
+    let is_start_of_name = is_start_of_word && begins_with_domain(&rest[candidate.len()..]);
     if is_start_of_name {
         return None;
     }
@@ -235,24 +238,27 @@ fn find_name(before: &str, rest: &str, is_host_list: bool) -> Option<Token> {
 
     let is_number = !word.contains(char::is_alphabetic);
     let is_url_scheme = after.starts_with("://");
+    // In `[fd00::ab]`, `fd00` and `ab` only look like names.
     let is_in_ipv6_address = before.ends_with([':', '[']) || find_ipv6(before, rest).is_some();
     if is_number || is_url_scheme || is_in_ipv6_address {
         return None;
     }
 
     let has_dot = word.contains('.');
+    // As in `https://registry`.
     let is_host_of_url = before.ends_with("://");
+    // As in `api.example.com:6443`.
     let is_domain_with_port = has_dot && begins_with_port(after);
-    let mention = if is_host_list || is_host_of_url || is_domain_with_port {
-        Mention::Name(word.to_lowercase())
+    let host = if is_host_list || is_host_of_url || is_domain_with_port {
+        WrittenHost::Name(word.to_lowercase())
     } else if has_dot {
-        Mention::Word(word.to_lowercase())
+        WrittenHost::PossibleName(word.to_lowercase())
     } else {
         return None;
     };
 
     Some(Token {
-        mention,
+        host,
         length: word.len(),
     })
 }
@@ -273,12 +279,12 @@ mod tests {
     use super::*;
 
     fn mark(text: &str, is_host_list: bool) -> String {
-        replace_mentions(text, is_host_list, |mention| match mention {
-            _ if mention.is_same_in_every_cluster() => None,
-            Mention::Address(_) => Some("ADDRESS".into()),
-            Mention::Range(_) => Some("RANGE".into()),
-            Mention::Name(_) => Some("NAME".into()),
-            Mention::Word(_) => None,
+        replace_hosts(text, is_host_list, |host| match host {
+            _ if host.is_local_or_service() => None,
+            WrittenHost::Address(_) => Some("ADDRESS".into()),
+            WrittenHost::Range(_) => Some("RANGE".into()),
+            WrittenHost::Name(_) => Some("NAME".into()),
+            WrittenHost::PossibleName(_) => None,
         })
     }
 

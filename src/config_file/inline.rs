@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use ipnet::IpNet;
+use serde_json::Value;
 
 use super::address_map::is_cluster_range_field;
-use super::host_scanner::{Mention, find_mentions, visit_texts};
+use super::host_scanner::{WrittenHost, find_hosts, visit_texts};
 use crate::cluster::{NETWORK_RANGE, PodSubnets, Topology};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::workflow::IpVersion;
@@ -25,28 +26,31 @@ pub(crate) fn is_path(value: &str) -> bool {
 pub(crate) fn find_foreign_hosts(documents: &str, topology: &Topology) -> BTreeSet<String> {
     let own_ranges = own_ranges(topology);
 
-    mentions_in_documents(documents)
+    hosts_in_documents(documents)
         .iter()
-        .filter(|mention| is_foreign(mention, &own_ranges, topology))
-        .map(Mention::to_string)
+        .filter(|host| is_foreign(host, &own_ranges, topology))
+        .map(WrittenHost::to_string)
         .collect()
 }
 
 /// Returns the addresses and host names in the documents, apart from the subnets of pods and Services.
-fn mentions_in_documents(documents: &str) -> Vec<Mention> {
-    let overrides = KubeadmOverrides::from_documents(Some(documents)).unwrap_or_default();
-    let mut parsed_documents = overrides.merges;
-
-    let mut mentions = Vec::new();
-    for document in &mut parsed_documents {
-        visit_texts(document, &mut |field, text| {
+fn hosts_in_documents(documents: &str) -> Vec<WrittenHost> {
+    let mut hosts = Vec::new();
+    for mut document in parse_documents(documents) {
+        visit_texts(&mut document, &mut |field, text| {
             if !is_cluster_range_field(field) {
                 let is_host_list = ENDPOINT_FIELDS.contains(&field);
-                mentions.extend(find_mentions(text, is_host_list));
+                hosts.extend(find_hosts(text, is_host_list));
             }
         });
     }
-    mentions
+    hosts
+}
+
+/// Parses kubeadm's documents as patches. The result is empty if they have a mistake.
+fn parse_documents(documents: &str) -> Vec<Value> {
+    let overrides = KubeadmOverrides::from_documents(Some(documents)).unwrap_or_default();
+    overrides.merges
 }
 
 /// Returns the ranges of the test cluster's pods, Services and nodes.
@@ -67,6 +71,7 @@ fn own_ranges(topology: &Topology) -> Vec<IpNet> {
 
     let network = topology.network_in(node_subnet);
     ranges.extend([network.range(IpVersion::V4), network.range(IpVersion::V6)]);
+    // Nodes with a second network interface have its address in another subnet.
     if let Some(second) = network.second_subnet() {
         ranges.extend([IpNet::from(second.ipv4_range()), second.ipv6_range().into()]);
     }
@@ -74,17 +79,18 @@ fn own_ranges(topology: &Topology) -> Vec<IpNet> {
 }
 
 /// Returns whether an address or a host name points to a machine outside the test cluster.
-fn is_foreign(mention: &Mention, own_ranges: &[IpNet], topology: &Topology) -> bool {
-    if mention.is_same_in_every_cluster() {
+fn is_foreign(host: &WrittenHost, own_ranges: &[IpNet], topology: &Topology) -> bool {
+    if host.is_local_or_service() {
         return false;
     }
 
-    match mention {
-        Mention::Address(address) => !own_ranges.iter().any(|range| range.contains(address)),
-        Mention::Name(name) => {
+    match host {
+        WrittenHost::Address(address) => !own_ranges.iter().any(|range| range.contains(address)),
+        WrittenHost::Name(name) => {
             let own_domain = format!(".{}.test", topology.name);
             !name.ends_with(&own_domain) && !topology.container_names().contains(name)
         }
-        Mention::Range(_) | Mention::Word(_) => false,
+        // A node cannot call a range such as `10.0.0.0/8`, and a word such as `audit.log` need not be a host.
+        WrittenHost::Range(_) | WrittenHost::PossibleName(_) => false,
     }
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::document::{API_SERVER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT};
 use super::hidden_mistakes::is_endpoint;
-use super::host_scanner::Mention;
+use super::host_scanner::WrittenHost;
 use super::read::ConfigFile;
 use crate::cause::{Fact, FactKind};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
@@ -36,34 +36,35 @@ const REMOVED_API_SERVER_FLAGS: [(&str, u64); 3] = [
 ];
 
 impl ConfigFile {
-    /// Finds the settings that can break a join. The description of each fact begins with the file's path.
+    /// Finds the settings that can break a join. The description of each one begins with the file's path.
     pub(crate) fn find_join_hazards(&self) -> Vec<Fact> {
-        let mut facts = Vec::new();
+        let mut hazards = Vec::new();
 
         for document in &self.documents {
             if document.kind == CLUSTER_CONFIGURATION {
-                facts.extend(endpoint_hazard(document));
-                facts.extend(etcd_hazards(document));
-                facts.extend(api_server_hazards(document));
+                hazards.extend(endpoint_hazard(document));
+                hazards.extend(etcd_hazards(document));
+                hazards.extend(api_server_hazards(document));
             } else if document.kind == JOIN_CONFIGURATION {
-                facts.extend(self.advertised_endpoint(document));
+                hazards.extend(self.advertised_address_hazard(document));
             }
         }
 
-        for fact in &mut facts {
-            fact.description = format!("{}: {}", self.path.display(), fact.description);
+        for hazard in &mut hazards {
+            hazard.description = format!("{}: {}", self.path.display(), hazard.description);
         }
-        facts
+        hazards
     }
 
     /// Returns a fact if a joining node advertises the address of the endpoint. That address belongs to a load balancer
     /// or to another node, so the joining node cannot have it.
-    fn advertised_endpoint(&self, join: &Document) -> Option<Fact> {
+    fn advertised_address_hazard(&self, join: &Document) -> Option<Fact> {
         let address = join.text(join.advertise_address_pointer())?;
+        // A file that only has a `JoinConfiguration` names the endpoint as the server to join through.
         let endpoint = self
             .text(CLUSTER_CONFIGURATION, ENDPOINT)
             .or(join.text(DISCOVERY_SERVER))?;
-        if Mention::of_endpoint(endpoint) != Mention::of_host(address) {
+        if WrittenHost::of_endpoint(endpoint) != WrittenHost::of_host(address) {
             return None;
         }
 
@@ -91,6 +92,7 @@ fn etcd_hazards(cluster: &Document) -> Vec<Fact> {
     let flags = Flags::new(cluster, ETCD_FLAGS, "etcd");
     let mut facts = Vec::new();
 
+    // These flags, such as `name`, must differ between the members.
     for name in ETCD_IDENTITY_FLAGS {
         if let Some(flag) = flags.get(name) {
             facts.push(flag.to_fact(FactKind::EtcdFlagOfOneNode));
@@ -98,11 +100,12 @@ fn etcd_hazards(cluster: &Document) -> Vec<Fact> {
     }
     for name in ETCD_LISTEN_FLAGS {
         if let Some(flag) = flags.get(name)
-            && names_one_node(flag.value)
+            && has_address_of_one_node(flag.value)
         {
             facts.push(flag.to_fact(FactKind::EtcdFlagOfOneNode));
         }
     }
+    // With several learners, a node that joins at the same time as another can get an outdated member list.
     if let Some(flag) = flags.get("max-learners")
         && let Ok(max_learners) = flag.value.parse::<u32>()
         && max_learners > 1
@@ -131,11 +134,12 @@ fn api_server_hazards(cluster: &Document) -> Vec<Fact> {
 
     for name in API_SERVER_ADDRESS_FLAGS {
         if let Some(flag) = flags.get(name)
-            && names_one_node(flag.value)
+            && has_address_of_one_node(flag.value)
         {
             facts.push(flag.to_fact(FactKind::ApiServerFlagOfOneNode));
         }
     }
+    // A node that joins with a token first reads the ConfigMap `cluster-info`, as an anonymous user.
     if let Some(flag) = flags.get("anonymous-auth")
         && flag.value == "false"
     {
@@ -165,11 +169,11 @@ fn removed_api_server_flags(cluster: &Document) -> Vec<&'static str> {
 }
 
 /// Whether a list of addresses or URLs has one that is neither loopback nor that of all interfaces.
-fn names_one_node(list: &str) -> bool {
+fn has_address_of_one_node(list: &str) -> bool {
     list.split(',').any(|item| {
         let endpoint = item.split_once("://").map_or(item, |(_scheme, rest)| rest);
-        let host = Mention::of_endpoint(endpoint.trim().trim_end_matches('/'));
-        matches!(host, Mention::Address(_)) && !host.is_same_in_every_cluster()
+        let host = WrittenHost::of_endpoint(endpoint.trim().trim_end_matches('/'));
+        matches!(host, WrittenHost::Address(_)) && !host.is_local_or_service()
     })
 }
 

@@ -20,6 +20,9 @@ const OLD_API_VERSIONS: [&str; 2] = ["kubeadm.k8s.io/v1beta1", "kubeadm.k8s.io/v
 /// The node that runs `kubeadm init`.
 const FIRST_CONTROL_PLANE: SelectorTerm = SelectorTerm::ControlPlane(1);
 
+/// In place of the selector of a node.
+const WHOLE_CLUSTER: Option<&SelectorTerm> = None;
+
 const MOUNT: Shape = Fields(&[
     ("containerPath", Text),
     ("hostPath", Text),
@@ -97,16 +100,18 @@ pub(super) fn is_kind_cluster(document: &YamlNode) -> bool {
     is_of_kind && text_of(document, "kind") == Some("Cluster")
 }
 
-/// Reads kind's `Cluster`. Returns what it says about the nodes, and the documents for kubeadm.
+/// Reads the `Cluster` file of the tool kind. Returns what it says about the nodes, and the documents for kubeadm.
 pub(super) fn read_kind_cluster(
     root: &YamlNode,
     reader: &mut Reader,
 ) -> (ClusterSpec, Vec<Document>) {
+    // `settings` has the checked values as JSON. Only `root` has their positions, for messages.
     let settings = reader.read_unversioned(root, CLUSTER);
     let mut cluster = KindCluster {
         reader,
         spec: ClusterSpec {
             name: settings["name"].as_str().map(str::to_owned),
+            // `add_nodes` counts them.
             control_planes: Some(0),
             ..ClusterSpec::default()
         },
@@ -118,10 +123,10 @@ pub(super) fn read_kind_cluster(
         cluster.add_networking(networking);
     }
     cluster.add_feature_gates(&settings["featureGates"], root);
-    if let Some(apis) = join_pairs(&settings["runtimeConfig"]) {
+    if let Some(apis) = as_flag_value(&settings["runtimeConfig"]) {
         cluster.add_flag(API_SERVER_FLAGS, "runtime-config", &apis, root);
     }
-    cluster.add_patches(root, None);
+    cluster.add_patches(root, WHOLE_CLUSTER);
     cluster.add_nodes(root);
 
     (cluster.spec, cluster.documents)
@@ -195,9 +200,9 @@ impl KindCluster<'_> {
         }
     }
 
-    /// Gives the feature gates to all components, as kind does.
+    /// Gives the feature gates to all components, as the tool kind does.
     fn add_feature_gates(&mut self, gates: &Value, source: &YamlNode) {
-        let Some(list) = join_pairs(gates) else {
+        let Some(flag_value) = as_flag_value(gates) else {
             return;
         };
 
@@ -205,12 +210,12 @@ impl KindCluster<'_> {
             self.add_flag(
                 &format!("/{component}/extraArgs"),
                 "feature-gates",
-                &list,
+                &flag_value,
                 source,
             );
         }
-        for kind in [KUBELET_CONFIGURATION, KUBE_PROXY_CONFIGURATION] {
-            self.add_setting(kind, "/featureGates", gates.clone(), source);
+        for document_kind in [KUBELET_CONFIGURATION, KUBE_PROXY_CONFIGURATION] {
+            self.add_setting(document_kind, "/featureGates", gates.clone(), source);
         }
     }
 
@@ -251,17 +256,17 @@ impl KindCluster<'_> {
     }
 
     fn add_node(&mut self, node: &YamlNode) {
-        let Some(term) = self.count_node(node) else {
+        let Some(selector) = self.assign_selector(node) else {
             return;
         };
         self.warn_of_ignored_keys(node);
-        self.add_image(node, &term);
-        self.add_labels(node, &term);
-        self.add_patches(node, Some(&term));
-        self.add_mounts(node, term);
+        self.add_image(node, &selector);
+        self.add_labels(node, &selector);
+        self.add_patches(node, Some(&selector));
+        self.add_mounts(node, selector);
     }
 
-    fn add_mounts(&mut self, node: &YamlNode, term: SelectorTerm) {
+    fn add_mounts(&mut self, node: &YamlNode, selector: SelectorTerm) {
         let mounts: Vec<String> = items_of(node, "extraMounts")
             .iter()
             .filter_map(|mount| self.read_mount(mount))
@@ -269,13 +274,13 @@ impl KindCluster<'_> {
         if !mounts.is_empty() {
             self.spec.nodes.push(NodeSettings {
                 mounts,
-                ..NodeSettings::for_nodes(Selector(vec![term]))
+                ..NodeSettings::for_nodes(Selector(vec![selector]))
             });
         }
     }
 
     /// Adds the node to those of its role, and returns the selector for it.
-    fn count_node(&mut self, node: &YamlNode) -> Option<SelectorTerm> {
+    fn assign_selector(&mut self, node: &YamlNode) -> Option<SelectorTerm> {
         match text_of(node, "role") {
             None | Some("control-plane") => {
                 let number = self.spec.control_planes.unwrap_or(0).saturating_add(1);
@@ -297,21 +302,22 @@ impl KindCluster<'_> {
 
     /// Takes over a node's `image`. A test cluster has only one image, which is that of the first control plane. A node
     /// with another image only gets the version of Kubernetes that the image's tag names.
-    fn add_image(&mut self, node: &YamlNode, term: &SelectorTerm) {
+    fn add_image(&mut self, node: &YamlNode, selector: &SelectorTerm) {
         let Some(image) = text_of(node, "image") else {
             return;
         };
-        if *term == FIRST_CONTROL_PLANE {
+        if *selector == FIRST_CONTROL_PLANE {
             self.spec.image = Some(image.to_owned());
             return;
         }
+        // `spec.image` has a value only if the first control plane is listed before this node.
         if self.spec.image.as_deref() == Some(image) {
             return;
         }
 
         match version_of_image(image) {
             Some(kubernetes) => self.spec.versions.push(NodeVersion {
-                nodes: Selector(vec![term.clone()]),
+                nodes: Selector(vec![selector.clone()]),
                 kubernetes,
             }),
             None => self.reader.warn(
@@ -321,18 +327,24 @@ impl KindCluster<'_> {
         }
     }
 
-    fn add_labels(&mut self, node: &YamlNode, term: &SelectorTerm) {
+    /// Turns the `labels` in a node's entry into the flag `--node-labels` of that node's kubelet.
+    fn add_labels(&mut self, node: &YamlNode, selector: &SelectorTerm) {
         let Some(source) = node.get("labels") else {
             return;
         };
-        let Some(labels) = join_pairs(&self.reader.read_unversioned(source, Any)) else {
+        let label_map = self.reader.read_unchecked(source);
+        let Some(labels) = as_flag_value(&label_map) else {
             return;
         };
 
         let flags = json!([{"name": "node-labels", "value": labels}]);
-        let document =
-            Document::with_setting(own_document_kind(term), KUBELET_FLAGS, flags, source);
-        self.add_document(document, Some(term));
+        let document = Document::with_setting(
+            init_or_join_configuration(selector),
+            KUBELET_FLAGS,
+            flags,
+            source,
+        );
+        self.add_document(document, Some(selector));
     }
 
     /// Converts an item of `extraMounts` to `FROM:TO[:ro]`. A mount whose `hostPath` does not exist is left out with a
@@ -356,31 +368,34 @@ impl KindCluster<'_> {
             return None;
         }
 
-        let is_read_only = self.reader.read_unversioned(mount, Any)["readOnly"] == true;
+        let settings = self.reader.read_unchecked(mount);
+        let is_read_only = settings["readOnly"] == true;
         let mode = if is_read_only { ":ro" } else { "" };
         let from = absolute(from).ok()?;
         Some(format!("{}:{to}{mode}", from.display()))
     }
 
-    /// Adds the patches in `owner`, which is the whole cluster or the entry of one `node`.
-    fn add_patches(&mut self, owner: &YamlNode, node: Option<&SelectorTerm>) {
+    /// Adds the patches in `owner`, which is the whole cluster or the entry of the node with this `selector`.
+    fn add_patches(&mut self, owner: &YamlNode, selector: Option<&SelectorTerm>) {
         // The check of the file's shape has already reported each item that is no text.
         let texts = items_of(owner, PATCHES)
             .iter()
             .filter(|item| item.as_scalar().is_some());
         for text in texts {
             for patch in self.reader.parse_embedded(text) {
-                self.add_merge_patch(patch, node);
+                self.add_merge_patch(patch, selector);
             }
         }
 
         for patch in items_of(owner, JSON_PATCHES) {
-            self.add_json_patch(patch, node);
+            self.add_json_patch(patch, selector);
         }
     }
 
-    fn add_merge_patch(&mut self, mut patch: YamlNode, node: Option<&SelectorTerm>) {
-        // Patches for old versions of kind have `metadata` to name their document. kubeadm has no such key.
+    /// Adds an item of `kubeadmConfigPatches` for the node with this `selector`, or for the whole cluster if that is
+    /// `None`.
+    fn add_merge_patch(&mut self, mut patch: YamlNode, selector: Option<&SelectorTerm>) {
+        // Patches for old versions of the tool kind have `metadata` to name their document. kubeadm has no such key.
         if let YamlValue::Map(entries) = &mut patch.value {
             entries.retain(|entry| entry.key != "metadata");
         }
@@ -395,31 +410,40 @@ impl KindCluster<'_> {
         }
 
         if let Some(document) = Document::read(&patch, self.reader) {
-            self.add_document(document, node);
+            self.add_document(document, selector);
         }
     }
 
-    /// Adds a JSON patch (RFC 6902) for one `node`, or for the whole cluster if `node` is `None`.
-    fn add_json_patch(&mut self, patch: &YamlNode, node: Option<&SelectorTerm>) {
-        if let Some(kind) = text_of(patch, "kind").and_then(Document::find_kubeadms_kind)
-            && let Some(text) = patch.get("patch")
+    /// Adds an item of `kubeadmConfigPatchesJSON6902`, such as `{kind: ClusterConfiguration, patch: OPERATIONS}`, for
+    /// the node with this `selector`, or for the whole cluster if that is `None`.
+    fn add_json_patch(&mut self, patch: &YamlNode, selector: Option<&SelectorTerm>) {
+        if let Some(kind) = text_of(patch, "kind").and_then(Document::find_known_kind)
+            && let Some(operations) = patch.get("patch")
         {
-            self.add_operations(kind, text, node);
+            self.add_operations(kind, operations, selector);
         } else {
             let message = "this patch is ignored: it is for no document of kubeadm";
             self.reader.warn(patch.position, message);
         }
     }
 
-    /// Adds a document of this `kind` for each operation in the `text` of a JSON patch that sets a key or appends to a
-    /// list. Any other operation gets a warning.
-    fn add_operations(&mut self, kind: &'static str, text: &YamlNode, node: Option<&SelectorTerm>) {
-        for list in self.reader.parse_embedded(text) {
+    /// Turns each operation of a JSON patch into a kubeadm document with one setting. An operation that neither sets a
+    /// key nor appends to a list gets a warning.
+    fn add_operations(
+        &mut self,
+        document_kind: &'static str,
+        patch_text: &YamlNode,
+        selector: Option<&SelectorTerm>,
+    ) {
+        for list in self.reader.parse_embedded(patch_text) {
             for operation in self.read_operations(&list) {
                 if let Some((pointer, value)) = as_merge_patch(&operation) {
-                    self.add_document(Document::with_setting(kind, pointer, value, text), node);
+                    self.add_document(
+                        Document::with_setting(document_kind, pointer, value, patch_text),
+                        selector,
+                    );
                 } else {
-                    self.warn_of_ignored_operation(&operation, text);
+                    self.warn_of_ignored_operation(&operation, patch_text);
                 }
             }
         }
@@ -440,24 +464,23 @@ impl KindCluster<'_> {
         self.reader.warn(patch.position, message);
     }
 
-    /// Adds a patch of the whole cluster, or of one `node`. A node's patch is ignored with a warning if kubeadm does
-    /// not read that kind of document on that node.
-    fn add_document(&mut self, mut document: Document, node: Option<&SelectorTerm>) {
-        let Some(node) = node else {
+    /// Adds a patch for the node with this `selector`, or for the whole cluster if that is `None`. A node's patch is
+    /// ignored with a warning if kubeadm does not read such a document on that node.
+    fn add_document(&mut self, mut document: Document, selector: Option<&SelectorTerm>) {
+        let Some(selector) = selector else {
             self.documents.push(document);
             return;
         };
 
-        let is_cluster_wide = !matches!(document.kind, INIT_CONFIGURATION | JOIN_CONFIGURATION);
-        if document.kind == own_document_kind(node) {
-            document.nodes = Some(node.clone());
+        if document.kind == init_or_join_configuration(selector) {
+            document.node_selector = Some(selector.clone());
             self.documents.push(document);
-        } else if is_cluster_wide && *node == FIRST_CONTROL_PLANE {
+        } else if document.is_cluster_wide() && *selector == FIRST_CONTROL_PLANE {
             // `kubeadm init` reads the document on this node, and applies it to the whole cluster.
             self.documents.push(document);
         } else {
             let message = format!(
-                "this patch is ignored, as with kind: kubeadm reads no {} on {node}",
+                "this patch is ignored, as with kind: kubeadm reads no {} on {selector}",
                 document.kind
             );
             self.reader.warn(document.position("/kind"), message);
@@ -465,7 +488,7 @@ impl KindCluster<'_> {
     }
 }
 
-fn own_document_kind(node: &SelectorTerm) -> &'static str {
+fn init_or_join_configuration(node: &SelectorTerm) -> &'static str {
     if *node == FIRST_CONTROL_PLANE {
         INIT_CONFIGURATION
     } else {
@@ -487,12 +510,12 @@ fn version_of_image(image: &str) -> Option<String> {
 fn as_merge_patch(operation: &Value) -> Option<(&str, Value)> {
     let pointer = operation["path"].as_str()?;
     let sets_value = operation["op"] == "add" || operation["op"] == "replace";
-    if !sets_value || !is_plain_pointer(pointer) {
+    if !sets_value || !has_only_map_keys(pointer) {
         return None;
     }
 
     let value = &operation["value"];
-    // `/list/-` stands for the end of a list.
+    // `/list/-` appends to a list. A list of named items, such as flags, is merged later, so the new item is enough.
     match pointer.strip_suffix("/-") {
         Some(list) => Some((list, json!([value]))),
         None => Some((pointer, value.clone())),
@@ -500,14 +523,14 @@ fn as_merge_patch(operation: &Value) -> Option<(&str, Value)> {
 }
 
 /// Returns whether a text is a JSON pointer that has neither an index of a list nor an escape.
-fn is_plain_pointer(pointer: &str) -> bool {
+fn has_only_map_keys(pointer: &str) -> bool {
     let has_escape = pointer.contains('~');
     let has_index = pointer.split('/').any(|key| key.parse::<usize>().is_ok());
     pointer.starts_with('/') && !has_escape && !has_index
 }
 
-/// A map as the value of a flag: `A=true,B=false`. `None` if it is empty.
-fn join_pairs(map: &Value) -> Option<String> {
+/// Writes a map as the value of a flag: `A=true,B=false`. Returns `None` if it is empty.
+fn as_flag_value(map: &Value) -> Option<String> {
     let pairs: Vec<String> = map
         .as_object()?
         .iter()

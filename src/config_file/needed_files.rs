@@ -58,7 +58,7 @@ pub(super) struct ProvidedFiles<'a> {
 impl ProvidedFiles<'_> {
     /// Returns whether a path will exist on the nodes, because kubeadm, the image or the user provides it. A folder
     /// counts if the user provides something in it.
-    fn contains(&self, path: &str) -> bool {
+    fn exists_on_nodes(&self, path: &str) -> bool {
         let path = Path::new(path);
         self.is_made_by_kubeadm(path)
             || FILES_OF_IMAGE.iter().any(|file| path == Path::new(file))
@@ -91,7 +91,7 @@ impl ProvidedFiles<'_> {
         report: &mut ConfigReport,
     ) {
         for flag_list in FLAG_LISTS {
-            let volumes = volumes_next_to(flag_list, document);
+            let volumes = volumes_of_component(flag_list, document);
             if let Some(flags) = document.flags_mut(flag_list) {
                 self.remove_flags_without_files(flags, &volumes, report);
             }
@@ -100,14 +100,14 @@ impl ProvidedFiles<'_> {
         for component in ["apiServer", "controllerManager", "scheduler"] {
             let pointer = format!("/{component}/extraVolumes");
             if let Some(Value::Array(volumes)) = document.value.pointer_mut(&pointer) {
-                volumes.retain_mut(|volume| self.make_volume_mountable(volume, report));
+                volumes.retain_mut(|volume| self.repair_or_reject_volume(volume, report));
             }
         }
 
-        self.remove_setting_without_file(document, "/patches/directory", report);
+        self.remove_if_file_is_missing(document, "/patches/directory", report);
         if document.kind == KUBELET_CONFIGURATION {
             for pointer in KUBELET_FILE_SETTINGS {
-                self.remove_setting_without_file(document, pointer, report);
+                self.remove_if_file_is_missing(document, pointer, report);
             }
         }
     }
@@ -132,19 +132,20 @@ impl ProvidedFiles<'_> {
     fn missing_file_of(&self, flag: &Value, volumes: &[Value]) -> Option<String> {
         let path_in_pod = input_file(flag)?;
         let path = path_on_node(path_in_pod, volumes);
-        (!self.contains(&path)).then_some(path)
+        (!self.exists_on_nodes(&path)).then_some(path)
     }
 
     /// Makes sure that a missing `hostPath` does not keep the pod from starting, and returns whether the volume can
     /// stay. A missing folder is created by the kubelet. A volume that requires an existing file, socket or device is
     /// left out.
-    fn make_volume_mountable(&self, volume: &mut Value, report: &mut ConfigReport) -> bool {
+    fn repair_or_reject_volume(&self, volume: &mut Value, report: &mut ConfigReport) -> bool {
         let path = volume["hostPath"].as_str().unwrap_or_default();
-        if self.contains(path) {
+        if self.exists_on_nodes(path) {
             return true;
         }
 
         match volume["pathType"].as_str().unwrap_or_default() {
+            // The kubelet does not check a path without a type, and creates the path for these two types.
             "" | "DirectoryOrCreate" | "FileOrCreate" => true,
             "Directory" => {
                 volume["pathType"] = "DirectoryOrCreate".into();
@@ -157,14 +158,15 @@ impl ProvidedFiles<'_> {
         }
     }
 
-    fn remove_setting_without_file(
+    /// Removes the setting at a JSON `pointer`, with a warning, if its value is a path that the nodes will not have.
+    fn remove_if_file_is_missing(
         &self,
         document: &mut Document,
         pointer: &str,
         report: &mut ConfigReport,
     ) {
         if let Some(path) = document.text(pointer)
-            && !self.contains(path)
+            && !self.exists_on_nodes(path)
         {
             warn_of_missing_file(path, &setting_name(pointer), report);
             remove_value(&mut document.value, pointer);
@@ -195,7 +197,7 @@ fn mount_target(mount: &str) -> Option<&Path> {
 }
 
 /// Returns the `extraVolumes` of the component whose `extraArgs` are at the pointer `flag_list`.
-fn volumes_next_to(flag_list: &str, document: &Document) -> Vec<Value> {
+fn volumes_of_component(flag_list: &str, document: &Document) -> Vec<Value> {
     let pointer = flag_list.replace("/extraArgs", "/extraVolumes");
     match document.value.pointer(&pointer) {
         Some(Value::Array(volumes)) => volumes.clone(),
@@ -227,15 +229,18 @@ fn remove_webhook_authorization(flags: &mut [Value]) {
 
 /// Returns the file that a flag makes its component read, if any.
 fn input_file(flag: &Value) -> Option<&str> {
-    let name = flag_name(flag);
-    let has_input_ending = INPUT_FLAG_ENDINGS
-        .iter()
-        .any(|ending| name.ends_with(ending));
-    if !has_input_ending || OUTPUT_FLAGS.contains(&name) {
+    if !is_input_flag(flag_name(flag)) {
         return None;
     }
-
     flag["value"].as_str().filter(|path| path.starts_with('/'))
+}
+
+/// Returns whether a flag names a file to read, as `audit-policy-file` does. `log-file` names a file to write.
+fn is_input_flag(name: &str) -> bool {
+    let names_file = INPUT_FLAG_ENDINGS
+        .iter()
+        .any(|ending| name.ends_with(ending));
+    names_file && !OUTPUT_FLAGS.contains(&name)
 }
 
 /// Returns where the node has the file that a component sees at `path_in_pod`.

@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::document::Document;
-use super::hidden_mistakes::warn_of_hidden_mistakes;
+use super::hidden_mistakes::warn_of_mistakes_in_replaced_values;
 use super::kind_cluster::{is_kind_cluster, read_kind_cluster};
 use super::yaml_to_json::{Reader, items_of, text_of};
 use crate::kubeadm::overrides::CLUSTER_CONFIGURATION;
@@ -41,17 +41,19 @@ impl Format {
         Self::detect_in_text(&input::read_to_string(path, FILE_SIZE_LIMIT.max as u64).ok()?)
     }
 
+    /// Tells which tool a YAML document is for: kubeadm, or the tool named kind. Returns `None` for any other document.
     fn of_document(document: &YamlNode) -> Option<Self> {
         if is_kind_cluster(document) {
             return Some(Self::Kind);
         }
 
-        let kind = text_of(document, "kind")?;
+        let document_type = text_of(document, "kind")?;
         let api_version = text_of(document, "apiVersion").unwrap_or_default();
+        let is_kubeadm_config_map = !texts_in_config_maps(document).is_empty();
 
-        let is_for_kubeadm = Document::find_kubeadms_kind(kind).is_some()
+        let is_for_kubeadm = Document::find_known_kind(document_type).is_some()
             || api_version.starts_with("kubeadm.k8s.io/")
-            || !stored_documents(document).is_empty();
+            || is_kubeadm_config_map;
         is_for_kubeadm.then_some(Self::Kubeadm)
     }
 
@@ -91,29 +93,30 @@ impl ConfigFile {
         Self::parse(path, &text)
     }
 
-    /// Parses a configuration of kubeadm or a `Cluster` of kind. Fails with all its errors, and keeps its warnings.
+    /// Parses a configuration of kubeadm, or a `Cluster` file of the tool kind. Fails with all its errors, and keeps
+    /// its warnings.
     pub(crate) fn parse(path: &Path, text: &str) -> Result<Self, Problems> {
         let mut reader = Reader::default();
-        let roots = match reader.sources.parse_documents(path, text) {
-            Ok(roots) => roots,
+        let yaml_trees = match reader.sources.parse_documents(path, text) {
+            Ok(yaml_trees) => yaml_trees,
             Err(problem) => {
                 reader.errors.push(problem);
                 return Err(reader.into_problems());
             }
         };
-        let Some(format) = roots.iter().find_map(Format::of_document) else {
-            return Err(unknown_format(path, &roots).into());
+        let Some(format) = yaml_trees.iter().find_map(Format::of_document) else {
+            return Err(unknown_format(path, &yaml_trees).into());
         };
 
-        let (kind_cluster, documents) = match roots.iter().find(|root| is_kind_cluster(root)) {
+        let (kind_cluster, documents) = match yaml_trees.iter().find(|root| is_kind_cluster(root)) {
             Some(root) => read_kind_cluster(root, &mut reader),
             None => (
                 ClusterSpec::default(),
-                read_kubeadm_documents(&roots, &mut reader),
+                read_kubeadm_documents(&yaml_trees, &mut reader),
             ),
         };
         for document in &documents {
-            warn_of_hidden_mistakes(document, &mut reader);
+            warn_of_mistakes_in_replaced_values(document, &mut reader);
         }
         if !reader.errors.is_empty() {
             return Err(reader.into_problems());
@@ -154,26 +157,27 @@ impl ConfigFile {
 
 /// Reads the documents of a file. A `ConfigMap` stands for the documents that kubeadm has stored in it.
 fn read_kubeadm_documents(roots: &[YamlNode], reader: &mut Reader) -> Vec<Document> {
-    let mut yaml_documents = Vec::new();
+    let mut yaml_trees = Vec::new();
     for root in roots {
-        let stored_texts = stored_documents(root);
-        if stored_texts.is_empty() {
-            yaml_documents.push(root.clone());
-        } else {
-            for text in stored_texts {
-                yaml_documents.extend(reader.parse_embedded(text));
+        let embedded_texts = texts_in_config_maps(root);
+        let is_config_map = !embedded_texts.is_empty();
+        if is_config_map {
+            for text in embedded_texts {
+                yaml_trees.extend(reader.parse_embedded(text));
             }
+        } else {
+            yaml_trees.push(root.clone());
         }
     }
 
-    yaml_documents
+    yaml_trees
         .iter()
         .filter_map(|yaml| Document::read(yaml, reader))
         .collect()
 }
 
 /// The texts of kubeadm's documents in what `kubectl get configmap -o yaml` prints: a `ConfigMap`, or a `List` of them.
-fn stored_documents(root: &YamlNode) -> Vec<&YamlNode> {
+fn texts_in_config_maps(root: &YamlNode) -> Vec<&YamlNode> {
     let mut texts = Vec::new();
     for object in std::iter::once(root).chain(items_of(root, "items")) {
         if text_of(object, "kind") == Some("ConfigMap")

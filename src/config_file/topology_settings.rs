@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::change_report::ConfigReport;
 use super::document::{DISCOVERY_SERVER, Document, ENDPOINT};
-use super::host_scanner::{Mention, split_endpoint};
+use super::host_scanner::{WrittenHost, split_endpoint};
 use super::read::{ConfigFile, Format};
 use crate::cluster::node::path::API_PORT;
 use crate::image::version::VersionRequest;
@@ -17,8 +17,7 @@ use crate::kubeadm::version_rules::VersionRules;
 use crate::workflow::file::{Problem, render_warning};
 use crate::workflow::{ClusterSpec, Discovery, Endpoint, IpFamily, IpVersion, Problems};
 
-/// An endpoint is there for several control planes, and etcd needs three to tolerate the loss of one.
-const CONTROL_PLANES_WITH_ENDPOINT: u8 = 3;
+const MIN_CONTROL_PLANES_WITH_ENDPOINT: u8 = 3;
 const KUBERNETES_VERSION: &str = "/kubernetesVersion";
 
 /// Whose version of Kubernetes counts if both a workflow and a file name one.
@@ -79,6 +78,9 @@ impl ConfigFile {
     }
 
     /// Gives `spec` the file's node image or version of Kubernetes, unless the workflow's own choice takes precedence.
+    ///
+    /// The first of these counts: the workflow's image, the workflow's version (only with `PreferWorkflow`), the file's
+    /// image, the file's version.
     fn choose_version(
         &self,
         spec: &mut ClusterSpec,
@@ -87,7 +89,6 @@ impl ConfigFile {
     ) -> Result<(), Problems> {
         let file_version = self.kubernetes_version(report)?;
         let file_image = self.kind_cluster.image.as_ref();
-        // An image has its own version of Kubernetes, so it counts before a version.
         let Some(file_choice) = file_image.or(file_version.as_ref()) else {
             return Ok(());
         };
@@ -98,7 +99,7 @@ impl ConfigFile {
         };
 
         if let Some(workflow_choice) = workflow_choice {
-            report.add_if_changed("Kubernetes", file_choice, workflow_choice);
+            report.add_replacement("Kubernetes", file_choice, workflow_choice);
         } else if let Some(image) = file_image {
             spec.image = Some(image.clone());
             spec.kubernetes = None;
@@ -122,13 +123,14 @@ impl ConfigFile {
         if is_release_label {
             let minor_version = minor_version_of_label(version);
             if minor_version.is_none() {
-                report.add_if_changed("Kubernetes", text, "joinder's default");
+                // A label such as `stable` names no particular version.
+                report.add_replacement("Kubernetes", text, "joinder's default");
             }
             return Ok(minor_version);
         }
 
         let request = VersionRequest::parse(version).map_err(|_| self.invalid_version_error())?;
-        // joinder has rules for each version that it supports.
+        // This fails for a version that joinder does not support.
         if let Err(error) = VersionRules::for_version(&request.oldest_release()) {
             report.warn(&format!("{error}; the test cluster has another version"));
             return Ok(None);
@@ -149,17 +151,13 @@ impl ConfigFile {
         }
     }
 
-    /// Takes each port that `spec` leaves open from the file. `spec` stays as it is if both ports are the default.
+    /// Takes each port that `spec` does not set from the file. `spec` stays as it is if both ports are the default.
     fn choose_ports(&self, spec: &mut ClusterSpec) {
         let mut ports = spec.ports.unwrap_or_default();
         ports.api_server = ports.api_server.or(self.to_kubeadm_overrides().bind_port());
         ports.endpoint = ports.endpoint.or(self.endpoint_port());
 
-        let has_only_default_ports = [ports.api_server, ports.endpoint]
-            .iter()
-            .flatten()
-            .all(|port| port.get() == API_PORT);
-        if !has_only_default_ports {
+        if is_custom_port(ports.api_server) || is_custom_port(ports.endpoint) {
             spec.ports = Some(ports);
         }
     }
@@ -184,8 +182,8 @@ impl ConfigFile {
             .any(|document| document.kind == CLUSTER_CONFIGURATION)
     }
 
-    /// kind adds an endpoint of its own.
-    fn lacks_endpoint(&self) -> bool {
+    /// Whether the file describes a cluster without a `controlPlaneEndpoint`. The tool kind always adds an endpoint.
+    fn is_cluster_without_endpoint(&self) -> bool {
         self.format == Format::Kubeadm
             && self.has_cluster_configuration()
             && self.endpoint_text().is_none()
@@ -198,23 +196,24 @@ impl ConfigFile {
         if spec.endpoint.is_some() || spec.load_balancer.is_some() {
             return;
         }
-        if self.lacks_endpoint() {
+        if self.is_cluster_without_endpoint() {
             spec.endpoint = Some(Endpoint::None);
             return;
         }
-        let Some(host) = self.endpoint_text().map(Mention::of_endpoint) else {
+        let Some(host) = self.endpoint_text().map(WrittenHost::of_endpoint) else {
+            // The file says nothing about an endpoint, so joinder's default applies.
             return;
         };
 
         // An endpoint such as `localhost` only works if each node runs its own proxy.
-        if host.is_same_in_every_cluster() {
+        if host.is_local_or_service() {
             report.warn("the endpoint is a proxy on each node; the test cluster has a load balancer instead");
         }
         spec.endpoint = Some(self.closest_endpoint(&host, api_server_port(spec)));
     }
 
     /// Returns the kind of endpoint that behaves most like the file's endpoint, which is at `host`.
-    fn closest_endpoint(&self, host: &Mention, api_server_port: u16) -> Endpoint {
+    fn closest_endpoint(&self, host: &WrittenHost, api_server_port: u16) -> Endpoint {
         if self.is_first_node(host) {
             return match self.endpoint_port() {
                 // The API server does not listen on this port, so a proxy must.
@@ -224,36 +223,37 @@ impl ConfigFile {
         }
 
         match host {
-            Mention::Name(_) if !host.is_same_in_every_cluster() => Endpoint::DnsName,
+            // Such as `api.example.com`.
+            WrittenHost::Name(_) if !host.is_local_or_service() => Endpoint::DnsName,
+            // An address, or a proxy at `localhost`, leads to the API servers as a load balancer does.
             _ => Endpoint::LoadBalancer,
         }
     }
 
-    fn is_first_node(&self, host: &Mention) -> bool {
+    fn is_first_node(&self, host: &WrittenHost) -> bool {
         self.documents_of_kind(INIT_CONFIGURATION)
-            .any(|init| init.own_hosts().contains(host))
+            .any(|init| init.node_addresses_and_names().contains(host))
     }
 
     /// Gives `spec` the file's numbers of nodes, unless the workflow says how many control planes there are.
     fn choose_size(&self, spec: &mut ClusterSpec, report: &mut ConfigReport) {
         let size_in_file = self.size(spec.endpoint);
-
-        if spec.control_planes.is_none() {
-            spec.control_planes = Some(size_in_file.control_planes);
-            if spec.workers == 0 {
-                spec.workers = size_in_file.workers;
-            }
-        }
         let chosen_control_planes = spec.control_planes.unwrap_or(size_in_file.control_planes);
+
+        let is_size_unset = spec.control_planes.is_none() && spec.workers == 0;
+        if is_size_unset {
+            spec.workers = size_in_file.workers;
+        }
+        spec.control_planes = Some(chosen_control_planes);
 
         // A file of kubeadm does not state numbers of nodes, so there is no change to report for it.
         if self.format == Format::Kind {
-            report.add_if_changed(
+            report.add_replacement(
                 "control planes",
                 size_in_file.control_planes.to_string(),
                 chosen_control_planes.to_string(),
             );
-            report.add_if_changed(
+            report.add_replacement(
                 "workers",
                 size_in_file.workers.to_string(),
                 spec.workers.to_string(),
@@ -267,7 +267,7 @@ impl ConfigFile {
 
     /// Returns the numbers of control planes and of workers. `endpoint` overrides the file's own endpoint.
     pub(crate) fn size(&self, endpoint: Option<Endpoint>) -> ClusterSize {
-        // A file of kind lists its nodes.
+        // Only a `Cluster` file of the tool kind lists its nodes.
         if let Some(control_planes) = self.kind_cluster.control_planes {
             return ClusterSize {
                 control_planes,
@@ -288,10 +288,11 @@ impl ConfigFile {
 
         let has_endpoint = match endpoint {
             Some(endpoint) => endpoint != Endpoint::None,
-            None => !self.lacks_endpoint(),
+            None => !self.is_cluster_without_endpoint(),
         };
+        // An endpoint is there for several control planes, and etcd needs three to tolerate the loss of one.
         if has_endpoint {
-            control_planes = control_planes.max(CONTROL_PLANES_WITH_ENDPOINT);
+            control_planes = control_planes.max(MIN_CONTROL_PLANES_WITH_ENDPOINT);
         }
         ClusterSize {
             control_planes,
@@ -303,11 +304,11 @@ impl ConfigFile {
     fn ip_family(&self) -> Result<IpFamily, Problems> {
         let pods = self.subnet_versions("podSubnet")?;
         let services = self.subnet_versions("serviceSubnet")?;
-        let is_dual = pods.len() > 1
-            || services.len() > 1
-            || self.kind_cluster.ip_family == Some(IpFamily::Dual);
+        // Only a `Cluster` file of the tool kind can name the family itself.
+        let stated_family = self.kind_cluster.ip_family;
+        let is_dual = pods.len() > 1 || services.len() > 1 || stated_family == Some(IpFamily::Dual);
 
-        // In Kubernetes, the first subnet of Services decides the primary version. The others are fallbacks.
+        // In Kubernetes, the first subnet of Services decides the primary version. The other sources are fallbacks.
         let primary_version = services
             .first()
             .copied()
@@ -319,15 +320,15 @@ impl ConfigFile {
             (true, true) => IpFamily::DualIpv6First,
             (true, false) => IpFamily::Dual,
             (false, true) => IpFamily::Ipv6,
-            (false, false) => self.kind_cluster.ip_family.unwrap_or_default(),
+            (false, false) => stated_family.unwrap_or_default(),
         })
     }
 
     /// Returns the version of the first node's `advertiseAddress`. Without that setting, the endpoint's address counts.
     fn api_server_ip_version(&self) -> Option<IpVersion> {
         let host = match self.text(INIT_CONFIGURATION, "/localAPIEndpoint/advertiseAddress") {
-            Some(address) => Mention::of_host(address),
-            None => Mention::of_endpoint(self.endpoint_text()?),
+            Some(address) => WrittenHost::of_host(address),
+            None => WrittenHost::of_endpoint(self.endpoint_text()?),
         };
         host.as_address().map(IpVersion::of)
     }
@@ -361,6 +362,10 @@ impl ConfigFile {
 fn minor_version_of_label(label: &str) -> Option<String> {
     let (_channel, version) = label.split_once('-')?;
     version.contains('.').then(|| format!("v{version}"))
+}
+
+fn is_custom_port(port: Option<NonZeroU16>) -> bool {
+    port.is_some_and(|port| port.get() != API_PORT)
 }
 
 fn api_server_port(spec: &ClusterSpec) -> u16 {

@@ -1,10 +1,10 @@
 //! Turns the documents of a user's file into changes to a test cluster's configuration. None of the file's addresses is left in them.
 
-use super::address_map::{AddressMap, Machine};
+use super::address_map::{AddressMap, TestMachine};
 use super::change_report::ConfigReport;
 use super::container_settings::{adapt_to_containers, append_missing};
-use super::document::{DISCOVERY_SERVER, Document, ENDPOINT, NODE_NAME, NODE_NAME_FLAG};
-use super::host_scanner::{Mention, visit_texts};
+use super::document::{DISCOVERY_SERVER, Document, ENDPOINT, NODE_NAME_FLAG, NODE_NAME_POINTER};
+use super::host_scanner::{WrittenHost, visit_texts};
 use super::needed_files::ProvidedFiles;
 use super::read::{ConfigFile, Format};
 use crate::cluster::node::{Role, path};
@@ -74,10 +74,11 @@ impl ConfigFile {
             .map_err(|error| self.pod_subnet_error(&error))?;
         let subnets = settings.subnets;
 
-        // Assign the ranges only to see whether that works.
+        // Assign the ranges only to see whether there are enough of them outside the nodes' own subnet.
         let node_indexes: Vec<u8> = topology.nodes.iter().map(|node| node.index).collect();
+        let no_existing_ranges = PodRanges::new();
         subnets
-            .assign(&node_indexes, Some(network.subnet), &PodRanges::new())
+            .assign(&node_indexes, Some(network.subnet), &no_existing_ranges)
             .map_err(|error| self.pod_subnet_error(&error))?;
         Ok(subnets)
     }
@@ -96,14 +97,16 @@ impl ConfigFile {
     /// left out with a warning.
     fn documents_for_nodes(&self, topology: &Topology, report: &mut ConfigReport) -> Vec<Document> {
         let mut documents = self.documents.clone();
+        // kubeadm's `JoinConfiguration`s do not say which node they are for. The tool kind has them in its nodes'
+        // entries.
         if self.format == Format::Kubeadm {
-            distribute_joins(&mut documents, Role::ControlPlane);
-            distribute_joins(&mut documents, Role::Worker);
+            assign_joins_to_nodes(&mut documents, Role::ControlPlane);
+            assign_joins_to_nodes(&mut documents, Role::Worker);
         }
 
         let mut usable = Vec::new();
         for document in documents {
-            match &document.nodes {
+            match &document.node_selector {
                 Some(node) if is_missing_node(topology, node) => report.warn(&format!(
                     "the settings for {node} are not used: the cluster has no such node"
                 )),
@@ -113,13 +116,13 @@ impl ConfigFile {
         usable
     }
 
-    /// Adds the mounts and the versions that a file of kind has for single nodes.
+    /// Adds the mounts and the versions of single nodes, which only a `Cluster` file of the tool kind has.
     fn add_kind_settings(&self, spec: &mut ClusterSpec, topology: &Topology) {
-        let mut mounts = self.kind_cluster.nodes.clone();
-        mounts.retain(|settings| selects_any_node(topology, &settings.nodes));
-        prepend_node_settings(spec, mounts);
+        let mut node_settings = self.kind_cluster.nodes.clone();
+        node_settings.retain(|settings| selects_any_node(topology, &settings.nodes));
+        prepend_node_settings(spec, node_settings);
 
-        // The file's versions only say which nodes differ from its image, so they do not fit another image.
+        // The file only has versions for the nodes that differ from its image. They are useless with another image.
         let uses_image_of_file = spec.image == self.kind_cluster.image;
         if uses_image_of_file && spec.versions.is_empty() {
             spec.versions.clone_from(&self.kind_cluster.versions);
@@ -129,9 +132,8 @@ impl ConfigFile {
     }
 }
 
-/// Gives the `JoinConfiguration`s of a role to its joining nodes: the control planes 2, 3 and so on, or the workers
-/// 1, 2 and so on. If there is only one, all those nodes share its settings, but keep their own names and addresses.
-fn distribute_joins(documents: &mut Vec<Document>, role: Role) {
+/// Gives the `JoinConfiguration`s of a role to its joining nodes, in their order.
+fn assign_joins_to_nodes(documents: &mut Vec<Document>, role: Role) {
     let is_control_plane = role == Role::ControlPlane;
     let mut joins: Vec<&mut Document> = documents
         .iter_mut()
@@ -140,20 +142,24 @@ fn distribute_joins(documents: &mut Vec<Document>, role: Role) {
         .collect();
 
     for (join, number) in joins.iter_mut().zip(1..u8::MAX) {
-        join.nodes = Some(if is_control_plane {
+        join.node_selector = Some(if is_control_plane {
+            // Control plane 1 runs `kubeadm init`.
             SelectorTerm::ControlPlane(number + 1)
         } else {
             SelectorTerm::Worker(number)
         });
     }
 
+    // A single document also serves the other joining nodes, without the first one's name and addresses.
     if let [only_join] = joins.as_slice() {
-        let mut for_all = only_join.without_own_hosts();
-        for_all.nodes = Some(if is_control_plane {
+        let mut for_all = only_join.without_node_identity();
+        for_all.node_selector = Some(if is_control_plane {
+            // All control planes but the first.
             SelectorTerm::Secondaries
         } else {
             SelectorTerm::Workers
         });
+        // Later documents override earlier ones.
         documents.insert(0, for_all);
     }
 }
@@ -183,7 +189,8 @@ fn find_node<'a>(topology: &'a Topology, term: &SelectorTerm) -> Option<&'a Plan
         .find(|node| node.role == role && node.number() == number)
 }
 
-/// Removes from a document the settings that `spec` has too, because the document would override them.
+/// Removes from the user's `document` the settings that the workflow's `spec` has too, so that those of the workflow
+/// apply.
 fn remove_settings_of_workflow(document: &mut Document, spec: &ClusterSpec) {
     let value = &mut document.value;
 
@@ -197,7 +204,7 @@ fn remove_settings_of_workflow(document: &mut Document, spec: &ClusterSpec) {
         remove_value(value, "/timeouts/discovery");
         remove_value(value, "/discovery/timeout");
     }
-    // `spec.ports` already has the file's port, unless the workflow has chosen another.
+    // The port always comes from `spec`, for which `choose_ports` has already considered this one.
     remove_value(value, "/localAPIEndpoint/bindPort");
 }
 
@@ -226,8 +233,8 @@ impl<'a> AddressTranslator<'a> {
 
     /// Replaces the addresses and host names in the documents by those of the test cluster, and reports each of them.
     fn replace_addresses(mut self, documents: &mut [Document], report: &mut ConfigReport) {
-        // The first assignment of a host counts, so the surest sources come first.
-        self.assign_own_hosts(documents);
+        // Map each address and name to a test machine. The first mapping counts, so the surest sources come first.
+        self.assign_node_identities(documents);
         self.assign_endpoint();
         self.assign_discovery_servers(documents);
         self.assign_certificate_addresses(documents);
@@ -236,22 +243,22 @@ impl<'a> AddressTranslator<'a> {
             *document = self.translate_document(document);
         }
 
-        // The report lists the addresses before the settings, although those were changed first.
-        let settings = std::mem::take(&mut report.changes);
+        // The addresses go to the top of the report, before the changed settings that it already has.
+        let earlier_changes = std::mem::take(&mut report.changes);
         self.addresses.add_to_report(report);
-        report.changes.extend(settings);
+        report.changes.extend(earlier_changes);
     }
 
     /// Returns a copy of a document with the test cluster's addresses and host names.
     fn translate_document(&mut self, original: &Document) -> Document {
-        // The node's own hosts and the endpoint have their own rules, so they are left out here and written below.
-        let mut document = original.without_own_hosts();
+        // The node's name and addresses, and `controlPlaneEndpoint`, are left out here and handled below.
+        let mut document = original.without_node_identity();
         remove_value(&mut document.value, ENDPOINT);
         visit_texts(&mut document.value, &mut |field, text| {
             *text = self.addresses.replace_in(field, text);
         });
 
-        self.write_own_hosts(&mut document, original);
+        self.write_node_identity(&mut document, original);
         self.write_endpoint(&mut document, original);
         // The kubeconfig on the user's machine reaches the API server under these names.
         append_missing(
@@ -262,40 +269,45 @@ impl<'a> AddressTranslator<'a> {
         document
     }
 
-    /// Lets each node stand for the addresses and names that its own document gives to it.
-    fn assign_own_hosts(&mut self, documents: &[Document]) {
+    /// Maps the addresses and names that a document gives to its node to the corresponding test node.
+    fn assign_node_identities(&mut self, documents: &[Document]) {
         let mut node_documents = Vec::new();
         for document in documents {
             if let Some(node) = self.node_of(document) {
                 node_documents.push((node, document));
             }
         }
+        // If two nodes claim the same address or name, the one with the lower index gets it.
         node_documents.sort_by_key(|(node, _)| node.index);
 
         for (node, document) in node_documents {
-            for host in document.own_hosts() {
-                self.addresses.assign(host, Machine::Node(node.clone()));
+            for host in document.node_addresses_and_names() {
+                self.addresses
+                    .assign_if_new(host, TestMachine::Node(node.clone()));
             }
         }
     }
 
     fn assign_endpoint(&mut self) {
-        if let Some(host) = self.file_endpoint.map(Mention::of_endpoint)
-            && !host.is_same_in_every_cluster()
+        if let Some(host) = self.file_endpoint.map(WrittenHost::of_endpoint)
+            && !host.is_local_or_service()
         {
-            self.addresses.assign(host, Machine::Endpoint);
+            self.addresses.assign_if_new(host, TestMachine::Endpoint);
         }
     }
 
-    /// Lets the first control plane stand for each server that a node joins through, unless that server already has a
-    /// machine.
+    /// Maps the server that a `JoinConfiguration` joins through to the test cluster's first control plane. A server
+    /// that is mapped already, such as the endpoint, keeps its mapping.
     fn assign_discovery_servers(&mut self, documents: &[Document]) {
         for document in documents {
-            if let Some(server) = document.text(DISCOVERY_SERVER).map(Mention::of_endpoint)
-                && !server.is_same_in_every_cluster()
+            if let Some(server) = document
+                .text(DISCOVERY_SERVER)
+                .map(WrittenHost::of_endpoint)
+                && !server.is_local_or_service()
             {
                 let first_node = self.topology.nodes[0].clone();
-                self.addresses.assign(server, Machine::Node(first_node));
+                self.addresses
+                    .assign_if_new(server, TestMachine::Node(first_node));
             }
         }
     }
@@ -310,16 +322,18 @@ impl<'a> AddressTranslator<'a> {
 
     /// The one node that a document is for.
     fn node_of(&self, document: &Document) -> Option<&'a PlannedNode> {
-        match &document.nodes {
+        match &document.node_selector {
             Some(term) => find_node(self.topology, term),
             None if document.kind == INIT_CONFIGURATION => self.topology.nodes.first(),
             None => None,
         }
     }
 
-    /// Writes a test node's address and name where the `original` sets `advertiseAddress` and the node's name. If the
-    /// file by mistake gives a node the address or name of another node, the test cluster gets the same mistake.
-    fn write_own_hosts(&self, document: &mut Document, original: &Document) {
+    /// Sets `advertiseAddress` and the node's name in `document`, if the user's `original` sets them.
+    ///
+    /// Each value is that of the test node that the user's value is mapped to. So if the user's file gives two nodes
+    /// the same address, the test cluster has that mistake too.
+    fn write_node_identity(&self, document: &mut Document, original: &Document) {
         let address_pointer = original.advertise_address_pointer();
         if let Some(original_address) = original.text(address_pointer)
             && let Some(node) = self.node_meant_by(original_address)
@@ -329,33 +343,35 @@ impl<'a> AddressTranslator<'a> {
         }
 
         let name_in_flag = original.kubelet_flag(NODE_NAME_FLAG);
-        if let Some(original_name) = name_in_flag.or(original.text(NODE_NAME))
+        if let Some(original_name) = name_in_flag.or(original.text(NODE_NAME_POINTER))
             && let Some(node) = self.node_meant_by(original_name)
         {
-            set_value(&mut document.value, NODE_NAME, node.name.as_str().into());
+            set_value(
+                &mut document.value,
+                NODE_NAME_POINTER,
+                node.name.as_str().into(),
+            );
         }
     }
 
     fn node_meant_by(&self, host: &str) -> Option<&PlannedNode> {
-        match self.addresses.find(&Mention::of_host(host))? {
-            Machine::Node(node) => Some(node),
-            Machine::Endpoint | Machine::Other(_) => None,
-        }
+        self.addresses.find_node(&WrittenHost::of_host(host))
     }
 
-    /// Writes the test cluster's endpoint where the `original` has the file's own.
+    /// Writes the test cluster's endpoint into `document` wherever the user's `original` has the user's endpoint.
     fn write_endpoint(&self, document: &mut Document, original: &Document) {
-        let endpoint = self.network.endpoint(FIRST_NODE_INDEX);
+        let test_endpoint = self.network.endpoint(FIRST_NODE_INDEX);
 
         let cluster_has_endpoint = self.network.options.endpoint != Endpoint::None;
         if cluster_has_endpoint && original.text(ENDPOINT).is_some() {
-            set_value(&mut document.value, ENDPOINT, endpoint.as_str().into());
+            set_value(&mut document.value, ENDPOINT, test_endpoint.as_str().into());
         }
 
+        // A node needs a server to join through even in a cluster without `controlPlaneEndpoint`.
         if let Some(server) = original.text(DISCOVERY_SERVER)
             && self.file_endpoint == Some(server)
         {
-            set_value(&mut document.value, DISCOVERY_SERVER, endpoint.into());
+            set_value(&mut document.value, DISCOVERY_SERVER, test_endpoint.into());
         }
     }
 }
@@ -369,16 +385,18 @@ fn add_to_spec(
     let mut for_nodes = Vec::new();
     for document in documents {
         let text = serde_saphyr::to_string(&document.to_patch())?;
-        match &document.nodes {
+        match &document.node_selector {
             None => for_cluster.push(text),
-            Some(term) => for_nodes.push(NodeSettings {
+            Some(selector) => for_nodes.push(NodeSettings {
                 kubeadm: Some(text),
-                ..NodeSettings::for_nodes(Selector(vec![term.clone()]))
+                ..NodeSettings::for_nodes(Selector(vec![selector.clone()]))
             }),
         }
     }
 
-    for_cluster.extend(spec.kubeadm.take());
+    if let Some(workflow_patches) = spec.kubeadm.take() {
+        for_cluster.push(workflow_patches);
+    }
     if !for_cluster.is_empty() {
         spec.kubeadm = Some(for_cluster.join("---\n"));
     }

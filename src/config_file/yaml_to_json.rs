@@ -70,31 +70,48 @@ impl Reader {
         self.read(node, shape, None)
     }
 
+    /// Converts a YAML value to JSON, whatever its keys and types are.
+    pub(super) fn read_unchecked(&mut self, node: &YamlNode) -> Value {
+        self.read_unversioned(node, Shape::Any)
+    }
+
     /// Converts a YAML value to JSON, and reports where it does not fit `shape`. A value with a mistake becomes `null`.
     ///
-    /// `api_version` is that of kubeadm's document; without one, both versions are accepted.
+    /// `api_version` is that of kubeadm's document; without one, the keys of v1beta3 and of v1beta4 are accepted.
     pub(super) fn read(
         &mut self,
         node: &YamlNode,
         shape: Shape,
         api_version: Option<&str>,
     ) -> Value {
-        match (shape, &node.value) {
-            (_, YamlValue::Scalar(scalar)) if scalar.is_null() => Value::Null,
-            (Shape::OnlyIn(_, shape), _) => self.read(node, *shape, api_version),
-            (Shape::Flags, _) => self.read_flags(node, api_version),
-            (Shape::Any, YamlValue::List(items)) => self.read_list(items, Shape::Any, api_version),
-            (Shape::List(item_shape), YamlValue::List(items)) => {
-                self.read_list(items, *item_shape, api_version)
-            }
-            (Shape::Any | Shape::Map(_) | Shape::Fields(_), YamlValue::Map(entries)) => {
-                self.read_map(entries, shape, api_version).into()
-            }
-            (_, YamlValue::Scalar(scalar)) => self.read_scalar(scalar, node.position, shape),
-            _ => self.report_wrong_type(node.position, shape),
+        if node.as_scalar().is_some_and(YamlScalar::is_null) {
+            return Value::Null;
+        }
+        match shape {
+            // `shape_of_entry` has already checked the version.
+            Shape::OnlyIn(_version, inner) => return self.read(node, *inner, api_version),
+            Shape::Flags => return self.read_flags(node, api_version),
+            _ => {}
+        }
+
+        match &node.value {
+            YamlValue::Scalar(scalar) => self.read_scalar(scalar, node.position, shape),
+            YamlValue::List(items) => match shape {
+                Shape::Any => self.read_list(items, Shape::Any, api_version),
+                Shape::List(item_shape) => self.read_list(items, *item_shape, api_version),
+                _ => self.report_wrong_type(node.position, shape),
+            },
+            YamlValue::Map(entries) => match shape {
+                Shape::Any | Shape::Map(_) | Shape::Fields(_) => {
+                    self.read_map(entries, shape, api_version).into()
+                }
+                _ => self.report_wrong_type(node.position, shape),
+            },
         }
     }
 
+    /// Converts the items of a list to JSON. Items that are empty, or that have a mistake, are read as `null` and left
+    /// out.
     fn read_list(
         &mut self,
         items: &[YamlNode],
@@ -173,6 +190,7 @@ impl Reader {
             }
 
             let Some(value_shape) = self.shape_of_entry(entry, shape, api_version) else {
+                // The key is unknown, and has got a warning.
                 continue;
             };
             let value = self.read(&entry.node, value_shape, api_version);
@@ -183,9 +201,10 @@ impl Reader {
             }
         }
 
-        merged.extend(own);
-        merged.retain(|_, value| !value.is_null());
-        merged
+        let mut map = merged;
+        map.extend(own);
+        map.retain(|_, value| !value.is_null());
+        map
     }
 
     /// Converts the value of a merge key to JSON: one map, or a list of maps in which the earlier ones win.
@@ -201,17 +220,19 @@ impl Reader {
         };
 
         let mut merged = Map::new();
+        // `extend` overwrites keys, so the map that must win is read last.
         for map in maps.iter().rev() {
             if !matches!(map.value, YamlValue::Map(_)) {
                 self.error(map.position, "`<<` takes a map, or a list of maps");
+                continue;
             }
             merged.extend(self.read_map(map.entries(), shape, api_version));
         }
         merged
     }
 
-    /// Returns the shape that the value of `entry` must have. If a map of `map_shape` has no such key in this
-    /// `api_version`, adds a warning and returns `None`.
+    /// Returns the type that the value of `entry` must have, given the type of its map. Warns and returns `None` if the
+    /// key is unknown, or belongs to another `api_version`.
     fn shape_of_entry(
         &mut self,
         entry: &MapEntry,
@@ -230,7 +251,7 @@ impl Reader {
             return None;
         };
 
-        if let Shape::OnlyIn(required_version, _) = shape
+        if let Shape::OnlyIn(required_version, _value_shape) = shape
             && api_version.is_some_and(|version| version != required_version)
         {
             self.warn_of_unknown_key(entry, Some(format!("only {required_version} has it")));
