@@ -355,9 +355,9 @@ async fn ask_kubeadm_for_version(node: &Node) -> Option<String> {
 
 /// Makes the context in which an action, such as `kubeadm-join`, runs a workflow's steps on an existing cluster.
 ///
-/// `existing` describes the cluster's containers, and `cluster` holds the connections to its nodes.
+/// `cluster` holds the connections to the nodes in these `containers`.
 fn new_step_context(
-    existing: &ExistingCluster,
+    containers: &ExistingCluster,
     cluster: &Arc<Cluster>,
     options: &ActionOptions,
     engine: Arc<dyn ContainerEngine>,
@@ -366,11 +366,12 @@ fn new_step_context(
     let kubeconfig = if options.dry_run {
         None
     } else {
-        kubeconfig_on_host(existing)
+        kubeconfig_on_host(containers)
     };
 
     CaseContext {
         topology: Topology {
+            // As in kinder, nodes join with a token unless `--discovery-mode` says otherwise.
             discovery: Discovery::Token,
             ..cluster.as_topology()
         },
@@ -379,7 +380,7 @@ fn new_step_context(
             ..ClusterImages::default()
         },
         cluster: Some(cluster.clone()),
-        run_id: existing.run_id.clone(),
+        run_id: containers.run_id.clone(),
         lifetime: Lifetime::UntilDeleted,
         kubeconfig,
         kubeadm_overrides: options.kubeadm_overrides.clone(),

@@ -30,6 +30,7 @@ pub(super) async fn copy_to_other_control_planes(context: &ActionContext) -> Res
         context.note("there is only one control plane; nothing to copy");
     }
 
+    // Even without other control planes, this checks that the first one has its certificates.
     copy_authorities(context, &others).await
 }
 
@@ -48,6 +49,7 @@ pub(super) async fn copy_authorities(context: &ActionContext, nodes: &[Arc<Node>
         }
     }
 
+    // In a dry run, the engine has only printed the writes.
     if !nodes.is_empty() && !context.options.dry_run {
         let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
         context.note(format!(

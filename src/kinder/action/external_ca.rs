@@ -25,7 +25,7 @@ pub(super) async fn set_up_external_ca(context: &ActionContext) -> Result<()> {
             copy_certs::copy_authorities(context, std::slice::from_ref(node)).await?;
         }
         if node.role == Role::Worker {
-            sign_for_worker(context, node).await?;
+            create_worker_kubeconfig(context, node).await?;
         } else {
             sign_for_control_plane(context, node).await?;
         }
@@ -41,11 +41,11 @@ pub(super) async fn set_up_external_ca(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
-/// Creates the kubelet's kubeconfig on a worker. kubeadm writes the node's own address into it, where a worker has no
-/// API server, so the address is replaced by the cluster's endpoint.
-async fn sign_for_worker(context: &ActionContext, node: &Node) -> Result<()> {
+/// Creates the kubelet's kubeconfig on a worker, with the cluster's endpoint as its server.
+async fn create_worker_kubeconfig(context: &ActionContext, node: &Node) -> Result<()> {
     run_init_phase(context, node, "kubeconfig kubelet").await?;
 
+    // kubeadm has written the node's own address as the server, but a worker runs no API server.
     let server = format!("https://{}", context.cluster.endpoint);
     context
         .run_script(

@@ -18,13 +18,14 @@ const UNTAINT_SCRIPT: &str = r#"kubectl --kubeconfig "$1" get node "$2" -o 'json
 kubectl --kubeconfig "$1" taint nodes "$2" "$3-" 2>&1"#;
 const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane";
 
-/// Runs `kubeadm init` on the first control plane, which also writes the kubeconfig to this machine, and waits until
-/// the node is ready.
+/// Runs `kubeadm init` on the first control plane, which also writes the kubeconfig to this machine. Waits until the
+/// node is ready, and other nodes can join it.
 pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
     let first = context.cluster.first_node().clone();
     pod_subnet::assign_pod_ranges(context).await?;
     context.copy_patches(std::slice::from_ref(&first)).await?;
 
+    // Run the workflow step `init`, although there is no workflow here.
     let stop = context.stop.clone();
     let task = TaskContext::without_task(&stop);
     let init_step = Init {};
@@ -41,7 +42,7 @@ pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
     }
 
     context.wait_until_ready(&first).await?;
-    wait_for_signed_token(context).await
+    wait_for_cluster_info_signature(context).await
 }
 
 /// Removes the taint that keeps ordinary pods off a control plane, if the node has it.
@@ -59,11 +60,11 @@ async fn remove_taint(context: &ActionContext, node: &Node) -> Result<()> {
     Ok(())
 }
 
-/// Waits until the controller manager has signed the `ConfigMap` `cluster-info` for a bootstrap token, unless `--wait` is 0. A
-/// timeout is only a warning.
+/// Waits until the controller manager has signed the `ConfigMap` `cluster-info`, unless `--wait` is 0. A node that
+/// joins with a token verifies the cluster by that signature.
 ///
-/// Workflows run `kubeadm join --dry-run` as soon as the first node is Ready, and that fails if the signature is not there yet.
-async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
+/// Workflows run `kubeadm join --dry-run` as soon as the first node is Ready, and that fails without the signature.
+async fn wait_for_cluster_info_signature(context: &ActionContext) -> Result<()> {
     if context.options.wait.is_zero() {
         return Ok(());
     }
@@ -73,7 +74,11 @@ async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
         limit: context.options.wait.min(SIGNATURE_TIMEOUT),
         ..context.wait_options()
     };
-    match wait(condition, &options, || check_token_is_signed(context)).await {
+    match wait(condition, &options, || {
+        check_cluster_info_is_signed(context)
+    })
+    .await
+    {
         Ok(()) => {}
         Err(error @ WaitError::Stopped { .. }) => return Err(error.into()),
         // This is not an error, because a configuration may leave out the token or the controller that signs with it.
@@ -82,7 +87,7 @@ async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
-async fn check_token_is_signed(context: &ActionContext) -> Attempt<()> {
+async fn check_cluster_info_is_signed(context: &ActionContext) -> Attempt<()> {
     match context.cluster.get_from_api(CLUSTER_INFO).await {
         Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),
         Ok(_) => Attempt::NotYet("the controller manager has signed none".to_owned()),

@@ -43,7 +43,8 @@ pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
         }
         Order::Parallel => join_and_wait(context, &nodes).await,
         Order::Staged => {
-            // Each join starts once etcd has promoted the previous join's learner. The observer detects the promotions.
+            // `join_and_wait` follows `options.order`, and so starts each join once etcd has promoted the previous
+            // join's learner. It needs the observer to detect the promotions.
             let cluster = context.cluster.clone();
             context.step_context.start_observer(&cluster);
             join_and_wait(context, &nodes).await

@@ -8,6 +8,7 @@ use crate::step;
 /// and the one for `kubeadm join` on the others.
 pub(super) async fn write_configs(context: &ActionContext) -> Result<()> {
     for node in context.selected_nodes()? {
+        // The configuration for `kubeadm init` may have another pod subnet than the nodes were created with.
         if context.is_first(&node) {
             pod_subnet::assign_pod_ranges(context).await?;
         }
@@ -21,6 +22,7 @@ pub(super) async fn write_configs(context: &ActionContext) -> Result<()> {
         .await?;
         node.write_file(path::KUBEADM_CONFIG, 0o600, config.as_bytes())
             .await?;
+        // In a dry run, the engine has only printed the write.
         if !context.options.dry_run {
             context.note(format!("wrote {} on {}", path::KUBEADM_CONFIG, node.name));
         }

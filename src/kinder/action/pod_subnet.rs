@@ -21,24 +21,23 @@ pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
     if nodes_have_ranges(cluster, &ranges).await? {
         return Ok(());
     }
-    // Once the cluster is initialized, its pods keep their addresses.
-    let is_initialized = !cluster.nodes_with_api_server().await?.is_empty();
-    if is_initialized {
+    // Once `kubeadm init` has run, pods have their addresses, so the ranges stay as they are.
+    let initialized_nodes = cluster.nodes_with_api_server().await?;
+    if !initialized_nodes.is_empty() {
         return Ok(());
     }
+
+    let pod_subnet_text = settings.subnets.list_pods();
     // A node whose container is not running cannot be changed.
     if let Some(node) = cluster.absent.first() {
         return Err(ActionError::Refused(Refusal::AbsentNodeNeedsPodRange {
             node: node.clone(),
-            subnet: settings.subnets.list_pods(),
+            subnet: pod_subnet_text,
         }));
     }
 
     cluster.route_pods(&ranges).await?;
-    context.note(format!(
-        "pods get addresses of {}",
-        settings.subnets.list_pods()
-    ));
+    context.note(format!("pods get addresses of {pod_subnet_text}"));
     Ok(())
 }
 

@@ -82,7 +82,7 @@ pub(super) fn decode_file(root: &YamlNode, problems: &mut Vec<Problem>) -> Kinde
 
 /// Decodes `node`, the value of a task's key `timeout`. An invalid value gives the default timeout, and is not
 /// reported.
-pub(in crate::kinder) fn task_timeout(node: &YamlNode) -> Duration {
+pub(in crate::kinder) fn timeout_in_version_1(node: &YamlNode) -> Duration {
     let mut decoder = Decoder {
         problems: &mut Vec::new(),
     };
@@ -224,7 +224,7 @@ impl Decoder<'_> {
             );
         }
 
-        // `decode_fields` has already checked the type of the node, and reported a wrong one.
+        // A node that is not a map has no fields, so it has been reported above: for its type, or for a missing `cmd`.
         match node.value {
             YamlValue::Map(_) => Some(task),
             YamlValue::Scalar(_) | YamlValue::List(_) => None,
@@ -291,6 +291,7 @@ impl Decoder<'_> {
         };
         if !is_map_or_null(node) {
             self.problems.push(wrong_type(node, "a map of texts"));
+            return BTreeMap::new();
         }
 
         node.entries()
@@ -433,6 +434,7 @@ fn is_map_or_null(node: &YamlNode) -> bool {
 /// missing key.
 fn is_go_zero_value(node: &YamlNode) -> bool {
     match &node.value {
+        // No key of a task takes a map, so even `{}` is not a zero value.
         YamlValue::Map(_) => false,
         YamlValue::List(items) => items.is_empty(),
         YamlValue::Scalar(scalar) => {

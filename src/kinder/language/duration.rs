@@ -109,7 +109,7 @@ fn unit_nanoseconds(unit: &str, text: &str) -> Result<u64, DurationError> {
 /// Multiplies a decimal `number` such as `1.5` by the nanoseconds of its unit, without using floating point.
 /// Fractions of a nanosecond are dropped. Returns `None` if the result is too large.
 fn to_nanoseconds(number: &str, unit_nanoseconds: u64) -> Option<u64> {
-    // More than enough: a nanosecond is in the 13th decimal place of an hour.
+    // Further digits are worth far less than a nanosecond, and could overflow the arithmetic below.
     const MAX_FRACTION_DIGITS: usize = 18;
 
     let (integer_digits, fraction_digits) = number.split_once('.').unwrap_or((number, ""));

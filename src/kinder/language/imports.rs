@@ -38,6 +38,7 @@ struct Importer<'a> {
 impl Importer<'_> {
     /// Decodes the tree of the file at `path`. Each task with the key `import` is replaced by the file that it names.
     fn decode(&mut self, mut root: YamlNode, path: &Path) -> KinderFile {
+        // kinder reads YAML 1.1, in which `<<` merges maps, and an unquoted `1.30` is misread as `1.3`.
         resolve_merge_keys(&mut root, self.problems);
         let mut file = decode_file(&root, self.problems);
         file.warnings = misread_value_warnings(&root, self.sources);
@@ -46,8 +47,8 @@ impl Importer<'_> {
         let canonical_path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
         self.open_files.push(canonical_path);
 
-        let written_tasks = std::mem::take(&mut file.tasks);
-        for task in written_tasks {
+        let tasks_before_imports = std::mem::take(&mut file.tasks);
+        for task in tasks_before_imports {
             if !task.is_import() {
                 file.tasks.push(task);
             } else if let Some(imported) = self.decode_imported_file(&task, path) {
@@ -71,6 +72,7 @@ impl Importer<'_> {
         let written_path = &task.import.text;
         let position_for_errors = task.import.position.unwrap_or(task.position);
 
+        // kinder reads all its files as YAML 1.1.
         let (path, yaml_tree) = self.sources.import(
             written_path,
             position_for_errors,

@@ -68,11 +68,12 @@ fn load_version_1(
     let var_names = file.vars.keys().cloned().collect();
 
     let plan = plan_decoded_file(path, file, options, sources, problems);
-    // `--case` selects by the values of a matrix. kinder's files have no matrix, so they never match.
-    let is_selected = options.cases.is_empty();
-    let plans = match plan {
-        Some(plan) if is_selected => vec![plan],
-        _ => Vec::new(),
+    // `--case` filters by the values of a matrix. kinder's files have no matrix, so no filter matches them.
+    let has_case_filter = !options.cases.is_empty();
+    let plans = if has_case_filter {
+        Vec::new()
+    } else {
+        Vec::from_iter(plan)
     };
 
     PlannedFile {
@@ -94,8 +95,8 @@ fn override_vars(file: &mut KinderFile, options: &PlanOptions) {
     }
 }
 
-/// Makes a plan in which each task of a kinder workflow runs one process. Errors are added to `problems`. Returns
-/// `None` if the cluster name in the `options` is invalid.
+/// Makes a plan for a workflow of kubeadm's test tool kinder (`version: 1`), in which each task runs one process.
+/// Errors are added to `problems`. Returns `None` if the cluster name in the `options` is invalid.
 fn plan_decoded_file(
     path: &Path,
     file: KinderFile,
@@ -116,6 +117,7 @@ fn plan_decoded_file(
     };
     let tasks = planner.plan_tasks(file.tasks);
 
+    // A variable can seem undefined because YAML 1.1 has changed its name, as from `y` to `true`.
     let template_problems = &mut problems[earlier_problem_count..];
     for problem in template_problems {
         explain_misread_var_name(problem, &file.vars);
@@ -152,7 +154,9 @@ fn expand_vars_and_env(
     problems: &mut Vec<Problem>,
 ) -> TemplateValues {
     let resolve_options = ResolveOptions {
+        // What release labels such as `ci/latest` stand for.
         labels: options.labels.clone(),
+        // As in Go, an unknown name is no error in a branch that is not taken.
         unknown_names: UnknownNames::RejectIfEvaluated,
     };
     resolve_values(
@@ -183,7 +187,8 @@ fn empty_plan(path: &Path, options: &PlanOptions, problems: &mut Vec<Problem>) -
         file: path.display().to_string(),
         case: path.file_stem().unwrap_or_default().display().to_string(),
         topology,
-        // The tasks are other processes, so joinder cannot see their cluster. It neither sends test traffic nor checks invariants.
+        // kinder's tasks run external programs, whose cluster joinder cannot see. So it sends no test traffic (`load`),
+        // and checks no invariants.
         load: Load {
             off: true,
             ..Load::default()
@@ -258,14 +263,11 @@ impl TaskPlanner<'_> {
         let program = self.expand(&task.cmd);
         let args = self.expand_all(&task.args);
 
-        // If the arguments have an error, one message for this task is enough.
-        let are_args_valid = args.is_some();
-        let expands_to_nothing = !task.cmd.text.is_empty() && program.as_deref() == Some("");
-        if expands_to_nothing && are_args_valid {
-            self.problems.push(Problem::at(
-                task.cmd.position.unwrap_or(task.position),
-                "`cmd` is empty after its templates are expanded",
-            ));
+        // If a template has an error, one message for this task is enough.
+        if let Some(program) = &program
+            && args.is_some()
+        {
+            self.report_if_expanded_to_nothing(task, program);
         }
 
         let dir = match task.dir.as_str() {
@@ -276,6 +278,16 @@ impl TaskPlanner<'_> {
             program: program.unwrap_or_default(),
             args: args.unwrap_or_default(),
             dir,
+        }
+    }
+
+    /// Reports a `cmd` whose templates give an empty `program`. A missing `cmd` is a matter for the decoder.
+    fn report_if_expanded_to_nothing(&mut self, task: &KinderTask, program: &str) {
+        if program.is_empty() && !task.cmd.text.is_empty() {
+            self.problems.push(Problem::at(
+                task.cmd.position.unwrap_or(task.position),
+                "`cmd` is empty after its templates are expanded",
+            ));
         }
     }
 

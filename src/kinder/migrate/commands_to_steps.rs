@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 
 use super::kinder_call::{DroppedFlag, KinderCall, Subcommand};
-use super::quote::{bracketed_list, number_or_text, quoted, quoted_in_brackets};
+use super::quote::{bracketed_list, number_or_text, quote_flow_item, quote_if_needed};
 use super::source_file::Command;
 
 /// Actions of `kinder do` that change the cluster, and that are not converted to a step.
-const ACTIONS_WITHOUT_STEP: [&str; 4] = [
+const UNCONVERTIBLE_CLUSTER_CHANGES: [&str; 4] = [
     "kubeadm-upgrade",
     "setup-external-ca",
     "copy-certs",
@@ -22,7 +22,7 @@ const ACTIONS_WITHOUT_STEP: [&str; 4] = [
 #[derive(Debug, Default)]
 pub(super) struct Steps {
     /// The lines below `cluster:`.
-    pub(super) cluster_keys: Vec<String>,
+    pub(super) cluster_yaml_lines: Vec<String>,
     /// For each task its step, such as `init: {}`; `None` if it stays a command.
     tasks: Vec<Option<String>>,
     /// What the steps do in another way than the commands.
@@ -30,6 +30,14 @@ pub(super) struct Steps {
 }
 
 impl Steps {
+    /// Replaces no command by a step.
+    pub(super) fn only_notes(notes: Vec<String>) -> Self {
+        Self {
+            notes,
+            ..Self::default()
+        }
+    }
+
     pub(super) fn step_for_task(&self, index: usize) -> Option<&str> {
         self.tasks.get(index)?.as_deref()
     }
@@ -60,11 +68,11 @@ pub(super) enum Obstacle {
     Arguments(&'static str),
 }
 
-/// Takes the commands of a workflow, one for each task, and converts those that call kinder into joinder's built-in steps. Other
-/// commands stay as they are.
+/// Converts the commands that call kinder, kubeadm's test tool, into joinder's built-in steps. There is one command for
+/// each task. Other commands stay as they are.
 ///
-/// Steps only work on a cluster that steps have made. So if a single call that changes the cluster cannot be converted, the whole
-/// conversion fails, and the error says why.
+/// A built-in step cannot work on a cluster that kinder has made. So the whole conversion fails if a single call that
+/// changes the cluster cannot be converted.
 pub(super) fn convert_commands(commands: &[Command]) -> Result<Steps, Obstacle> {
     let kinder_calls: Vec<KinderCall> = commands.iter().filter_map(KinderCall::parse).collect();
     let create = find_only_create(&kinder_calls)?;
@@ -75,15 +83,15 @@ pub(super) fn convert_commands(commands: &[Command]) -> Result<Steps, Obstacle> 
     }
     check_init_follows_create(&kinder_calls)?;
 
-    let mut cluster_keys = translate_create_flags(create);
+    let mut cluster_yaml_lines = translate_create_flags(create);
     let has_join = find_position(&kinder_calls, Subcommand::KubeadmJoin).is_some();
     if has_join {
         // Nodes join with a token by default in kinder, but with a discovery file in joinder.
-        cluster_keys.push("discovery: token".into());
+        cluster_yaml_lines.push("discovery: token".into());
     }
 
     Ok(Steps {
-        cluster_keys,
+        cluster_yaml_lines,
         tasks: step_of_each_task,
         notes: describe_differences(&kinder_calls),
     })
@@ -129,9 +137,9 @@ fn find_only_create(calls: &[KinderCall]) -> Result<&KinderCall, Obstacle> {
 
 /// Translates the flags of `kinder create cluster` into the lines of YAML below the key `cluster` of a workflow.
 fn translate_create_flags(create: &KinderCall) -> Vec<String> {
-    let mut keys = vec![format!("name: {}", quoted(create.cluster_name()))];
+    let mut keys = vec![format!("name: {}", quote_if_needed(create.cluster_name()))];
     if let Some(image) = create.flag("image") {
-        keys.push(format!("image: {}", quoted(image)));
+        keys.push(format!("image: {}", quote_if_needed(image)));
     }
     if let Some(count) = create.flag("control-plane-nodes") {
         keys.push(format!("controlPlanes: {}", number_or_text(count)));
@@ -185,10 +193,10 @@ fn convert_call(call: &KinderCall, cluster: &str) -> Result<Option<String>, Obst
         Subcommand::Copy => copy_step(call)?,
         Subcommand::ExportLogs => export_step(call)?,
         Subcommand::DeleteCluster => "delete: {}".to_owned(),
-        Subcommand::OtherAction(action) if ACTIONS_WITHOUT_STEP.contains(&action) => {
+        Subcommand::OtherDoAction(action) if UNCONVERTIBLE_CLUSTER_CHANGES.contains(&action) => {
             return Err(Obstacle::Action(action.to_owned()));
         }
-        Subcommand::OtherAction(_) | Subcommand::Other => return Ok(None),
+        Subcommand::OtherDoAction(_) | Subcommand::Other => return Ok(None),
     };
 
     check_flags(call, cluster)?;
@@ -269,7 +277,7 @@ fn exec_step(call: &KinderCall) -> Result<String, Obstacle> {
 
     Ok(format!(
         "exec: {{nodes: {}, command: {}}}",
-        quoted_in_brackets(&nodes),
+        quote_flow_item(&nodes),
         bracketed_list(&argv)
     ))
 }
@@ -282,8 +290,8 @@ fn copy_step(call: &KinderCall) -> Result<String, Obstacle> {
     };
     Ok(format!(
         "copy: {{from: {}, to: {}}}",
-        quoted_in_brackets(from),
-        quoted_in_brackets(to)
+        quote_flow_item(from),
+        quote_flow_item(to)
     ))
 }
 
@@ -293,7 +301,7 @@ fn export_step(call: &KinderCall) -> Result<String, Obstacle> {
     refuse_working_dir(call)?;
     Ok(match call.positionals.as_slice() {
         [_export, _logs, dir] if !is_artifacts_folder(dir) => {
-            format!("export: {{to: {}}}", quoted_in_brackets(dir))
+            format!("export: {{to: {}}}", quote_flow_item(dir))
         }
         _ => "export: {}".to_owned(),
     })
@@ -429,7 +437,7 @@ mod tests {
                 "{flag}: {steps:?}"
             );
         }
-        assert_eq!(steps.cluster_keys, ["name: kind", "discovery: token"]);
+        assert_eq!(steps.cluster_yaml_lines, ["name: kind", "discovery: token"]);
 
         let steps = convert_lines(&[
             "create cluster",
@@ -437,7 +445,7 @@ mod tests {
         ])
         .expect("all have steps");
         assert!(steps.notes.is_empty(), "{steps:?}");
-        assert_eq!(steps.cluster_keys, ["name: kind"]);
+        assert_eq!(steps.cluster_yaml_lines, ["name: kind"]);
     }
 
     #[test]

@@ -42,9 +42,10 @@ pub(super) fn split_trailing_comments(
     max_indent: usize,
 ) -> ValueEnd {
     let mut end = range.end;
-    // Go backwards, one line at a time.
+    // Go backwards, one line at a time. The first line always stays, because it has the key or the item itself.
     while end > range.start {
-        let last_line_start = line_start(text, end - 1);
+        let last_byte = end - 1;
+        let last_line_start = line_start(text, last_byte);
         let last_line = &text[last_line_start..end];
         let is_first_line = last_line_start <= range.start;
 

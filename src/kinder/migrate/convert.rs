@@ -29,12 +29,12 @@ pub(crate) fn migrate_workflow(
     path: &Path,
     user_options: &PlanOptions,
 ) -> Result<Option<Migration>, Problems> {
-    let options = with_placeholders(user_options);
+    let options = with_fixed_version_and_artifacts(user_options);
     let text = read_workflow(path)?;
 
     // The plan of the original is what the translation is compared with.
-    let planned = plan_workflow_text(path, &text, &options)?;
-    let is_version_2 = planned
+    let original = plan_workflow_text(path, &text, &options)?;
+    let is_version_2 = original
         .plans
         .iter()
         .all(|plan| plan.language == Language::V2);
@@ -45,7 +45,7 @@ pub(crate) fn migrate_workflow(
     let workflow = KinderWorkflow {
         path,
         file: source_file::load_with_imports(path, text)?,
-        planned,
+        planned: original,
         options,
     };
     let mut migration = workflow.migrate()?;
@@ -60,7 +60,7 @@ pub(crate) fn migrate_workflow(
 
 /// Replaces the two options that a translation does not depend on by fixed values: the version that a release label such as
 /// `ci/latest` stands for, and the folder for artifacts.
-fn with_placeholders(options: &PlanOptions) -> PlanOptions {
+fn with_fixed_version_and_artifacts(options: &PlanOptions) -> PlanOptions {
     PlanOptions {
         labels: ReleaseLabels::new(|_| Ok("v1.0.0".into())),
         artifacts: ArtifactsLocation::Fixed(ARTIFACTS_PLACEHOLDER.into()),
@@ -80,17 +80,17 @@ impl KinderWorkflow<'_> {
     /// Translates the workflow into joinder's language, keeping the file's lines and comments. If that fails, the file
     /// is rewritten from its parsed values, and a note says that comments are lost.
     fn migrate(&self) -> Result<Migration, Problems> {
-        let problems_with_original_lines = match self.convert(Layout::Preserved) {
+        let first_attempt_problems = match self.convert(Layout::Preserved) {
             Ok(migration) => return Ok(migration),
             Err(problems) => problems,
         };
 
         let Ok(mut migration) = self.convert(Layout::Rewritten) else {
-            return Err(problems_with_original_lines);
+            return Err(first_attempt_problems);
         };
         migration.notes.push(format!(
             "its lines could not stay, so all but the comments at its top are lost: {}",
-            problems_with_original_lines.first_message()
+            first_attempt_problems.first_message()
         ));
         Ok(migration)
     }
@@ -123,13 +123,11 @@ impl KinderWorkflow<'_> {
         reason: &str,
         layout: Layout,
     ) -> Result<Migration, Problems> {
-        let mut no_steps = Steps::default();
+        let mut notes = Vec::new();
         if commands.iter().any(Command::is_kinder) {
-            no_steps
-                .notes
-                .push(format!("kinder's commands stay commands: {reason}"));
+            notes.push(format!("kinder's commands stay commands: {reason}"));
         }
-        self.write_and_verify(no_steps, layout)
+        self.write_and_verify(Steps::only_notes(notes), layout)
     }
 
     /// Writes the workflow in version 2 with these steps, and fails unless the result gives the same plan as the

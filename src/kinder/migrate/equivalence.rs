@@ -21,9 +21,9 @@ pub(super) fn check_same_meaning(
     options: &PlanOptions,
 ) -> Result<(), Problems> {
     let name = format!("{} in version 2", path.display());
-    // The new text must be in joinder's own language, so kinder's is not offered as an alternative.
-    let no_other_language = None;
-    let new = plan_text(Path::new(&name), new_text, options, no_other_language)?;
+    // Without a planner for version 1, only version 2 is accepted.
+    let version_1_planner = None;
+    let new = plan_text(Path::new(&name), new_text, options, version_1_planner)?;
 
     match file_difference(old, &new) {
         Some(difference) => {
@@ -35,6 +35,7 @@ pub(super) fn check_same_meaning(
 
 /// Describes the first difference between two planned files. Returns `None` if they are the same.
 fn file_difference(old: &PlannedFile, new: &PlannedFile) -> Option<String> {
+    // Neither file has a matrix, so each has at most one plan.
     for (old_plan, new_plan) in old.plans.iter().zip(&new.plans) {
         if let Some(difference) = plan_difference(old_plan, new_plan) {
             return Some(difference);

@@ -27,7 +27,7 @@ pub(super) struct Field<'a> {
     /// From its key to the end of its last line.
     pub(super) range: Range<usize>,
     /// If not, it is written from the tree: its map is in braces, or the layout is [`Layout::Rewritten`].
-    pub(super) keeps_lines: bool,
+    pub(super) has_original_text: bool,
     layout: Layout,
 }
 
@@ -53,7 +53,7 @@ pub(super) fn header_comments(file: &SourceFile) -> Vec<String> {
 
 /// The keys at the top level of a file, each with its value and comments.
 pub(super) fn top_level_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'_>> {
-    map_fields(
+    split_map(
         &file.text,
         &file.root,
         first_byte(&file.root)..file.text.len(),
@@ -64,13 +64,13 @@ pub(super) fn top_level_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'
 impl<'a> Field<'a> {
     /// Creates a field that will be written from the parsed `entry`, rather than from its original lines in `source`.
     /// Such a field has no comments, and its byte range is empty.
-    fn without_lines(source: &'a str, entry: &'a MapEntry, layout: Layout) -> Self {
+    fn from_parsed_value(source: &'a str, entry: &'a MapEntry, layout: Layout) -> Self {
         Self {
             source,
             entry,
             comments: Vec::new(),
             range: 0..0,
-            keeps_lines: false,
+            has_original_text: false,
             layout,
         }
     }
@@ -103,7 +103,7 @@ impl<'a> Field<'a> {
 
     /// The source text from a byte offset to the end of this field. It is empty for a field whose lines are not kept.
     fn text_from(&self, position: usize) -> &str {
-        if self.keeps_lines {
+        if self.has_original_text {
             self.source
                 .get(position..self.range.end)
                 .unwrap_or_default()
@@ -114,7 +114,7 @@ impl<'a> Field<'a> {
 
     /// Splits this field's value into one field for each of its keys. The result is empty if the value is not a map.
     pub(super) fn fields(&self) -> Vec<Field<'a>> {
-        map_fields(
+        split_map(
             self.source,
             &self.entry.node,
             self.range.clone(),
@@ -128,40 +128,44 @@ impl<'a> Field<'a> {
             return List::default();
         };
 
-        if self.can_keep_lines_of_items() {
-            split_list_with_comments(self.source, nodes, self.range.clone())
+        if self.can_keep_original_text_of_items() {
+            list_from_original_text(self.source, nodes, self.range.clone())
         } else {
-            list_without_lines(self.source, nodes)
+            list_from_parsed_values(self.source, nodes)
         }
     }
 
     /// Returns whether the items of this field's list can keep their original lines and comments. The list must be
     /// written with dashes for that, because the items of `[a, b]` have no lines of their own.
-    fn can_keep_lines_of_items(&self) -> bool {
+    fn can_keep_original_text_of_items(&self) -> bool {
         let value_text = &self.source[self.entry.node.position.start..];
         self.layout == Layout::Preserved && !value_text.starts_with('[')
     }
 }
 
-/// Makes a list from the parsed `nodes` of a YAML list, whose items are maps. The original lines and comments in `source` are not
-/// used; the items will be written from their parsed values.
-fn list_without_lines<'a>(source: &'a str, nodes: &'a [YamlNode]) -> List<'a> {
+/// Makes a list whose items will be written from their parsed `nodes`, without their original lines and comments.
+/// `source` is only stored in the fields.
+fn list_from_parsed_values<'a>(source: &'a str, nodes: &'a [YamlNode]) -> List<'a> {
     let mut list = List::default();
     for node in nodes {
         list.items.push(Item {
             node,
             comments: Vec::new(),
-            fields: fields_without_lines(source, node, Layout::Rewritten),
+            fields: fields_from_parsed_values(source, node, Layout::Rewritten),
         });
     }
     list
 }
 
 /// The keys of a map, each to be written from the parsed tree, without its original lines and comments.
-fn fields_without_lines<'a>(source: &'a str, map: &'a YamlNode, layout: Layout) -> Vec<Field<'a>> {
+fn fields_from_parsed_values<'a>(
+    source: &'a str,
+    map: &'a YamlNode,
+    layout: Layout,
+) -> Vec<Field<'a>> {
     map.entries()
         .iter()
-        .map(|entry| Field::without_lines(source, entry, layout))
+        .map(|entry| Field::from_parsed_value(source, entry, layout))
         .collect()
 }
 
@@ -169,7 +173,7 @@ fn fields_without_lines<'a>(source: &'a str, map: &'a YamlNode, layout: Layout) 
 ///
 /// The fields keep their original lines and comments, unless the `layout` says to rewrite the file, or the map is written in
 /// braces, where keys have no lines of their own.
-fn map_fields<'a>(
+fn split_map<'a>(
     source: &'a str,
     map: &'a YamlNode,
     range: Range<usize>,
@@ -177,16 +181,16 @@ fn map_fields<'a>(
 ) -> Vec<Field<'a>> {
     let is_in_braces = source[map.position.start..].starts_with('{');
     if layout == Layout::Rewritten || is_in_braces {
-        fields_without_lines(source, map, layout)
+        fields_from_parsed_values(source, map, layout)
     } else {
-        split_map_with_comments(source, map, range)
+        fields_from_original_text(source, map, range)
     }
 }
 
 /// Cuts the text of a YAML map, which is the byte `range` of `source`, into one field for each key.
 ///
 /// A field reaches from its key to the next one, except that the comment lines directly above a key belong to that key.
-fn split_map_with_comments<'a>(
+fn fields_from_original_text<'a>(
     source: &'a str,
     map: &'a YamlNode,
     range: Range<usize>,
@@ -204,9 +208,10 @@ fn split_map_with_comments<'a>(
             entry,
             comments: comments_above_key,
             range: start..end.offset,
-            keeps_lines: true,
+            has_original_text: true,
             layout: Layout::Preserved,
         });
+        // The comments between two fields belong to the second.
         comments_above_key = end.comments_below;
     }
     fields
@@ -226,8 +231,8 @@ fn entries_in_text_order(map: &YamlNode, map_end: usize) -> Vec<&MapEntry> {
     entries
 }
 
-/// Finds the end of the map entry that begins at `key_start`. It reaches to the comments above `next_entry`, or to
-/// `map_end` if it is the last entry.
+/// Finds the end of the key and value that begin at `key_start`. Comment lines between the value and `next_entry` are
+/// split off. The last value reaches to `map_end`.
 fn find_field_end(
     source: &str,
     key_start: usize,
@@ -242,19 +247,24 @@ fn find_field_end(
     };
 
     let next_key_line = line_start(source, next_entry.key_position.start);
-    // If both keys are on one line, that line starts before `key_start`.
-    let end_of_comments = next_key_line.max(key_start);
-    split_trailing_comments(
-        source,
-        key_start..end_of_comments,
-        column(source, key_start),
-    )
+    // The range is empty if the next key is on the same line.
+    let value_and_comments = key_start..next_key_line.max(key_start);
+    // A comment that is indented more than the key belongs to the value.
+    let key_indent = column(source, key_start);
+    split_trailing_comments(source, value_and_comments, key_indent)
 }
 
 /// Cuts the text of a YAML list with dashes, which is the byte `range` of `source`, into one item for each of its `nodes`.
 ///
-/// An item reaches from its dash to the next one, except that the comment lines directly above a dash belong to that item.
-fn split_list_with_comments<'a>(
+/// ```yaml
+/// # comment of the first item
+/// - name: a
+/// # comment of the second item
+/// - # another comment of the second item
+///   name: b
+/// # trailing comment
+/// ```
+fn list_from_original_text<'a>(
     source: &'a str,
     nodes: &'a [YamlNode],
     range: Range<usize>,
@@ -272,7 +282,7 @@ fn split_list_with_comments<'a>(
         };
 
         let end = find_item_end(source, node, nodes.get(index + 1), range.end);
-        let fields = map_fields(
+        let fields = split_map(
             source,
             node,
             first_byte(node)..end.offset,
@@ -318,6 +328,7 @@ fn find_item_end(
         Some(next) => line_start(source, dash_before(source, next)),
         None => list_end,
     };
+    // A comment that is indented more than the dash belongs to the item.
     let dash_column = column(source, dash_before(source, item));
     split_trailing_comments(source, first_byte(item)..end_of_comments, dash_column)
 }

@@ -24,7 +24,7 @@ pub(super) enum Subcommand<'a> {
     KubeadmJoin,
     KubeadmReset,
     /// Any other action of `kinder do`.
-    OtherAction(&'a str),
+    OtherDoAction(&'a str),
     Exec,
     Copy,
     ExportLogs,
@@ -59,7 +59,7 @@ impl DroppedFlag {
     }
 }
 
-fn has_nonzero_digit(text: &str) -> bool {
+fn is_nonzero_duration(text: &str) -> bool {
     text.contains(|c| matches!(c, '1'..='9'))
 }
 
@@ -107,12 +107,13 @@ impl KinderCall {
     /// can still replace the command.
     fn add_flag(&mut self, name: &str, value: String) {
         match name {
+            // This only changes kinder's own output, so the user needs no note about it.
             "loglevel" => {}
             "kubeadm-verbosity" => {
                 self.dropped_flags.insert(DroppedFlag::KubeadmVerbosity);
             }
             // A step always waits, so it can stand in for `--wait=5m`, but not for `--wait=0s`.
-            "wait" if has_nonzero_digit(&value) => {
+            "wait" if is_nonzero_duration(&value) => {
                 self.dropped_flags.insert(DroppedFlag::Wait);
             }
             _ => {
@@ -127,7 +128,7 @@ impl KinderCall {
             ("do", "kubeadm-init") => Subcommand::KubeadmInit,
             ("do", "kubeadm-join") => Subcommand::KubeadmJoin,
             ("do", "kubeadm-reset") => Subcommand::KubeadmReset,
-            ("do", action) => Subcommand::OtherAction(action),
+            ("do", action) => Subcommand::OtherDoAction(action),
             ("exec", _) => Subcommand::Exec,
             ("cp", _) => Subcommand::Copy,
             ("export", "logs") => Subcommand::ExportLogs,

@@ -3,7 +3,7 @@
 use crate::workflow::file::{PlainScalar, classify_plain_scalar};
 
 /// Writes a text as a YAML scalar, with quotes if any reader of YAML could take it for something else.
-pub(super) fn quoted(text: &str) -> String {
+pub(super) fn quote_if_needed(text: &str) -> String {
     if needs_no_quotes(text) {
         text.to_owned()
     } else if text.chars().any(char::is_control) {
@@ -17,30 +17,33 @@ pub(super) fn quoted(text: &str) -> String {
 /// Whether a text is safe as an unquoted YAML scalar: it has only harmless characters, nothing that separates keys or
 /// items, and does not look like a number, a boolean or null.
 fn needs_no_quotes(text: &str) -> bool {
+    // Characters such as `-` and `@` have a meaning in YAML only at the start of a value.
     let begins_plainly = text.starts_with(|c: char| c.is_ascii_alphanumeric() || "./_".contains(c));
     let has_plain_characters = text
         .chars()
         .all(|c| c.is_ascii_alphanumeric() || "./_-+@:=, ".contains(c));
     let has_separator = text.ends_with([' ', ':']) || text.contains(": ") || text.contains(", ");
+    // The second test also catches other spellings of numbers, such as `inf`.
     let is_read_as_text =
         classify_plain_scalar(text) == PlainScalar::Text && text.parse::<f64>().is_err();
 
     begins_plainly && has_plain_characters && !has_separator && is_read_as_text
 }
 
-/// Writes a text as a YAML scalar for use inside `[…]` or `{…}`. This is like [`quoted`], but it also quotes texts
-/// with a comma or a colon, which are separators there.
-pub(super) fn quoted_in_brackets(text: &str) -> String {
+/// Writes a text as a YAML scalar for use inside `[…]` or `{…}`. This is like [`quote_if_needed`], but it also quotes
+/// texts with a comma or a colon, which are separators there.
+pub(super) fn quote_flow_item(text: &str) -> String {
     if needs_no_quotes(text) && text.contains([',', ':']) {
         format!("'{text}'")
     } else {
-        quoted(text)
+        quote_if_needed(text)
     }
 }
 
 /// Writes a text as a YAML scalar. A short whole number such as `3` stays unquoted, so that it is read as a number. Anything
 /// else is quoted if necessary.
 pub(super) fn number_or_text(text: &str) -> String {
+    // Any number of this length fits into 32 bits.
     const MAX_DIGITS: usize = 9;
 
     let is_number =
@@ -48,13 +51,13 @@ pub(super) fn number_or_text(text: &str) -> String {
     if is_number {
         text.to_owned()
     } else {
-        quoted(text)
+        quote_if_needed(text)
     }
 }
 
 /// A list of texts on one line.
 pub(super) fn bracketed_list(items: &[String]) -> String {
-    let items: Vec<String> = items.iter().map(|item| quoted_in_brackets(item)).collect();
+    let items: Vec<String> = items.iter().map(|item| quote_flow_item(item)).collect();
     format!("[{}]", items.join(", "))
 }
 
@@ -84,7 +87,7 @@ mod tests {
             ("# no comment", "'# no comment'"),
             ("null", "'null'"),
         ] {
-            assert_eq!(quoted(text), expected);
+            assert_eq!(quote_if_needed(text), expected);
         }
         assert_eq!(
             [number_or_text("3"), number_or_text("{{ .n }}")],

@@ -32,12 +32,15 @@ pub(super) fn load_with_imports(path: &Path, text: String) -> Result<SourceFile,
     let mut problems = Vec::new();
 
     match SourceFile::parse(path, text, &mut sources, &mut problems) {
-        Ok(file) if problems.is_empty() => return Ok(file),
-        Ok(_) => {}
+        Ok(file) => {
+            if problems.is_empty() {
+                return Ok(file);
+            }
+        }
         Err(fatal_problem) => problems.push(fatal_problem),
     }
 
-    // The error includes the texts in `sources`, so that it can quote the lines of its problems.
+    // The error quotes lines from `sources`. No check has been skipped, so it needs no note about that.
     Err(Problems::new(sources, problems, SkippedChecksNote::Omit))
 }
 

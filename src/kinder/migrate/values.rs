@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::comments::column;
 use super::fields::Field;
-use super::quote::{escape_templates, quoted, quoted_in_brackets};
-use crate::kinder::language::task_timeout;
+use super::quote::{escape_templates, quote_flow_item, quote_if_needed};
+use crate::kinder::language::timeout_in_version_1;
 use crate::kinder::language::tree::scalar_text;
 use crate::workflow::DurationSpec;
 use crate::workflow::file::{
@@ -25,24 +25,27 @@ pub(super) enum ValueKind {
     Version,
 }
 
-/// Writes a field of a kinder workflow as YAML for joinder's language, under the name `key` and without indentation.
-/// If possible, the field keeps its original lines and comments.
-pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
-    let value = &field.entry.node;
-    // Keeping the lines would lose the blank lines at the end of a block scalar.
-    let ends_with_blank_line =
-        matches!(&value.value, YamlValue::Scalar(scalar) if scalar.text.ends_with("\n\n"));
-
-    if field.keeps_lines && !ends_with_blank_line {
-        edit_original_lines(field, key, kind)
-    } else {
-        format!("{}: {}\n", quoted(key), write_on_one_line(value, kind))
+/// Writes a field of a kinder workflow as YAML for joinder's language, under the name `new_key` and without
+/// indentation. If possible, the field keeps its original lines and comments.
+pub(super) fn write_field(field: &Field<'_>, new_key: &str, kind: ValueKind) -> String {
+    if can_keep_original_lines(field) {
+        return edit_original_lines(field, new_key, kind);
     }
+
+    let value = write_on_one_line(&field.entry.node, kind);
+    format!("{}: {value}\n", quote_if_needed(new_key))
+}
+
+fn can_keep_original_lines(field: &Field<'_>) -> bool {
+    // Keeping the lines would lose the blank lines at the end of a block scalar.
+    let scalar = field.entry.node.as_scalar();
+    let ends_with_blank_line = scalar.is_some_and(|scalar| scalar.text.ends_with("\n\n"));
+    field.has_original_text && !ends_with_blank_line
 }
 
 /// Returns the lines of a YAML `key: value` as they are in the file, but without indentation, with the key renamed to
-/// `key`, and with the value edited where joinder would read it differently than kinder.
-fn edit_original_lines(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
+/// `new_key`, and with the value edited where version 2 would read it differently than version 1.
+fn edit_original_lines(field: &Field<'_>, new_key: &str, kind: ValueKind) -> String {
     let mut editor = Editor {
         source: field.source,
         kind,
@@ -51,8 +54,8 @@ fn edit_original_lines(field: &Field<'_>, key: &str, kind: ValueKind) -> String 
 
     let key_range = field.entry.key_position.start..field.entry.key_position.end;
     let original_key = field.source[key_range.clone()].trim_matches(['"', '\'']);
-    if original_key != key {
-        editor.replace(key_range.clone(), quoted(key));
+    if original_key != new_key {
+        editor.replace(key_range.clone(), quote_if_needed(new_key));
     }
     editor.edit_value(&field.entry.node, key_range.end);
 
@@ -99,25 +102,24 @@ impl Editor<'_> {
         self.edits.push(Edit { range, replacement });
     }
 
-    /// Records the edits that a value needs in order to mean the same in version 2.
-    ///
-    /// `key_end` is the byte offset at which the value's key ends, or at which its list item begins. If the value was
-    /// left out, as in `key:`, an explicit one is inserted there.
-    fn edit_value(&mut self, node: &YamlNode, key_end: usize) {
+    /// Records the edits that a value needs in order to mean the same in version 2. If the value was left out, as in
+    /// `key:`, an explicit one is inserted at the byte offset `insert_at`, or after the colon that follows it.
+    fn edit_value(&mut self, node: &YamlNode, insert_at: usize) {
         match &node.value {
-            YamlValue::Scalar(scalar) => self.edit_scalar(node, scalar, key_end),
+            YamlValue::Scalar(scalar) => self.edit_scalar(node, scalar, insert_at),
             YamlValue::List(items) => {
                 for item in items {
                     self.edit_value(item, item.position.start);
                 }
             }
+            // The value of a variable, or of a task's key, is never a map.
             YamlValue::Map(_) => {}
         }
     }
 
-    /// Records the edit, if any, that makes joinder (YAML 1.2) read a scalar as kinder (YAML 1.1) does. `key_end` is
-    /// the byte offset at which the scalar's key ends.
-    fn edit_scalar(&mut self, node: &YamlNode, scalar: &YamlScalar, key_end: usize) {
+    /// Records the edit, if any, that makes joinder (YAML 1.2) read a scalar as kinder (YAML 1.1) does. `insert_at` is
+    /// the end of its key, or the start of its list item.
+    fn edit_scalar(&mut self, node: &YamlNode, scalar: &YamlScalar, insert_at: usize) {
         let start = node.position.start;
         let end = node.position.end;
         let converted = convert_scalar(node, scalar, self.kind);
@@ -128,9 +130,10 @@ impl Editor<'_> {
             Notation::Alias => {}
             // `key:` gets an explicit value.
             Notation::Omitted => {
-                let position = self.after_colon(key_end);
+                let position = self.after_colon(insert_at);
                 self.replace(position..position, format!(" {converted}"));
             }
+            // `1.30` becomes `'1.3'`. The node's position may include white space after the text, which stays.
             Notation::UnquotedLine => {
                 if needs_conversion {
                     self.replace(start..start + scalar.text.len(), converted);
@@ -138,9 +141,9 @@ impl Editor<'_> {
             }
             // `!!str 1.30` becomes `'1.30'`.
             Notation::TaggedAsText { tag_start } => {
-                self.replace(tag_start..end, quoted(&scalar.text));
+                self.replace(tag_start..end, quote_if_needed(&scalar.text));
             }
-            // Both read the same text, but they can differ on a timeout's value, and on `{{` in a literal.
+            // Quotes mean the same in both versions. Only a timeout, and `{{` in a literal, can need a change.
             Notation::QuotedOrMultiline => match self.kind {
                 ValueKind::Timeout if needs_conversion => self.replace(start..end, converted),
                 ValueKind::Literal => self.escape_template_braces(start, scalar),
@@ -159,6 +162,7 @@ impl Editor<'_> {
         } else if is_omitted(scalar, written) {
             Notation::Omitted
         } else if scalar.style == ScalarStyle::Plain && written.trim_end() == scalar.text {
+            // An unquoted text of several lines differs from its source, because its line breaks are folded.
             Notation::UnquotedLine
         } else if let Some(before_tag) = text_before.strip_suffix("!!str") {
             Notation::TaggedAsText {
@@ -222,7 +226,8 @@ fn is_unquoted_null(scalar: &YamlScalar) -> bool {
 /// does, so that it can stay as it is written.
 fn means_the_same(node: &YamlNode, scalar: &YamlScalar, kind: ValueKind) -> bool {
     // Version 1 reads `yes` as `true`, `1.30` as `1.3`, and null as an empty text.
-    let is_same_text = scalar_text(scalar) == scalar.text && !is_unquoted_null(scalar);
+    let text_in_version_1 = scalar_text(scalar);
+    let is_same_text = text_in_version_1 == scalar.text && !is_unquoted_null(scalar);
 
     match kind {
         ValueKind::Template => is_same_text,
@@ -233,7 +238,7 @@ fn means_the_same(node: &YamlNode, scalar: &YamlScalar, kind: ValueKind) -> bool
             "true" | "True" | "TRUE" | "false" | "False" | "FALSE"
         ),
         ValueKind::Timeout => match scalar.text.parse::<DurationSpec>() {
-            Ok(DurationSpec(in_version_2)) => in_version_2 == task_timeout(node),
+            Ok(DurationSpec(in_version_2)) => in_version_2 == timeout_in_version_1(node),
             Err(_) => false,
         },
         // The number of the version always changes.
@@ -244,14 +249,15 @@ fn means_the_same(node: &YamlNode, scalar: &YamlScalar, kind: ValueKind) -> bool
 /// Writes a scalar so that version 2 of the workflow language gives it the meaning that it has in version 1.
 fn convert_scalar(node: &YamlNode, scalar: &YamlScalar, kind: ValueKind) -> String {
     match kind {
-        ValueKind::Template => quoted(&scalar_text(scalar)),
-        ValueKind::Literal => quoted(&escape_templates(&scalar_text(scalar))),
+        ValueKind::Template => quote_if_needed(&scalar_text(scalar)),
+        ValueKind::Literal => quote_if_needed(&escape_templates(&scalar_text(scalar))),
         ValueKind::Boolean => {
+            // Version 1 only accepts an unquoted boolean, such as `yes`, or null, which means false.
             let is_true = scalar.style == ScalarStyle::Plain
                 && classify_plain_scalar(&scalar.text) == PlainScalar::Bool(true);
             is_true.to_string()
         }
-        ValueKind::Timeout => write_duration(task_timeout(node)),
+        ValueKind::Timeout => write_duration(timeout_in_version_1(node)),
         ValueKind::Version => "2".into(),
     }
 }
@@ -299,7 +305,7 @@ fn write_on_one_line(node: &YamlNode, kind: ValueKind) -> String {
 
 fn write_list_item(node: &YamlNode, kind: ValueKind) -> String {
     match &node.value {
-        YamlValue::Scalar(scalar) => quoted_in_brackets(&scalar_text(scalar)),
+        YamlValue::Scalar(scalar) => quote_flow_item(&scalar_text(scalar)),
         YamlValue::List(_) | YamlValue::Map(_) => write_on_one_line(node, kind),
     }
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::commands_to_steps::Steps;
 use super::fields::{Field, Item, Layout, header_comments, top_level_fields};
-use super::quote::{escape_templates, quoted};
+use super::quote::{escape_templates, quote_if_needed};
 use super::source_file::{SourceFile, text_value};
 use super::values::{ValueKind, write_field};
 use crate::kinder::language::tree::find_value;
 
 /// The default of version 1. That of version 2 is longer.
-const DEFAULT_TIMEOUT: &str = "timeout: 5m\n";
+const KINDER_DEFAULT_TIMEOUT_LINE: &str = "timeout: 5m\n";
 
 /// Writes one of kinder's workflows, with everything that it imports, as a single YAML file in joinder's language.
 ///
@@ -22,11 +22,9 @@ pub(super) fn write_workflow(file: &SourceFile, steps: &Steps, layout: Layout) -
     text += &write_version_and_summary(file, layout);
 
     for key in ["vars", "env"] {
-        let mut defined_names = BTreeSet::new();
-        let variables = write_variables(file, key, layout, &mut defined_names);
-        text += &write_section(key, &variables);
+        text += &write_variable_section(file, key, layout);
     }
-    text += &write_section("cluster", &join_lines(&steps.cluster_keys));
+    text += &write_section("cluster", &join_lines(&steps.cluster_yaml_lines));
 
     let mut task_writer = TaskWriter {
         steps,
@@ -35,6 +33,13 @@ pub(super) fn write_workflow(file: &SourceFile, steps: &Steps, layout: Layout) -
         used_names: BTreeSet::new(),
     };
     text + "tasks:\n" + &task_writer.write_tasks(file)
+}
+
+/// Writes `vars` or `env` (the `key`), with the variables of the file and of its imports.
+fn write_variable_section(file: &SourceFile, key: &str, layout: Layout) -> String {
+    let mut defined_names = BTreeSet::new();
+    let variables = write_variables(file, key, layout, &mut defined_names);
+    write_section(key, &variables)
 }
 
 /// Writes the keys `version` and `summary` with their comments, in the order that they have in the file.
@@ -188,19 +193,16 @@ impl TaskWriter<'_> {
         }
         for field in &task.fields {
             if field.has_key("name") {
-                // An empty name was replaced above.
-                if !old_name.is_empty() {
-                    keys.extend(convert_name_key(field, &old_name, &new_name));
-                }
+                keys.extend(rename_task(field, &old_name, &new_name));
             } else if let Some(step) = built_in_step {
-                keys.extend(translate_key_for_step(field, step));
+                keys.extend(replace_command_key(field, step));
             } else {
                 keys.extend(translate_key(field));
             }
         }
         // joinder's default timeout is longer than kinder's.
         if find_value(task.node, "timeout").is_none() {
-            keys.push(TaskKey::added(DEFAULT_TIMEOUT.to_owned()));
+            keys.push(TaskKey::added(KINDER_DEFAULT_TIMEOUT_LINE.to_owned()));
         }
         write_list_item(&keys)
     }
@@ -228,13 +230,17 @@ impl TaskWriter<'_> {
     }
 }
 
-/// Converts a task's `name` key so that it has `new_name` as its value, and keeps its comments.
-fn convert_name_key(field: &Field<'_>, old_name: &str, new_name: &str) -> Option<TaskKey> {
+/// Converts a task's `name` key so that it has `new_name` as its value, and keeps its comments. An empty name is
+/// dropped, because `write_task` adds a new key for it.
+fn rename_task(field: &Field<'_>, old_name: &str, new_name: &str) -> Option<TaskKey> {
+    if old_name.is_empty() {
+        return None;
+    }
     if new_name == old_name {
         return translate_key(field);
     }
 
-    let value = quoted(&escape_templates(new_name));
+    let value = quote_if_needed(&escape_templates(new_name));
     let text = match field.comment_after_value() {
         Some(comment) => format!("name: {value}   {comment}\n"),
         None => format!("name: {value}\n"),
@@ -247,7 +253,7 @@ fn convert_name_key(field: &Field<'_>, old_name: &str, new_name: &str) -> Option
 
 /// Translates one key of a task whose command is replaced by a built-in `step`, such as `init: {}`. Returns `None` if
 /// the key is dropped.
-fn translate_key_for_step(field: &Field<'_>, step: &str) -> Option<TaskKey> {
+fn replace_command_key(field: &Field<'_>, step: &str) -> Option<TaskKey> {
     match field.entry.key.to_ascii_lowercase().as_str() {
         "cmd" => Some(TaskKey::replacing(field, format!("{step}\n"))),
         // The step includes the arguments, so only their comments stay.
@@ -287,7 +293,7 @@ fn translate_key(field: &Field<'_>) -> Option<TaskKey> {
 ///   second: 2
 /// ```
 ///
-/// A key with an empty text stands only for its comments, and so cannot get the dash.
+/// The dash goes to the first key that has a text. A key without a text only contributes its comments.
 fn write_list_item(keys: &[TaskKey]) -> String {
     let mut item = String::new();
     let mut has_written_dash = false;
