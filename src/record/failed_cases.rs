@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::error::RecordError;
-use super::read::{events_file, read_unmasked_events};
+use super::read::{events_file, read_events_with_secrets};
 use super::warnings::EndEvent;
 use crate::event::Event;
 
@@ -39,10 +39,11 @@ pub(crate) struct FailedCases {
 /// If the events cannot be used, or contain no failure but are incomplete.
 pub(crate) fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> {
     let mut progress = RunProgress::default();
-    let read_warnings = read_unmasked_events(dir, |record| progress.apply(record.event))?;
+    let file_warnings = read_events_with_secrets(dir, |record| progress.apply(record.event))?;
 
+    // Only a run's last event has the exit code, so without one the end of the file is missing.
     let end_event = EndEvent::present_if_some(progress.exit_code);
-    let mut warnings = read_warnings.messages(end_event);
+    let mut warnings = file_warnings.messages(end_event);
     warnings.extend(progress.describe_unstarted_cases());
 
     let cases: Vec<FailedCase> = progress.not_passed.into_values().collect();
@@ -52,8 +53,8 @@ pub(crate) fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> 
     Ok(FailedCases { cases, warnings })
 }
 
-/// A record without a failed case may have lost that case. So this fails if the run's exit code reports a failure, or
-/// if there are `warnings` about the record.
+/// Checks that a run whose events show no failed case really had no failure. The events cannot be trusted if the run's
+/// exit code reports a failure, or if there are `warnings` about missing or damaged events.
 fn confirm_nothing_failed(
     dir: &Path,
     exit_code: Option<u8>,

@@ -18,10 +18,8 @@ pub(crate) struct Line {
     pub(crate) is_complete: bool,
 }
 
-/// Reads the next line, or returns `None` at the end of the file. If a line is longer than [`MAX_LINE_BYTES`], only
-/// its start is kept, and the rest is skipped.
-///
-/// A line is incomplete if the file ends in the middle of it, which happens when its writer was killed.
+/// Reads the next line, or returns `None` at the end of the file. If the line is longer than [`MAX_LINE_BYTES`], only
+/// its start is kept.
 pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
     let mut bytes = Vec::new();
     let length = reader
@@ -32,21 +30,17 @@ pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
         return Ok(None);
     }
 
-    let has_line_feed = bytes.ends_with(b"\n");
-    let is_cut_at_limit = !has_line_feed && bytes.len() as u64 == MAX_LINE_BYTES;
-    if !is_cut_at_limit {
-        return Ok(Some(Line {
-            bytes,
-            is_complete: has_line_feed,
-        }));
-    }
-
-    // If the file goes on after the limit, the line counts as too long, and not as incomplete.
-    let skipped_bytes = reader.skip_until(b'\n')?;
-    Ok(Some(Line {
-        bytes,
-        is_complete: skipped_bytes > 0,
-    }))
+    let is_complete = if bytes.ends_with(b"\n") {
+        true
+    } else if bytes.len() as u64 == MAX_LINE_BYTES {
+        // Reading has stopped at the limit. The line is only incomplete if the file ends there too.
+        let skipped_bytes = reader.skip_until(b'\n')?;
+        skipped_bytes > 0
+    } else {
+        // The file ends in the middle of the line, as when its writer was killed.
+        false
+    };
+    Ok(Some(Line { bytes, is_complete }))
 }
 
 /// Says why a line of a JSON-lines file cannot be read, in a short text without secrets.

@@ -27,7 +27,7 @@ pub(crate) fn read_events(
     dir: &Path,
     mut on_event: impl FnMut(&EventRecord),
 ) -> Result<ReadWarnings, RecordError> {
-    read_unmasked_events(dir, |entry| on_event(&entry.mask_secrets()))
+    read_events_with_secrets(dir, |entry| on_event(&entry.mask_secrets()))
 }
 
 /// Returns the path of the record in a run's folder: `events.jsonl`, or `events.jsonl.gz` if only the compressed file
@@ -44,7 +44,7 @@ pub(crate) fn events_file(dir: &Path) -> PathBuf {
 
 /// Calls `on_event` with each event of the run in `dir` as it is stored. Records of joinder 0.2.0 may contain secrets, so these events
 /// must not be printed. Lines that cannot be read are skipped, and counted in the result.
-pub(super) fn read_unmasked_events(
+pub(super) fn read_events_with_secrets(
     dir: &Path,
     mut on_event: impl FnMut(EventRecord),
 ) -> Result<ReadWarnings, RecordError> {
@@ -268,7 +268,7 @@ mod tests {
             let dir = run_folder(&written);
 
             let mut entries = Vec::new();
-            let warnings = read_unmasked_events(dir.path(), |entry| entries.push(entry));
+            let warnings = read_events_with_secrets(dir.path(), |entry| entries.push(entry));
 
             assert_eq!(warnings.expect("read").messages(EndEvent::Present), [""; 0]);
             assert_eq!(record_text(&entries), written);

@@ -15,10 +15,9 @@ const RECORDED_ROUNDS: &str = include_str!("../../docs/results/rounds/qualify.js
 
 /// Guesses for a case without a record. Only their proportions matter.
 const TIME_PER_KUBERNETES_NODE: Duration = Duration::from_secs(20);
-const TIME_OF_ETCD_ALONE: Duration = Duration::from_secs(5);
+const TIME_WITHOUT_KUBERNETES: Duration = Duration::from_secs(5);
 const TIME_OF_KINDER_WORKFLOW: Duration = Duration::from_mins(10);
 
-/// A ledger is not trusted, and sums of its times must not overflow.
 const MAX_TIME: Duration = Duration::from_hours(24);
 
 #[derive(Debug)]
@@ -93,9 +92,11 @@ fn read_rounds(ledger: &Path) -> io::Result<Vec<LedgerEntry>> {
 fn group_by_workflow(entries: Vec<LedgerEntry>) -> BTreeMap<String, Vec<RecordedRound>> {
     let mut groups: BTreeMap<String, Vec<RecordedRound>> = BTreeMap::new();
     for entry in entries {
+        let time_of_case = Duration::from_millis(entry.millis.case);
         let round = RecordedRound {
             variables: entry.case,
-            time: Duration::from_millis(entry.millis.case).min(MAX_TIME),
+            // A damaged ledger can have any time, and sums of times must not overflow.
+            time: time_of_case.min(MAX_TIME),
         };
         groups.entry(entry.workflow).or_default().push(round);
     }
@@ -109,12 +110,12 @@ fn median_time<'a>(rounds: impl Iterator<Item = &'a RecordedRound>) -> Option<Du
 
 /// Estimates how long a case without a recorded time takes, from the kind and the size of its cluster.
 fn guess_time(plan: &Plan) -> Duration {
-    let is_kinder_workflow = plan.language != Language::V2;
+    let is_kinder_workflow = matches!(plan.language, Language::V1 { .. });
     if is_kinder_workflow {
         return TIME_OF_KINDER_WORKFLOW;
     }
     if plan.topology.is_etcd_only() || !plan.creates_nodes() {
-        return TIME_OF_ETCD_ALONE;
+        return TIME_WITHOUT_KUBERNETES;
     }
 
     let node_count = u32::try_from(plan.topology.nodes.len()).unwrap_or(u32::MAX);

@@ -90,7 +90,7 @@ impl fmt::Display for Part {
 ///
 /// The result depends only on the arguments, so each machine works out the same one.
 fn assign_parts(durations: &[Duration], part_count: usize) -> Vec<usize> {
-    // If units could add no work, all such units would go to the same part.
+    // Without a minimum, units with a duration of zero would all pile up in one part.
     const MIN_DURATION: Duration = Duration::from_millis(1);
 
     let mut units_longest_first: Vec<usize> = (0..durations.len()).collect();

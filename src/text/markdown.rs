@@ -45,9 +45,10 @@ fn is_markup(before: &str, c: char, after: &str) -> bool {
     match c {
         // At the start of a line, these begin a list or underline a heading.
         '-' | '+' | '=' => before.is_empty(),
-        // GitHub turns `https://…` and `www.…` into links, in which it would show the backslashes of other escapes.
+        // Escaping these keeps GitHub from turning `https://…` and `www.…` into links.
         ':' => after.starts_with("//"),
-        '.' => before.ends_with("www") || is_dot_of_list_number(before, after),
+        '.' if before.ends_with("www") => true,
+        '.' => is_dot_of_list_number(before, after),
         _ => "\\`*_{}[]()!|~$".contains(c),
     }
 }
@@ -60,6 +61,7 @@ fn is_dot_of_list_number(before: &str, after: &str) -> bool {
 /// Formats a text as inline code, on one line. In a table, use [`code_cell`] instead.
 pub(crate) fn code_span(code: &str) -> String {
     let code = one_line(code);
+    // Markdown has no empty code span, and would show the padding of one that has only spaces.
     if code.trim_matches(' ').is_empty() {
         return escape_markdown(&code);
     }
