@@ -106,7 +106,7 @@ pub(super) async fn connect_engine_unless_stopped(
     }
 }
 
-/// Connects to the container engine, and returns its client. If a signal arrives first, fails with the signal's exit code.
+/// Returns a connected client of the container engine. If a signal arrives first, fails with the signal's exit code.
 pub(super) async fn open_engine_client(
     signals: &Signals,
 ) -> Result<Arc<dyn ContainerEngine>, Failure> {
