@@ -67,9 +67,9 @@ impl SkippedLines {
         self.groups.is_empty()
     }
 
-    /// Describes the first line that could not be parsed, to show that the file is not a ledger. Returns `None` if no
-    /// line is invalid, or if a line has a newer format, which shows that the file is a ledger.
-    pub(super) fn first_invalid_line(&self) -> Option<String> {
+    /// Describes the first invalid line of a file, as evidence that the user has named the wrong kind of file. Returns
+    /// `None` if the skipped lines do not show that.
+    pub(super) fn why_not_a_ledger(&self) -> Option<String> {
         let is_ledger_of_newer_joinder = self
             .groups
             .iter()

@@ -72,7 +72,7 @@ impl Tally {
     }
 
     /// The upper bound of the failure rate, as in `42.9 %`; `None` without a conclusive round.
-    pub(super) fn max_failure_rate(&self) -> Option<String> {
+    pub(super) fn upper_bound_of_failure_rate(&self) -> Option<String> {
         if self.conclusive() == 0 {
             return None;
         }
@@ -97,7 +97,7 @@ impl Tally {
             parts.push(format!("{} inconclusive", self.inconclusive));
         }
 
-        if let Some(rate) = self.max_failure_rate() {
+        if let Some(rate) = self.upper_bound_of_failure_rate() {
             let confidence = CONFIDENCE * 100.0;
             parts.push(format!(
                 "failure rate at most {rate} ({confidence:.0} % confidence)"
@@ -150,7 +150,7 @@ impl<'a> RepeatedCase<'a> {
         }
     }
 
-    fn has_round(&self, round: &Case) -> bool {
+    fn is_case_of(&self, round: &Case) -> bool {
         self.name == round.name_without_round() && self.file == round.file
     }
 }
@@ -159,8 +159,8 @@ impl<'a> RepeatedCase<'a> {
 fn tally_repeated_cases(run: &RunState) -> Vec<RepeatedCase<'_>> {
     let mut cases: Vec<RepeatedCase<'_>> = Vec::new();
     // The run lists each round as a case of its own.
-    for round in run.finished_cases.iter().filter(|case| case.rounds > 1) {
-        match cases.iter_mut().find(|case| case.has_round(round)) {
+    for round in run.finished_cases.iter().filter(|round| round.rounds > 1) {
+        match cases.iter_mut().find(|case| case.is_case_of(round)) {
             Some(case) => case.tally.add_finished_round(round),
             None => cases.push(RepeatedCase::from_first_round(round)),
         }
@@ -181,12 +181,13 @@ fn failure_rate_bound(rounds: usize, failures: usize) -> f64 {
     let mut low = 0.0;
     let mut high = 1.0;
     for _ in 0..BISECTION_STEPS {
-        let middle = f64::midpoint(low, high);
-        let is_plausible = binomial_cdf(rounds, failures, middle) > 1.0 - CONFIDENCE;
-        if is_plausible {
-            low = middle;
+        let rate = f64::midpoint(low, high);
+        let chance_of_so_few_failures = binomial_cdf(rounds, failures, rate);
+        let is_rate_plausible = chance_of_so_few_failures > 1.0 - CONFIDENCE;
+        if is_rate_plausible {
+            low = rate;
         } else {
-            high = middle;
+            high = rate;
         }
     }
     high
@@ -202,19 +203,17 @@ fn binomial_cdf(rounds: usize, max_failures: usize, failure_rate: f64) -> f64 {
     let log_failure = failure_rate.ln();
     let log_success = (-failure_rate).ln_1p(); // ln(1 - p)
 
-    let mut log_combinations = 0.0;
+    let mut log_combinations = 0.0; // ln C(n, 0)
     let mut sum = 0.0;
     for failures in 0..=max_failures {
         let successes = rounds - failures;
-        if failures > 0 {
-            // C(n, k) = C(n, k - 1) * (n - k + 1) / k
-            log_combinations += (count_as_f64(successes + 1) / count_as_f64(failures)).ln();
-        }
-
         let log_probability = log_combinations
             + count_as_f64(failures) * log_failure
             + count_as_f64(successes) * log_success;
         sum += log_probability.exp();
+
+        // For the next term: C(n, k + 1) = C(n, k) * (n - k) / (k + 1)
+        log_combinations += (count_as_f64(successes) / count_as_f64(failures + 1)).ln();
     }
     sum
 }

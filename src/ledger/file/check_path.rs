@@ -34,14 +34,13 @@ impl CheckPath {
 
     /// Returns the `CHECK` of a path of the form `TASK / CHECK`, or `None` if the path only names a task.
     ///
-    /// The separator can also occur in the task's name, as in `reset / join / members`, and in the issue of a known
-    /// bug. So pieces are dropped from the front until the rest is a known bug or has no separator.
+    /// The task's name can contain the separator too: the check of `reset / join / members` is `members`.
     pub(crate) fn check_id(&self) -> Option<CheckId> {
         let (_task, mut rest) = self.0.split_once(SEPARATOR)?;
         while let Some((_part_of_task, after_separator)) = rest.split_once(SEPARATOR) {
-            let is_known_bug = matches!(CheckId::parse(rest), CheckId::KnownBad { .. });
-            if is_known_bug {
-                break;
+            // The check `known bad: ISSUE` stays whole, since the issue's text may contain the separator as well.
+            if let known_bad @ CheckId::KnownBad { .. } = CheckId::parse(rest) {
+                return Some(known_bad);
             }
             rest = after_separator;
         }

@@ -16,8 +16,8 @@ use crate::sys::{input, secret};
 pub(super) const NAME_A_LEDGER_ADVICE: &str =
     "name a file rounds.jsonl, which `joinder qualify` and `joinder run --repeat` write";
 
-/// What each round begins with.
-const ROUND_START: &[u8] = br#"{"format":"#;
+/// What the JSON object of each round begins with.
+const OBJECT_START: &[u8] = br#"{"format":"#;
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 #[derive(Debug, Default)]
@@ -76,7 +76,7 @@ impl From<&LedgerEntry> for RoundIdentity {
 #[derive(Default)]
 struct FileScan {
     line_number: usize,
-    has_round: bool,
+    has_entry: bool,
     skipped: SkippedLines,
 }
 
@@ -101,60 +101,65 @@ impl LedgerReader {
             scan.line_number += 1;
             // A line normally is one round, but in a damaged file it can hold several.
             for part in split_at_rounds(&line.bytes) {
-                let parsed = parse_round(part, line.is_complete);
+                let parsed = parse_entry(part, line.is_complete);
                 self.add_or_skip(parsed, &mut scan);
             }
         }
 
-        if scan.has_round {
+        if scan.has_entry {
             self.contents.warnings.extend(scan.skipped.warnings(path));
         } else {
-            self.warn_of_file_without_rounds(path, &scan.skipped);
+            self.warn_of_file_without_entries(path, &scan.skipped);
         }
         Ok(())
     }
 
-    /// Adds a parsed round, or records in `scan` why its line is skipped: it is unreadable, or repeats an earlier
-    /// round.
+    /// Adds a parsed entry of a ledger, or records in `scan` why its line is skipped: it is unreadable, or repeats an
+    /// earlier entry.
     fn add_or_skip(&mut self, parsed: Result<LedgerEntry, SkipReason>, scan: &mut FileScan) {
         match parsed {
-            Ok(round) => {
-                scan.has_round = true;
-                if let Err(reason) = self.add_round(round) {
-                    scan.skip_current_line(reason);
-                }
+            Ok(entry) => {
+                scan.has_entry = true;
+                self.add_or_merge(entry, scan);
             }
             Err(reason) => {
-                // What cannot be read may have been a failure.
+                // The lost line may have recorded a failed test.
                 self.contents.is_incomplete = true;
                 scan.skip_current_line(reason);
             }
         }
     }
 
-    /// Adds a round. If the same round has been read before, the two are merged instead, and the error says why this
-    /// line is not counted.
-    fn add_round(&mut self, round: LedgerEntry) -> Result<(), SkipReason> {
-        let identity = RoundIdentity::from(&round);
+    /// Adds an entry. If an earlier entry describes the same execution of a test, only one of the two counts, and
+    /// `scan` records the current line as skipped.
+    fn add_or_merge(&mut self, entry: LedgerEntry, scan: &mut FileScan) {
+        let identity = RoundIdentity::from(&entry);
         if let Some(&index) = self.entry_indexes.get(&identity) {
-            return Err(merge_copy(&mut self.contents.entries[index], round));
+            let earlier = &mut self.contents.entries[index];
+            if has_same_result(earlier, &entry) {
+                scan.skip_current_line(SkipReason::Repeated);
+            } else {
+                keep_worse_result(earlier, entry);
+                scan.skip_current_line(SkipReason::Contradicted);
+            }
+            return;
         }
 
         self.entry_indexes
             .insert(identity, self.contents.entries.len());
-        self.contents.entries.push(round);
-        Ok(())
+        self.contents.entries.push(entry);
     }
 
-    /// Adds the warning for a file without any round: it is empty, it is not a ledger, or its lines were skipped for
-    /// another reason, such as a newer format.
-    fn warn_of_file_without_rounds(&mut self, path: &Path, skipped: &SkippedLines) {
+    /// Adds the warning for a file that has yielded no test result: it is empty, it is another kind of file, or its
+    /// lines were skipped for another reason, such as a newer format.
+    fn warn_of_file_without_entries(&mut self, path: &Path, skipped: &SkippedLines) {
         let name = path.display();
         let warnings = &mut self.contents.warnings;
         if skipped.is_empty() {
             warnings.push(format!("{name} is empty"));
+            // In the other two cases, skipping the unreadable lines has already set this.
             self.contents.is_incomplete = true;
-        } else if let Some(cause) = skipped.first_invalid_line() {
+        } else if let Some(cause) = skipped.why_not_a_ledger() {
             warnings.push(format!(
                 "{name} is not a ledger: none of its lines is a round ({cause}); \
                  {NAME_A_LEDGER_ADVICE}"
@@ -165,30 +170,22 @@ impl LedgerReader {
     }
 }
 
-/// Handles a second ledger line (`copy`) for a round that is already `counted`. If the two disagree, the worse outcome
-/// wins, so that the order of the ledgers cannot hide a failure. Returns why the copy is not counted as a further
-/// round.
-fn merge_copy(counted: &mut LedgerEntry, copy: LedgerEntry) -> SkipReason {
-    let has_same_result = counted.outcome == copy.outcome
-        && counted.reasons == copy.reasons
-        && counted.known_failures == copy.known_failures;
-    if has_same_result {
-        return SkipReason::Repeated;
-    }
+fn has_same_result(left: &LedgerEntry, right: &LedgerEntry) -> bool {
+    left.outcome == right.outcome
+        && left.reasons == right.reasons
+        && left.known_failures == right.known_failures
+}
 
-    let is_copy_worse = copy.outcome > counted.outcome;
-    let discarded = if is_copy_worse {
-        std::mem::replace(counted, copy)
-    } else {
-        copy
-    };
-
-    // Reasons explain an outcome, so they only carry over to the same one.
-    if discarded.outcome == counted.outcome {
-        counted.reasons.extend(discarded.reasons);
+/// Merges two entries that disagree about the same execution of a test into `kept`. The worse outcome wins, so that the
+/// order of the files cannot hide a failure. The known failures of both are kept.
+fn keep_worse_result(kept: &mut LedgerEntry, mut other: LedgerEntry) {
+    let is_other_worse = other.outcome > kept.outcome;
+    if is_other_worse {
+        std::mem::swap(kept, &mut other);
+    } else if other.outcome == kept.outcome {
+        kept.reasons.extend(other.reasons);
     }
-    counted.known_failures.extend(discarded.known_failures);
-    SkipReason::Contradicted
+    kept.known_failures.extend(other.known_failures);
 }
 
 /// Fails if `path` is a folder, with advice on which file to name instead.
@@ -209,19 +206,19 @@ fn refuse_folder(path: &Path) -> io::Result<()> {
     ))
 }
 
-/// Masks the secrets in a line of a ledger, which old versions of joinder have stored in clear text.
-fn mask_secrets(round: &mut LedgerEntry) {
-    // `case` lists variables as `NAME=VALUE`. If a name sounds secret, its value has to be masked in all other fields
-    // too.
-    for variable in round.case.split(' ') {
+/// Masks the secrets in an entry, which old versions of joinder have stored in clear text.
+fn mask_secrets(entry: &mut LedgerEntry) {
+    // `case` lists variables as `NAME=VALUE`. Values whose name sounds secret are registered for the whole process, so
+    // that `mask_data` masks them in the other fields too.
+    for variable in entry.case.split(' ') {
         if let Some((name, value)) = variable.split_once('=') {
             secret::remember_variable(name, value);
         }
     }
 
-    // There is no masked copy if the line has no secret.
-    if let Some(masked_copy) = secret::mask_data(round) {
-        *round = masked_copy;
+    // There is no masked copy if the entry has no secret.
+    if let Some(masked_copy) = secret::mask_data(entry) {
+        *entry = masked_copy;
     }
 }
 
@@ -237,46 +234,47 @@ fn split_at_rounds(line: &[u8]) -> Vec<&[u8]> {
 
     let mut parts = Vec::new();
     while !rest.is_empty() {
-        let (part, after) = rest.split_at(first_part_length(rest));
+        let (part, after) = rest.split_at(length_of_first_object_or_damage(rest));
         parts.push(part);
         rest = after.trim_ascii_start();
     }
     parts
 }
 
-/// The length of the first part of a ledger's line. A part is either an intact JSON object with the key `format`, which
-/// describes one round, or a piece of damaged text.
-fn first_part_length(bytes: &[u8]) -> usize {
+/// Returns the length of the intact JSON object with which `bytes` begins, or else that of the damaged text before the
+/// next object.
+///
+/// In `{"format":1,"ru{"format":1,…}`, which an interrupted write can lead to, the damage ends before the second `{`.
+fn length_of_first_object_or_damage(bytes: &[u8]) -> usize {
     let mut objects = serde_json::Deserializer::from_slice(bytes).into_iter::<FormatOnly>();
     let begins_with_intact_object = matches!(objects.next(), Some(Ok(_)));
     if begins_with_intact_object {
         return objects.byte_offset();
     }
 
-    // The damage reaches up to the next round. Offset 0 is skipped, because the damaged text may begin like a round
-    // too.
-    let next_round = (1..bytes.len()).find(|&offset| bytes[offset..].starts_with(ROUND_START));
-    next_round.unwrap_or(bytes.len())
+    // Offset 0 is skipped, because the damaged text may begin like an object too.
+    let next_object = (1..bytes.len()).find(|&offset| bytes[offset..].starts_with(OBJECT_START));
+    next_object.unwrap_or(bytes.len())
 }
 
-/// Parses the JSON with which a ledger records one round of a case, or says why it has to be skipped.
-/// `is_line_complete` is false if the file ends in the middle of the line.
-fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, SkipReason> {
+/// Parses the JSON that records one execution of a test, or says why it has to be skipped. `is_line_complete` is false
+/// if the file ends in the middle of the line.
+fn parse_entry(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, SkipReason> {
     if has_newer_format(bytes) {
         return Err(SkipReason::NewerFormat);
     }
 
-    let mut round: LedgerEntry = serde_json::from_slice(bytes)
+    let mut entry: LedgerEntry = serde_json::from_slice(bytes)
         .map_err(|error| explain_parse_error(bytes, &error, is_line_complete))?;
 
     // Failures are listed by their reasons, so each needs one.
-    if round.outcome == RoundOutcome::Failed && round.reasons.is_empty() {
-        round.reasons.push(Reason {
+    if entry.outcome == RoundOutcome::Failed && entry.reasons.is_empty() {
+        entry.reasons.push(Reason {
             check: "unknown".into(),
             actual: "the ledger has no reason".into(),
         });
     }
-    Ok(round)
+    Ok(entry)
 }
 
 fn explain_parse_error(
@@ -284,9 +282,9 @@ fn explain_parse_error(
     error: &serde_json::Error,
     is_line_complete: bool,
 ) -> SkipReason {
-    // A data error is about wrong keys or values. An interrupted write only breaks the syntax.
-    let was_write_interrupted = !is_line_complete && !error.is_data();
-    if was_write_interrupted {
+    // An interrupted write leaves broken JSON at the end of the file.
+    let is_broken_json = error.is_syntax() || error.is_eof();
+    if is_broken_json && !is_line_complete {
         return SkipReason::Incomplete;
     }
     let cause = describe_error(bytes, error);

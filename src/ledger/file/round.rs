@@ -37,6 +37,7 @@ pub struct LedgerEntry {
     /// Distinguishes workflows with the same short name. Ledgers of joinder 0.2.0 lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) file: Option<String>,
+    /// The variables of the case, as in `order=serial n=3`.
     pub(crate) case: String,
     /// The case's number in its run, if a mask in `case` may hide what distinguishes it from another case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -69,8 +70,12 @@ pub struct LedgerEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     machine: Option<String>,
     /// How many other clusters ran next to it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    neighbours: Option<usize>,
+    #[serde(
+        rename = "neighbours",
+        default,
+        skip_serializing_if = "Option::is_none"
+    )]
+    other_cluster_count: Option<usize>,
 }
 
 /// Why a round failed, or is inconclusive.
@@ -125,7 +130,7 @@ impl LedgerEntry {
             workflow: short_name(workflow_file),
             file: Some(path_name(workflow_file)),
             case: describe_variables(case),
-            index: index_if_values_are_masked(case),
+            index: index_if_secrets_hide_difference(case),
             round: case.round,
             seed: case.seed,
 
@@ -148,7 +153,7 @@ impl LedgerEntry {
             load_average: read_load_average(),
             processors: std::thread::available_parallelism().ok().map(usize::from),
             machine: machine_name(),
-            neighbours: case.neighbours,
+            other_cluster_count: case.neighbours,
         })
     }
 
@@ -162,11 +167,17 @@ impl LedgerEntry {
         }
     }
 
+    /// Returns `join/matrix order=serial`, or only the workflow's name if its case has no variables.
+    pub(crate) fn workflow_with_variables(&self) -> String {
+        format!("{} {}", self.workflow, self.case)
+            .trim_end()
+            .to_owned()
+    }
+
     /// Identifies the row of the summary table that this round is counted in. The row's name has the workflow, its
     /// variables, and whatever the user has replaced, as in `join/matrix order=serial, custom kubeadm`.
     pub(super) fn row_key(&self) -> RowKey {
-        let workflow_and_variables = format!("{} {}", self.workflow, self.case);
-        let mut name = workflow_and_variables.trim_end().to_owned();
+        let mut name = self.workflow_with_variables();
         if self.is_fast {
             name.push_str(", fast");
         }
@@ -281,7 +292,8 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     }
     reasons.extend(expectation_reasons(case, verdict));
 
-    // An invariant that a known bug violates is not listed, since the bug is already listed with its task.
+    // `KnownFailure` is the verdict of a known bug. The expectations above already name that bug, so the invariants
+    // that it violates are left out.
     if verdict != Verdict::KnownFailure {
         for invariant in case.invariants_with(verdict) {
             let reason = Reason::from_judgement(case, INVARIANTS_TASK, &invariant.judgement);
@@ -291,15 +303,16 @@ pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     reasons
 }
 
-/// Returns one reason for each failed task whose step has ended with an error.
+/// Returns one reason for each failed task whose step (its action, such as `join`) has ended with an error.
 fn failed_step_reasons(case: &Case) -> Vec<Reason> {
     let mut reasons = Vec::new();
     for task in &case.tasks {
         if task.failed()
             && let Some(error) = task.step_error()
         {
-            let step = CheckPath::from(task.plan.name.as_str());
-            reasons.push(Reason::new(case, &step, &error));
+            // No single check has failed, so the path is only the task's name.
+            let path = CheckPath::from(task.plan.name.as_str());
+            reasons.push(Reason::new(case, &path, &error));
         }
     }
     reasons
@@ -337,7 +350,7 @@ fn describe_variables(case: &Case) -> String {
 
 /// The case's number in its run, if one of its matrix values has a masked secret. Cases that differ only in a secret
 /// look the same once it is masked, and need the number to be told apart.
-fn index_if_values_are_masked(case: &Case) -> Option<usize> {
+fn index_if_secrets_hide_difference(case: &Case) -> Option<usize> {
     let has_masked_value = case
         .matrix_values
         .iter()

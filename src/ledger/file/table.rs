@@ -124,11 +124,13 @@ fn format_table(rounds: &[LedgerEntry]) -> String {
     text
 }
 
-/// One row of the Markdown table, with the statistics of the rounds that share `key`.
+/// Formats the row of the Markdown table that sums up all executions (rounds) of one test with one version. Its cells
+/// are in the order of `TABLE_HEAD`.
 fn format_row(key: &RowKey, rounds: &[&LedgerEntry]) -> String {
     let mut tally = Tally::default();
     for round in rounds {
-        tally.add(round.outcome, round.millis.joins.map(Duration::from_millis));
+        let time_of_joins = round.millis.joins.map(Duration::from_millis);
+        tally.add(round.outcome, time_of_joins);
     }
 
     let cells = [
@@ -137,7 +139,11 @@ fn format_row(key: &RowKey, rounds: &[&LedgerEntry]) -> String {
         escape_markdown(&key.etcd),
         tally.conclusive().to_string(),
         tally.failed.to_string(),
-        or_dash(tally.max_failure_rate().map(|rate| format!("≤ {rate}"))),
+        or_dash(
+            tally
+                .upper_bound_of_failure_rate()
+                .map(|rate| format!("≤ {rate}")),
+        ),
         or_dash(tally.join_time_quantile(0.5)),
         or_dash(tally.join_time_quantile(0.95)),
         tally.inconclusive.to_string(),
@@ -149,12 +155,12 @@ fn or_dash(cell: Option<String>) -> String {
     cell.unwrap_or_else(|| "–".into())
 }
 
-/// One of the lists below the table, with its title. It has an item for each group of similar rounds, and is empty
-/// without such rounds.
+/// Formats one of the lists below the table, such as "Failures". Executions of a test that went wrong in the same
+/// checks share one item. Returns an empty text if the list has no items.
 fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&LedgerEntry>>) -> String {
     let mut items = String::new();
     for (key, rounds) in rows {
-        for group in group_by_checks(section, rounds) {
+        for group in group_similar_rounds(section, rounds) {
             items += &format_item(section, key, &group);
         }
     }
@@ -166,8 +172,12 @@ fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&LedgerEntry>>) 
     }
 }
 
-/// Groups the rounds of a section by the checks that their reasons name, so that a repeated failure is listed once.
-fn group_by_checks<'a>(section: Section, rounds: &[&'a LedgerEntry]) -> Vec<SimilarRounds<'a>> {
+/// Picks the executions (rounds) of a test that belong in a list such as "Failures", and groups those that went wrong
+/// in the same checks. Ten rounds that all failed in `join / members` form one group, for example.
+fn group_similar_rounds<'a>(
+    section: Section,
+    rounds: &[&'a LedgerEntry],
+) -> Vec<SimilarRounds<'a>> {
     let mut groups = BTreeMap::new();
     for &round in rounds {
         if !section.includes(round) {

@@ -25,11 +25,13 @@ impl LedgerWriter {
     /// Opens a ledger to append rounds to it, and creates it if it is missing. An existing file that appending would
     /// damage is refused.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
+        // For the files that joinder reads, `-` means standard input.
         if path == Path::new("-") {
             return Err(io::Error::other(
                 "a ledger is a file that runs append to; name one",
             ));
         }
+        // This refuses anything but a regular file. Opening a FIFO, for example, could block.
         check_replaceable(path)?;
         if let Some(dir) = path.parent() {
             std::fs::create_dir_all(dir)?;
@@ -107,19 +109,20 @@ impl LedgerWriter {
     }
 }
 
-/// Guesses from its beginning whether a file is a ledger, so that no other file is appended to by mistake. Each line of
-/// a ledger is a JSON object whose first key is `format`.
+/// Guesses from its beginning whether a file is a ledger, so that no other file is appended to by mistake.
 fn may_be_ledger(path: &Path) -> io::Result<bool> {
     let mut bytes = Vec::new();
     input::open(path)?
         .take(MAX_INSPECTED_BYTES)
         .read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
+    // Each line of a ledger begins with this key. It may be anywhere, because the first line may be damaged.
     if text.contains(r#""format""#) {
         return Ok(true);
     }
 
-    // A ledger lacks that key if it is still empty, or if a crash has left only its first few bytes, such as `{"for`.
+    // An empty file is fine too. So is one in which a crash has left only NUL bytes or a first few bytes, such as
+    // `{"for`.
     let content = text.trim_matches(['\0', '\n', '\r', ' ']);
     let start_of_every_ledger = r#"{"format""#;
     Ok(start_of_every_ledger.starts_with(content))
