@@ -20,7 +20,7 @@ use super::inbox::Inbox;
 use super::job_status::{Job, Pod};
 use super::kubectl::{Kubectl, error_message};
 use super::part_state::{Attempts, Connection, PartState};
-use super::pod_template::CONTAINER;
+use super::pod_template::JOINDER_CONTAINER;
 use super::protocol::{Assignment, CommandEnd, RunIdentity, joinder_version};
 use super::session::{Report, Reports, Session};
 use super::stalled::{explain_pending_pods, find_refusal};
@@ -104,15 +104,15 @@ impl WatchedJob {
     }
 
     /// Whether `job` is the watched Job and is not being deleted. A later Job with the same name has another uid.
-    fn still_exists_as(&self, job: &Job) -> bool {
+    fn is_same_and_not_deleted(&self, job: &Job) -> bool {
         job.metadata.uid == self.uid && !job.is_being_deleted()
     }
 
-    fn assignment_for_part(&self, index: usize, earlier_results: Vec<String>) -> Assignment {
+    fn assignment_for_part(&self, part_index: usize, earlier_results: Vec<String>) -> Assignment {
         Assignment {
             identity: self.identity.clone(),
             part: Part {
-                index,
+                index: part_index,
                 count: self.part_count,
             },
             arguments: self.arguments.clone(),
@@ -126,12 +126,12 @@ impl WatchedJob {
 pub(super) struct Collector<'a> {
     job: &'a WatchedJob,
     inbox: &'a mut Inbox,
-    receiver: &'a mut dyn Receiver,
+    consumer: &'a mut dyn Receiver,
     parts: Vec<PartState>,
     sessions: JoinSet<()>,
     /// Whether any session has worked.
     has_connected: bool,
-    /// Whether the receiver needs no more results.
+    /// Whether the consumer needs no more results.
     has_enough_results: bool,
     /// Why the unfinished parts will never finish. Setting it ends the collection.
     give_up_reason: Option<String>,
@@ -145,12 +145,12 @@ impl<'a> Collector<'a> {
     pub(super) fn new(
         job: &'a WatchedJob,
         inbox: &'a mut Inbox,
-        receiver: &'a mut dyn Receiver,
+        consumer: &'a mut dyn Receiver,
     ) -> Self {
         Self {
             job,
             inbox,
-            receiver,
+            consumer,
             parts: (0..job.part_count).map(|_| PartState::default()).collect(),
             sessions: JoinSet::new(),
             has_connected: false,
@@ -161,16 +161,17 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// Collects the results of the Job's pods, and passes each of them to the receiver.
+    /// Collects the results of the Job's pods, and passes each of them to the consumer.
     ///
-    /// Returns when all parts have finished, when the remaining ones can no longer finish, or when the user or the
-    /// receiver ends the Job early.
+    /// Returns when all work is done, when the rest can no longer be done, or when the user or the consumer ends the
+    /// Job early.
     pub(super) async fn run(mut self, stop: &Stop) -> Result<Collected, PodsError> {
-        // The receiver also needs the results that an earlier joinder process has stored.
-        for delivery in self.inbox.deliveries.clone() {
-            self.pass_to_receiver(&delivery)?;
+        // The consumer also needs the results that an earlier joinder process has stored.
+        for stored_result in self.inbox.deliveries.clone() {
+            self.pass_to_consumer(&stored_result)?;
         }
 
+        // Each connection to a pod runs in a task of its own, which reports through this channel.
         let (sender, mut reports) = mpsc::channel(MAX_QUEUED_REPORTS);
         let mut poll_timer = interval(POLL_INTERVAL);
         poll_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -180,13 +181,15 @@ impl<'a> Collector<'a> {
                 return Ok(Collected::ended_on_request());
             }
             tokio::select! {
+                // This only wakes the loop, which then returns above.
                 () = stop.soft.cancelled() => {}
-                Some((part, report)) = reports.recv() => self.apply_report(part, report)?,
+                Some((part_index, report)) = reports.recv() => self.apply_report(part_index, report)?,
                 _ = poll_timer.tick() => {
                     // kubectl can take long to answer, so a stop also interrupts the poll.
-                    let poll = self.poll_kubernetes(&sender);
+                    let poll = self.poll_pods_and_connect(&sender);
                     if let Some(result) = stop.soft.run_until_cancelled(poll).await {
                         result?;
+                        // The pause counts from the end of a poll, however long that has taken.
                         poll_timer.reset();
                     }
                 }
@@ -202,39 +205,40 @@ impl<'a> Collector<'a> {
             .any(|part| part.has_session() || !part.has_done_its_work())
     }
 
-    /// Handles one report from the session with the pod of part `index`.
-    fn apply_report(&mut self, index: usize, report: Report) -> Result<(), PodsError> {
+    /// Handles one report from the connection (session) to a pod. The Job's work is split into parts, and `part_index`
+    /// says which of them that pod runs.
+    fn apply_report(&mut self, part_index: usize, report: Report) -> Result<(), PodsError> {
         match report {
             Report::Connected => {
                 self.has_connected = true;
-                self.parts[index].connection = Connection::Open;
+                self.parts[part_index].connection = Connection::Open;
             }
             Report::OtherVersion(in_pod) => {
                 let here = joinder_version();
                 return Err(PodsError::OtherVersion { in_pod, here });
             }
-            Report::Activity(text) => self.receiver.show_activity(index, Some(&text)),
+            Report::Activity(text) => self.consumer.show_activity(part_index, Some(&text)),
             Report::Result(delivery, archive) => {
                 let is_new = self.inbox.store(&delivery, archive)?;
                 if is_new {
-                    self.pass_to_receiver(&delivery)?;
+                    self.pass_to_consumer(&delivery)?;
                 }
             }
-            Report::Ended(end, confirm) => {
+            Report::CommandEnded(end, confirm) => {
                 // All earlier results are stored now, so the session may let its pod exit.
                 // Sending only fails if the session has already ended.
                 let _ = confirm.send(());
-                self.apply_end(index, end)?;
+                self.apply_end(part_index, end)?;
             }
-            Report::Closed(error) => self.apply_closed_session(index, error)?,
+            Report::SessionClosed(error) => self.apply_closed_session(part_index, error)?,
         }
         Ok(())
     }
 
-    /// Passes a stored result to the receiver, and notes if the receiver needs no further ones.
-    fn pass_to_receiver(&mut self, delivery: &Delivery) -> Result<(), PodsError> {
+    /// Passes a stored result to the consumer, and notes if the consumer needs no further ones.
+    fn pass_to_consumer(&mut self, delivery: &Delivery) -> Result<(), PodsError> {
         let flow = self
-            .receiver
+            .consumer
             .receive(delivery)
             .map_err(PodsError::UnusableResult)?;
         if flow.is_break() {
@@ -243,72 +247,79 @@ impl<'a> Collector<'a> {
         Ok(())
     }
 
-    /// Records how the command in a pod of part `index` has ended, and tells the user if it has left work undone.
+    /// Records how the command in a pod has ended, and tells the user if it has left some of its share of the work
+    /// undone.
     ///
     /// # Errors
     /// If the exit code shows that the command line or a file is wrong, so that every other pod would fail too.
-    fn apply_end(&mut self, index: usize, end: CommandEnd) -> Result<(), PodsError> {
+    fn apply_end(&mut self, part_index: usize, end: CommandEnd) -> Result<(), PodsError> {
         if HOPELESS_EXIT_CODES.contains(&end.exit_code) {
-            return Err(failed_in_pod(index, end));
+            return Err(failed_in_pod(part_index, end));
         }
 
-        let is_already_known = self.parts[index].end.as_ref() == Some(&end);
+        let is_already_known = self.parts[part_index].end.as_ref() == Some(&end);
         if is_work_done(end.exit_code) {
-            self.receiver.show_activity(index, None);
+            // `None` shows that nothing is going on there any more.
+            self.consumer.show_activity(part_index, None);
         } else if !is_already_known {
-            self.show_early_end(index, &end);
+            self.show_early_end(part_index, &end);
         }
-        self.parts[index].end = Some(end);
+        self.parts[part_index].end = Some(end);
         Ok(())
     }
 
-    /// Tells the user that a pod of part `index` has ended before its work was done.
-    fn show_early_end(&self, index: usize, end: &CommandEnd) {
-        let part_number = index + 1;
+    /// Tells the user that a pod has ended before its share of the work was done.
+    fn show_early_end(&self, part_index: usize, end: &CommandEnd) {
+        let part_number = part_index + 1;
+        // Kubernetes replaces a pod that was stopped from outside, so that is no reason for a warning.
         if end.exit_code == EXIT_TERMINATED {
-            self.receiver.show(&format!(
+            self.consumer.show(&format!(
                 "the pod of part {part_number} was stopped; its next one does what is left"
             ));
         } else {
             let last_line = end.last_output.lines().last().unwrap_or_default();
-            self.receiver.warn(&format!(
+            self.consumer.warn(&format!(
                 "a pod of part {part_number} has ended with exit code {}: {last_line}",
                 end.exit_code
             ));
         }
     }
 
-    /// Records that the session of part `index` has ended, with `error` if it has failed. The next poll starts a new
-    /// session if one is needed.
+    /// Records that the connection (session) to a pod has ended, with `error` if it has failed. The next poll connects
+    /// again if that is needed.
     fn apply_closed_session(
         &mut self,
-        index: usize,
+        part_index: usize,
         error: Option<String>,
     ) -> Result<(), PodsError> {
         // Free the tasks of the sessions that have ended.
         while self.sessions.try_join_next().is_some() {}
 
         let previous_state =
-            std::mem::replace(&mut self.parts[index].connection, Connection::Closed);
+            std::mem::replace(&mut self.parts[part_index].connection, Connection::Closed);
+        // Only a failure to connect counts against the pod. A connection that breaks later is simply opened again, and
+        // loses nothing, because the pod keeps its results until they are stored here.
         if let Connection::Opening(attempts) = previous_state
             && let Some(error) = error
         {
-            self.record_failure_to_connect(index, attempts, &error)?;
+            self.record_failure_to_connect(part_index, attempts, &error)?;
         }
         Ok(())
     }
 
-    /// Records that a session has failed before its pod answered. After [`MAX_TIME_UNREACHABLE`], the pod is given up.
+    /// Records that `kubectl exec` has not reached a running pod. The pod is tried again until [`MAX_TIME_UNREACHABLE`]
+    /// has passed, and is then given up.
     ///
     /// # Errors
     /// If no session with any pod has ever worked, and the attempts have lasted longer than the scheduling limit.
     fn record_failure_to_connect(
         &mut self,
-        index: usize,
+        part_index: usize,
         attempts: Attempts,
         error: &str,
     ) -> Result<(), PodsError> {
         let time_unreachable = attempts.since.elapsed();
+        // If no pod has ever been reached, `kubectl exec` probably does not work in this cluster at all.
         if !self.has_connected && time_unreachable > self.job.scheduling_limit {
             return Err(PodsError::CannotStart {
                 problem: format!("the pods run, but `kubectl exec` does not reach them: {error}"),
@@ -322,21 +333,21 @@ impl<'a> Collector<'a> {
 
         if time_unreachable > MAX_TIME_UNREACHABLE {
             let pod = attempts.pod;
-            let part_number = index + 1;
-            self.receiver.warn(&format!(
+            let part_number = part_index + 1;
+            self.consumer.warn(&format!(
                 "the pod {pod} of part {part_number} cannot be reached: {error}"
             ));
-            self.parts[index].connection = Connection::Lost { pod };
+            self.parts[part_index].connection = Connection::GivenUp { pod };
         } else {
-            self.parts[index].connection = Connection::Failed(attempts);
+            self.parts[part_index].connection = Connection::Retrying(attempts);
         }
         Ok(())
     }
 
-    /// Reads the status of the Job and its pods, and connects to each running pod that has no session.
+    /// Reads the status of the Job and its pods, and connects to each running pod that is not connected yet.
     ///
-    /// If no session exists after that, checks whether the Job can still make progress, and gives up if it cannot.
-    async fn poll_kubernetes(&mut self, reports: &Reports) -> Result<(), PodsError> {
+    /// If no pod is connected after that, checks whether the Job can still make progress, and gives up if it cannot.
+    async fn poll_pods_and_connect(&mut self, reports: &Reports) -> Result<(), PodsError> {
         let JobAndPods { job, pods } = match self.job.read_job_and_pods().await {
             Ok(job_and_pods) => job_and_pods,
             Err(error) => return self.record_api_failure(&error),
@@ -355,8 +366,8 @@ impl<'a> Collector<'a> {
         Ok(())
     }
 
-    /// Returns why the unfinished parts will never finish, or `None` if a pod may still start. `current_job` and `pods`
-    /// are what Kubernetes has just reported.
+    /// Returns why the rest of the Job's work will never be done, or `None` if a pod may still start. `current_job` and
+    /// `pods` are what Kubernetes has just reported.
     ///
     /// # Errors
     /// If the pods cannot start, and no result has arrived at all.
@@ -365,7 +376,7 @@ impl<'a> Collector<'a> {
         current_job: Option<Job>,
         pods: &[Pod],
     ) -> Result<Option<String>, PodsError> {
-        let Some(own_job) = current_job.filter(|job| self.job.still_exists_as(job)) else {
+        let Some(own_job) = current_job.filter(|job| self.job.is_same_and_not_deleted(job)) else {
             return Ok(Some("the Job was deleted".to_owned()));
         };
         if own_job.has_ended() {
@@ -398,7 +409,7 @@ impl<'a> Collector<'a> {
     fn record_api_answer(&mut self) {
         let was_silent = self.api_silent_since.take().is_some();
         if was_silent {
-            self.receiver.show("Kubernetes answers again");
+            self.consumer.show("Kubernetes answers again");
             self.idle_since = Instant::now();
         }
     }
@@ -409,7 +420,7 @@ impl<'a> Collector<'a> {
     /// If the outage has lasted longer than [`MAX_TIME_UNREACHABLE`].
     fn record_api_failure(&mut self, error: &PodsError) -> Result<(), PodsError> {
         let Some(silent_since) = self.api_silent_since else {
-            self.receiver.warn(&format!(
+            self.consumer.warn(&format!(
                 "{error}; trying again for {}",
                 human_duration(MAX_TIME_UNREACHABLE)
             ));
@@ -429,72 +440,77 @@ impl<'a> Collector<'a> {
     /// Acts on the status of one pod: connects to it if it runs, shows why it waits if it is pending, and records its
     /// exit if it has ended.
     fn apply_pod_status(&mut self, pod: &Pod, reports: &Reports) -> Result<(), PodsError> {
-        let Some(index) = pod.part_index() else {
+        // The Job's work is split into parts. Each pod runs one of them.
+        let Some(part_index) = pod.part_index() else {
             return Ok(());
         };
-        let Some(part) = self.parts.get(index) else {
+        let Some(part) = self.parts.get(part_index) else {
             return Ok(());
         };
-        if part.has_session() || part.has_done_its_work() || part.has_lost(&pod.metadata.name) {
+        if !part.needs_status_of(&pod.metadata.name) {
             return Ok(());
         }
 
         if pod.runs_joinder() {
-            self.start_session(index, &pod.metadata.name, reports)?;
+            self.start_session(part_index, &pod.metadata.name, reports)?;
         } else if pod.is_pending() {
             let activity = pod.reason_unscheduled().unwrap_or("its pod is starting");
-            self.receiver.show_activity(index, Some(activity));
+            self.consumer.show_activity(part_index, Some(activity));
         } else if let Some(end) = pod.joinder_end() {
-            // A part can have several ended pods. The end that counts is that of the pod that has finished the work.
+            // After retries, a part has several ended pods. The first end is recorded, and is only replaced by that
+            // of a pod that has finished the work.
             if part.end.is_none() || is_work_done(end.exit_code) {
-                self.apply_end(index, end)?;
+                self.apply_end(part_index, end)?;
             }
         }
         Ok(())
     }
 
-    /// Connects to the pod of part `index` with `kubectl exec`, and runs the session in a background task, which sends
-    /// what it receives to `reports`.
+    /// Connects to a pod with `kubectl exec`. A background task then sends the pod its share of the work, and passes
+    /// what the pod answers to `reports`.
     fn start_session(
         &mut self,
-        index: usize,
+        part_index: usize,
         pod: &str,
         reports: &Reports,
     ) -> Result<(), PodsError> {
         let job = self.job;
+        // The pod is told which results are already here, so that it neither repeats that work nor sends them again.
         let earlier_results = self
-            .receiver
+            .consumer
             .earlier_results()
             .map_err(PodsError::UnusableResult)?;
         let session = Session {
-            assignment: job.assignment_for_part(index, earlier_results),
+            assignment: job.assignment_for_part(part_index, earlier_results),
             inputs: job.archive_path.clone(),
-            stored_units: self.inbox.stored_units_of_part(index),
+            stored_units: self.inbox.stored_units_of_part(part_index),
             reports: reports.clone(),
         };
         let kubectl = job
             .kubectl
-            .exec(pod, CONTAINER, &job.session_command)
+            .exec(pod, JOINDER_CONTAINER, &job.session_command)
             .map_err(PodsError::NoKubectl)?;
 
         self.sessions.spawn(run_session(session, kubectl));
-        self.parts[index].start_opening(pod);
+        self.parts[part_index].mark_as_connecting_to(pod);
         Ok(())
     }
 
-    /// Sums up how the parts have ended, and warns of each one that has not finished its work.
+    /// Sums up how each part of the Job's work has ended, and warns of each one that is not done.
     ///
     /// # Errors
     /// If the command of a part has ended with an error, and no result has arrived from any part.
     fn finish(self) -> Result<Collected, PodsError> {
+        // A part can only be unfinished if the collection was given up, which always has a reason.
         let reason = self.give_up_reason.unwrap_or_default();
         let is_complete = self.parts.iter().all(PartState::has_done_its_work);
         let mut output_of_failure = None;
 
-        for (index, part) in self.parts.into_iter().enumerate() {
-            let Some(end) = part.into_end_unless_terminated() else {
-                let part_number = index + 1;
-                self.receiver
+        for (part_index, part) in self.parts.into_iter().enumerate() {
+            // A command that never ran, or was terminated from outside, has no exit of its own.
+            let Some(end) = part.into_own_exit() else {
+                let part_number = part_index + 1;
+                self.consumer
                     .warn(&format!("part {part_number} has not finished: {reason}"));
                 continue;
             };
@@ -502,12 +518,12 @@ impl<'a> Collector<'a> {
             if end.exit_code == EXIT_TEST_FAILED {
                 output_of_failure = Some(end.last_output);
             } else if !is_work_done(end.exit_code) {
-                let error = failed_in_pod(index, end);
+                let error = failed_in_pod(part_index, end);
                 // As in a local run, a command that fails before it has produced any result is an error.
                 if self.inbox.deliveries.is_empty() {
                     return Err(error);
                 }
-                self.receiver.warn(&error.to_string());
+                self.consumer.warn(&error.to_string());
             }
         }
         Ok(Collected {
@@ -517,9 +533,9 @@ impl<'a> Collector<'a> {
     }
 }
 
-fn failed_in_pod(index: usize, end: CommandEnd) -> PodsError {
+fn failed_in_pod(part_index: usize, end: CommandEnd) -> PodsError {
     PodsError::FailedInPod {
-        part: index + 1,
+        part: part_index + 1,
         exit_code: end.exit_code,
         output: end.last_output,
     }
@@ -543,7 +559,7 @@ async fn run_session(session: Session, mut kubectl: Child) {
     };
 
     // This only fails if the collector has already ended, and then nobody needs the report.
-    let _ = session.report(Report::Closed(error)).await;
+    let _ = session.report(Report::SessionClosed(error)).await;
 }
 
 /// Waits for kubectl to exit, and returns the error that it has printed, or an empty text.

@@ -26,8 +26,9 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    /// Opens the inbox of a run in `folder`, and loads the deliveries that an earlier process has stored there. The
-    /// rounds of new deliveries will be appended to the file `ledger`.
+    /// Opens the store for the results that a Job's pods deliver, and loads those that an earlier process has put into
+    /// `folder`. Each delivery has files, which go into `folder`, and lines with test results, which are appended to
+    /// the file `ledger`.
     ///
     /// # Errors
     /// If another joinder process has the inbox open, or a file cannot be used.

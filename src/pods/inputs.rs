@@ -89,7 +89,7 @@ mod tests {
 
     use super::*;
     use crate::pods::pod_folder::PodFolder;
-    use crate::pods::supervisor::relocate_argument;
+    use crate::pods::supervisor::point_argument_to_copy;
 
     #[test]
     fn a_pod_finds_files_by_the_relative_paths_and_by_the_changed_absolute_ones() {
@@ -109,16 +109,16 @@ mod tests {
         let mut archive = tar::Archive::new(GzDecoder::new(inputs.archive.reopen().unwrap()));
         archive.unpack(pod.inputs()).unwrap();
         assert_eq!(
-            fs::read_to_string(pod.input(home.path()).join("w.yaml")).unwrap(),
+            fs::read_to_string(pod.copy_of(home.path()).join("w.yaml")).unwrap(),
             "workflow"
         );
-        let relocated = relocate_argument(&flag, &sent, &pod);
+        let relocated = point_argument_to_copy(&flag, &sent, &pod);
         assert_ne!(relocated, flag);
         assert_eq!(
             fs::read_to_string(relocated.trim_start_matches("--kubeadm=")).unwrap(),
             "program"
         );
         let variable = format!("dir={}", home.path().display());
-        assert_eq!(relocate_argument(&variable, &sent, &pod), variable);
+        assert_eq!(point_argument_to_copy(&variable, &sent, &pod), variable);
     }
 }

@@ -104,7 +104,8 @@ impl PodJob {
             None => kubectl.create(&request.manifest(&inputs_digest)).await?,
         };
 
-        let identity = read_identity(&job, &inputs_digest)
+        // A Job that already existed keeps its run id and seed.
+        let identity = read_identity_if_inputs_match(&job, &inputs_digest)
             .ok_or_else(|| PodsError::OtherInputs(name.clone()))?;
         let watched = WatchedJob {
             kubectl,
@@ -130,7 +131,8 @@ impl PodJob {
         &self.watched.identity
     }
 
-    /// Passes each result to `receiver`, including those that an earlier process has stored, and then deletes the Job.
+    /// Stores the pods' results in `inbox`, passes each of them to `receiver`, and then deletes the Job. `receiver`
+    /// also gets the results that an earlier process has stored.
     ///
     /// The Job is left running if Kubernetes cannot be reached or the results cannot be stored, so that the user can
     /// attach to it again by repeating the command.
@@ -148,9 +150,11 @@ impl PodJob {
         match &result {
             // This error's own message already tells the user that the Job goes on.
             Err(PodsError::ConnectionLost { .. }) => {}
+            // The results could not be stored, so they must stay in the pods.
             Err(PodsError::File { .. }) => receiver.warn(&format!(
                 "the Job goes on, and the same command attaches to it again; to end it: kubectl delete job {name}"
             )),
+            // After success and after any other error, the Job is no longer needed.
             _ => match self.delete(stop).await {
                 Ok(()) => {
                     receiver.show(&format!("deleted the Job {name}"));
@@ -192,8 +196,8 @@ impl PodJob {
     }
 }
 
-/// Starts a Job or attaches to it, collects its results into `folder`, and deletes it. The rounds that the pods have
-/// run are appended to the ledger `rounds.jsonl` in that folder.
+/// Starts a Job or attaches to it, stores its results in `folder`, and passes each of them to `receiver`. The lines
+/// with the pods' test results are appended to `rounds.jsonl` in that folder.
 pub(crate) async fn collect_into_folder(
     request: JobRequest,
     folder: &Path,
@@ -203,8 +207,10 @@ pub(crate) async fn collect_into_folder(
     let job = PodJob::start(request).await?;
     let ledger = folder.join("rounds.jsonl");
     match Inbox::open(folder, &job.identity().run_id, Some(&ledger)) {
+        // `collect` deletes the Job when it is done.
         Ok(inbox) => job.collect(inbox, receiver, stop).await,
         Err(error) => {
+            // Nobody would fetch the results, so a Job that was just created is deleted again.
             job.abandon().await;
             Err(error)
         }
@@ -225,7 +231,7 @@ async fn find_job_to_attach_to(kubectl: &Kubectl, name: &str) -> Result<Option<J
 /// Reads the run id and the seed from a Job's annotations.
 ///
 /// Returns `None` if the Job was made from other inputs than those with `inputs_digest`, or not by joinder.
-fn read_identity(job: &Job, inputs_digest: &str) -> Option<RunIdentity> {
+fn read_identity_if_inputs_match(job: &Job, inputs_digest: &str) -> Option<RunIdentity> {
     let annotations = &job.metadata.annotations;
     if annotations.get(INPUTS_ANNOTATION)? != inputs_digest {
         return None;

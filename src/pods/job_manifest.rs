@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::exit_codes::{EXIT_TERMINATED, HOPELESS_EXIT_CODES, RESULT_EXIT_CODES};
-use super::pod_template::{CONTAINER, PodTemplate};
+use super::pod_template::{JOINDER_CONTAINER, PodTemplate};
 use super::protocol::RunIdentity;
 
 pub(super) const RUN_ANNOTATION: &str = "joinder.io/run";
@@ -19,7 +19,7 @@ const SECONDS_KEPT: u32 = 24 * 60 * 60;
 fn exit_code_rule(action: &str, codes: &[u8]) -> Value {
     json!({
         "action": action,
-        "onExitCodes": {"containerName": CONTAINER, "operator": "In", "values": codes},
+        "onExitCodes": {"containerName": JOINDER_CONTAINER, "operator": "In", "values": codes},
     })
 }
 
@@ -33,7 +33,8 @@ pub(super) struct JobManifest<'a> {
 }
 
 impl JobManifest<'_> {
-    /// Builds the manifest of an Indexed Job with one pod for each part, all of which run at the same time.
+    /// Builds the manifest of an Indexed Job. The work is split into parts, each with its own index and pod, and all
+    /// pods run at the same time.
     pub(super) fn to_json(&self) -> Value {
         let failure_rules = [
             // A pod that Kubernetes has evicted is replaced, without using up a retry.
@@ -42,7 +43,7 @@ impl JobManifest<'_> {
             exit_code_rule("Ignore", &[EXIT_TERMINATED]),
             // The command line or a file is wrong, so no pod can succeed.
             exit_code_rule("FailJob", &HOPELESS_EXIT_CODES),
-            // The part has done its work, and must not run again even though its exit code is not 0.
+            // These codes report a result, such as a failed test. `FailIndex` keeps Kubernetes from retrying the pod.
             exit_code_rule("FailIndex", &RESULT_EXIT_CODES),
         ];
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::error::PodsError;
-use super::pod_template::CONTAINER;
+use super::pod_template::JOINDER_CONTAINER;
 use super::protocol::CommandEnd;
 
 const INDEX_ANNOTATION: &str = "batch.kubernetes.io/job-completion-index";
@@ -141,7 +141,7 @@ impl Pod {
 
     fn joinder_state(&self) -> Option<&ContainerState> {
         let mut containers = self.status.container_statuses.iter();
-        let joinder = containers.find(|container| container.name == CONTAINER)?;
+        let joinder = containers.find(|container| container.name == JOINDER_CONTAINER)?;
         Some(&joinder.state)
     }
 
@@ -173,7 +173,7 @@ impl ContainerStatus {
         if IMAGE_PROBLEMS.contains(&reason.as_str()) {
             return Some(PodsError::CannotStart {
                 problem: format!("Kubernetes cannot pull the image {}: {message}", self.image),
-                hint: if self.name == CONTAINER {
+                hint: if self.name == JOINDER_CONTAINER {
                     "name joinder's image in a registry that the cluster reaches with --pod-image"
                 } else {
                     "name another image, or add imagePullSecrets, with --pod-template"

@@ -41,7 +41,7 @@ impl Kubectl {
     pub(super) async fn for_current_context() -> Result<Self, PodsError> {
         let mut kubectl = Self::default();
         let view_current_context = ["config", "view", "--minify", "--output=json"];
-        match kubectl.run(&view_current_context, None).await {
+        match kubectl.run(&view_current_context).await {
             Ok(text) => {
                 let config: Value = serde_json::from_str(&text).unwrap_or_default();
                 kubectl.flags = context_flags(&config);
@@ -96,7 +96,7 @@ impl Kubectl {
         name: &str,
     ) -> Result<Option<T>, PodsError> {
         let arguments = ["get", kind, name, "--ignore-not-found", "--output=json"];
-        let text = self.run(&arguments, None).await?;
+        let text = self.run(&arguments).await?;
         if text.trim().is_empty() {
             return Ok(None);
         }
@@ -115,7 +115,7 @@ impl Kubectl {
         }
 
         let text = self
-            .run(&["get", kind, selector_flag, "--output=json"], None)
+            .run(&["get", kind, selector_flag, "--output=json"])
             .await?;
         Ok(parse_output::<List<T>>("get", &text)?.items)
     }
@@ -125,7 +125,9 @@ impl Kubectl {
         manifest: &Value,
     ) -> Result<T, PodsError> {
         let arguments = ["create", "--filename=-", "--output=json"];
-        let text = self.run(&arguments, Some(manifest.to_string())).await?;
+        let text = self
+            .run_with_input(&arguments, Some(manifest.to_string()))
+            .await?;
         parse_output("create", &text)
     }
 
@@ -138,7 +140,7 @@ impl Kubectl {
             "--ignore-not-found",
             "--cascade=foreground",
         ];
-        self.run(&arguments, None).await.map(drop)
+        self.run(&arguments).await.map(drop)
     }
 
     /// Starts a command in a container, with pipes for its three streams.
@@ -152,8 +154,16 @@ impl Kubectl {
         self.command().args(arguments).args(command).spawn()
     }
 
+    async fn run(&self, arguments: &[&str]) -> Result<String, PodsError> {
+        self.run_with_input(arguments, None).await
+    }
+
     /// Runs kubectl with `input` on its standard input, and returns its standard output. Fails unless it exits with 0.
-    async fn run(&self, arguments: &[&str], input: Option<String>) -> Result<String, PodsError> {
+    async fn run_with_input(
+        &self,
+        arguments: &[&str],
+        input: Option<String>,
+    ) -> Result<String, PodsError> {
         let output = self.output(arguments, input).await?;
         if !output.status.success() {
             return Err(kubectl_error(arguments, &output.stderr));

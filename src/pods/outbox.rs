@@ -23,7 +23,7 @@ pub(crate) struct Outbox {
 #[derive(Debug, Default)]
 struct SendProgress {
     delivery_count: usize,
-    ledger_bytes: u64,
+    sent_ledger_bytes: u64,
 }
 
 impl Outbox {
@@ -39,7 +39,7 @@ impl Outbox {
 
     /// Opens the outbox in a pod's folder. Returns `None` if the pod has not received its assignment yet.
     pub(super) fn open(folder: PodFolder) -> io::Result<Option<Self>> {
-        let Some(assignment) = read_json(&folder.assignment())? else {
+        let Some(assignment) = read_json(&folder.assignment_file())? else {
             return Ok(None);
         };
         Ok(Some(Self {
@@ -59,8 +59,8 @@ impl Outbox {
         self.artifacts().join("rounds.jsonl")
     }
 
-    /// Fills the pod's ledger with the results that the user's machine already has, so that a command that resumes from
-    /// its ledger skips that work. These lines count as sent, so they are not delivered again.
+    /// Fills the pod's ledger, its file of test results, with those that the user's machine already has, so that the
+    /// command skips that work. These lines count as sent, so they are not delivered again.
     pub(crate) fn continue_ledger(&self) -> io::Result<()> {
         if self.assignment.earlier_results.is_empty() {
             return Ok(());
@@ -69,53 +69,58 @@ impl Outbox {
         let text = self.assignment.earlier_results.join("\n") + "\n";
         std::fs::create_dir_all(self.artifacts())?;
         std::fs::write(self.ledger(), &text)?;
-        lock(&self.progress).ledger_bytes = text.len() as u64;
+        lock(&self.progress).sent_ledger_bytes = text.len() as u64;
         Ok(())
     }
 
-    /// Writes the result of a finished unit of work to the pod's folder, from where it is sent to the user's machine.
+    /// Writes the result of a finished piece of work to the pod's folder, from where it is sent to the user's machine.
     ///
-    /// The result consists of the rounds that were added to the ledger since the last call, the lines of `journal`, and
-    /// `artifacts`, which are files and folders below [`Self::artifacts`].
+    /// `unit` is a unique name for that work. The result consists of the test results that were recorded since the last
+    /// call, the `journal` lines of `joinder explore`, and the files and folders in `paths`, which must be below
+    /// [`Self::artifacts`].
     pub(crate) fn send(
         &self,
         unit: &str,
         journal: Vec<String>,
-        artifacts: &[PathBuf],
+        paths: &[PathBuf],
     ) -> io::Result<()> {
         let mut progress = lock(&self.progress);
         let delivery = Delivery {
             unit: unit.to_owned(),
             part: self.assignment.part.index,
-            rounds: self.take_new_rounds(&mut progress)?,
+            rounds: self.take_unsent_ledger_lines(&mut progress)?,
             journal,
         };
 
-        // The archive is written first, because a session reads it as soon as the delivery's file appears.
-        self.pack(artifacts, &self.folder.archive(progress.delivery_count))?;
-        write_json(&self.folder.delivery(progress.delivery_count), &delivery)?;
+        // The archive is written first, because the sending process reads it as soon as the delivery's file appears.
+        self.pack(paths, &self.folder.archive_file(progress.delivery_count))?;
+        write_json(
+            &self.folder.delivery_file(progress.delivery_count),
+            &delivery,
+        )?;
         progress.delivery_count += 1;
         Ok(())
     }
 
-    /// Returns the complete lines that were added to the ledger since the last delivery, and marks them as sent.
-    fn take_new_rounds(&self, progress: &mut SendProgress) -> io::Result<Vec<String>> {
+    /// Returns the complete lines of the ledger (one for each test result) that were not sent yet, and marks them as
+    /// sent.
+    fn take_unsent_ledger_lines(&self, progress: &mut SendProgress) -> io::Result<Vec<String>> {
         if !self.ledger().exists() {
             return Ok(Vec::new());
         }
         let mut ledger = BufReader::new(File::open(self.ledger())?);
-        ledger.seek(SeekFrom::Start(progress.ledger_bytes))?;
+        ledger.seek(SeekFrom::Start(progress.sent_ledger_bytes))?;
 
-        // The pod has the user's files below this folder. Removing it from a path gives the path on the user's machine.
+        // The lines name the pod's copies of the user's files. Without this prefix, they name the originals.
         let inputs_prefix = self.folder.inputs().display().to_string();
-        let mut rounds = Vec::new();
+        let mut lines = Vec::new();
         let mut line = String::new();
         while ledger.read_line(&mut line)? > 0 && line.ends_with('\n') {
-            progress.ledger_bytes += line.len() as u64;
-            rounds.push(line.trim_end().replace(&inputs_prefix, ""));
+            progress.sent_ledger_bytes += line.len() as u64;
+            lines.push(line.trim_end().replace(&inputs_prefix, ""));
             line.clear();
         }
-        Ok(rounds)
+        Ok(lines)
     }
 
     /// Packs these files and folders into the new file `archive`, named by their paths below the artifacts folder.

@@ -20,9 +20,9 @@ pub(super) enum Connection {
     Opening(Attempts),
     Open,
     /// The last session has not reached the pod. The next poll tries again.
-    Failed(Attempts),
+    Retrying(Attempts),
     /// This pod counts as dead, whatever Kubernetes says. Another pod may still replace it.
-    Lost {
+    GivenUp {
         pod: String,
     },
 }
@@ -41,7 +41,7 @@ impl PartState {
     }
 
     /// Returns how the command has ended by itself. Returns `None` if it has not ended, or was terminated from outside.
-    pub(super) fn into_end_unless_terminated(self) -> Option<CommandEnd> {
+    pub(super) fn into_own_exit(self) -> Option<CommandEnd> {
         self.end.filter(|end| end.exit_code != EXIT_TERMINATED)
     }
 
@@ -49,16 +49,22 @@ impl PartState {
         matches!(self.connection, Connection::Opening(_) | Connection::Open)
     }
 
+    /// Whether the status that Kubernetes reports for this pod matters. It does not while a session brings the news
+    /// directly, once the work is done, or if the pod was given up.
+    pub(super) fn needs_status_of(&self, pod: &str) -> bool {
+        !self.has_session() && !self.has_done_its_work() && !self.has_given_up_on(pod)
+    }
+
     /// Returns whether this pod was given up because it could not be reached.
-    pub(super) fn has_lost(&self, pod: &str) -> bool {
-        matches!(&self.connection, Connection::Lost { pod: lost } if lost == pod)
+    fn has_given_up_on(&self, pod: &str) -> bool {
+        matches!(&self.connection, Connection::GivenUp { pod: lost } if lost == pod)
     }
 
     /// Records that a session with `pod` is being opened. If the previous attempt to reach the same pod has failed, the
     /// time of the first attempt is kept, to measure how long the pod has been unreachable.
-    pub(super) fn start_opening(&mut self, pod: &str) {
+    pub(super) fn mark_as_connecting_to(&mut self, pod: &str) {
         let attempts = match std::mem::take(&mut self.connection) {
-            Connection::Failed(attempts) if attempts.pod == pod => attempts,
+            Connection::Retrying(attempts) if attempts.pod == pod => attempts,
             _ => Attempts {
                 pod: pod.to_owned(),
                 since: Instant::now(),

@@ -22,7 +22,7 @@ impl PodFolder {
         &self.0
     }
 
-    pub(super) fn assignment(&self) -> PathBuf {
+    pub(super) fn assignment_file(&self) -> PathBuf {
         self.0.join("assignment.json")
     }
 
@@ -32,7 +32,7 @@ impl PodFolder {
     }
 
     /// Returns the path of the pod's copy of a file or folder of the user's machine.
-    pub(super) fn input(&self, users_path: &Path) -> PathBuf {
+    pub(super) fn copy_of(&self, users_path: &Path) -> PathBuf {
         self.inputs()
             .join(users_path.strip_prefix("/").unwrap_or(users_path))
     }
@@ -42,31 +42,39 @@ impl PodFolder {
     }
 
     /// Returns the path of the file that describes the delivery with this number. Deliveries are numbered from 0.
-    pub(super) fn delivery(&self, number: usize) -> PathBuf {
+    pub(super) fn delivery_file(&self, number: usize) -> PathBuf {
         self.0.join(format!("delivery-{number}.json"))
     }
 
-    pub(super) fn archive(&self, number: usize) -> PathBuf {
+    pub(super) fn archive_file(&self, number: usize) -> PathBuf {
         self.0.join(format!("delivery-{number}.tar.gz"))
     }
 
-    pub(super) fn activity(&self) -> PathBuf {
+    pub(super) fn activity_file(&self) -> PathBuf {
         self.0.join("activity.json")
     }
 
-    pub(super) fn command_end(&self) -> PathBuf {
+    pub(super) fn command_end_file(&self) -> PathBuf {
         self.0.join("end.json")
     }
 
     /// Returns the path of the file that appears when the user's machine has stored all results, so that the pod may
     /// exit.
-    pub(super) fn release(&self) -> PathBuf {
+    fn release_file(&self) -> PathBuf {
         self.0.join("release.json")
+    }
+
+    pub(super) fn mark_results_as_fetched(&self) -> io::Result<()> {
+        write_json(&self.release_file(), &true)
+    }
+
+    pub(super) fn are_results_fetched(&self) -> bool {
+        self.release_file().exists()
     }
 
     /// Marks a session with the user's machine as open, by holding a shared lock on the folder until the returned file
     /// is dropped.
-    pub(super) fn mark_session(&self) -> io::Result<File> {
+    pub(super) fn mark_session_as_open(&self) -> io::Result<File> {
         let folder = File::open(&self.0)?;
         folder.lock_shared()?;
         Ok(folder)

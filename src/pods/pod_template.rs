@@ -10,7 +10,7 @@ use crate::workflow::limits::FILE_SIZE_LIMIT;
 
 const DEFAULT_TEMPLATE: &str = include_str!("pod-template.yaml");
 /// The container that runs joinder.
-pub(super) const CONTAINER: &str = "joinder";
+pub(super) const JOINDER_CONTAINER: &str = "joinder";
 const WORK_VOLUME: &str = "joinder-work";
 const KEYS_OF_POD: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 
@@ -40,7 +40,7 @@ enum TemplateError {
     #[error("a pod has no key `{0}`; start from the output of --dry-run")]
     UnknownKey(String),
     #[error(
-        "`spec.containers` has no container named {CONTAINER}; start from the output of --dry-run"
+        "`spec.containers` has no container named {JOINDER_CONTAINER}; start from the output of --dry-run"
     )]
     NoContainer,
     #[error("`{0}` must be a list")]
@@ -154,7 +154,7 @@ fn find_joinder_container(pod: &Value) -> Option<usize> {
     let containers = pod["spec"]["containers"].as_array()?;
     containers
         .iter()
-        .position(|container| container["name"] == CONTAINER)
+        .position(|container| container["name"] == JOINDER_CONTAINER)
 }
 
 /// Makes the container run `joinder pod supervise`. The template's own image stays unless `image` is given.

@@ -29,9 +29,9 @@ pub(super) enum Report {
     Result(Delivery, std::fs::File),
     /// The pod's command has ended. The collector answers once it has stored all earlier results, and only then is the
     /// pod released.
-    Ended(CommandEnd, oneshot::Sender<()>),
+    CommandEnded(CommandEnd, oneshot::Sender<()>),
     /// The session has ended, with this error message if it has failed. This is always its last report.
-    Closed(Option<String>),
+    SessionClosed(Option<String>),
 }
 
 pub(super) struct Session {
@@ -44,10 +44,8 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Runs the user's side of a session with one pod: checks the pod's version, sends its assignment if it has not got
-    /// one yet, and forwards its results to the collector.
-    ///
-    /// When the pod's command has ended and all results are stored, the pod is released, which lets it exit.
+    /// Talks to one pod from the user's machine: checks the pod's version, sends it its work (assignment) if it has not
+    /// got any yet, and reports its results until its command has ended. Then lets the pod exit.
     pub(super) async fn run(
         &self,
         mut input: impl AsyncBufRead + Unpin,
@@ -62,12 +60,14 @@ impl Session {
             return Err(unexpected_message());
         };
         if version != joinder_version() {
+            // The collector, which gets the reports, turns this into an error for the whole Job.
             return self.report(Report::OtherVersion(version)).await;
         }
 
         if !has_assignment {
             timeout(MAX_TRANSFER_TIME, self.send_assignment(&mut output)).await??;
         }
+        // `Follow` asks the pod to send all its results, except those that are already stored here.
         let stored_units = self.stored_units.clone();
         send(&mut output, &ToPod::Follow { stored_units }).await?;
 
@@ -75,7 +75,7 @@ impl Session {
 
         // The results are lost when the pod exits, so the collector must first confirm that it has stored them.
         let (confirm, confirmation) = oneshot::channel();
-        self.report(Report::Ended(end, confirm)).await?;
+        self.report(Report::CommandEnded(end, confirm)).await?;
         confirmation.await.map_err(io::Error::other)?;
         send(&mut output, &ToPod::Release).await
     }

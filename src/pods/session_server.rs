@@ -18,19 +18,21 @@ use super::protocol::{
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Runs the pod's side of a session: greets the joinder on the user's machine, and answers its requests.
+/// Runs the pod's side of a connection (session): greets the joinder process on the user's machine, and answers its
+/// requests.
 ///
-/// Returns when that joinder has stored all results and releases the pod. Fails if the connection ends before that.
+/// Returns when that process has stored all results and lets the pod exit. Fails if the connection ends before that.
 pub(crate) async fn serve(
     folder: &Path,
     mut input: impl AsyncBufRead + Unpin,
     mut output: impl AsyncWrite + Unpin,
 ) -> io::Result<()> {
     let folder = PodFolder(folder.to_owned());
-    let _session = folder.mark_session()?;
+    // While this guard exists, a pod that is being deleted waits a little, so that its last results can be fetched.
+    let _session_guard = folder.mark_session_as_open()?;
     let hello = FromPod::Hello {
         version: joinder_version(),
-        has_assignment: folder.assignment().exists(),
+        has_assignment: folder.assignment_file().exists(),
     };
     send(&mut output, &hello).await?;
 
@@ -45,7 +47,7 @@ pub(crate) async fn serve(
             ToPod::Follow { stored_units } => {
                 stream_results(&folder, &stored_units, &mut output).await?;
             }
-            ToPod::Release => return write_json(&folder.release(), &true),
+            ToPod::Release => return folder.mark_results_as_fetched(),
         }
     }
 }
@@ -57,7 +59,7 @@ async fn accept_assignment(
     archive_size: u64,
     input: &mut (impl AsyncBufRead + Unpin),
 ) -> io::Result<()> {
-    let is_already_assigned = folder.assignment().exists();
+    let is_already_assigned = folder.assignment_file().exists();
     if is_already_assigned {
         return Err(unexpected_message());
     }
@@ -66,11 +68,11 @@ async fn accept_assignment(
     std::fs::create_dir_all(folder.inputs())?;
     tar::Archive::new(GzDecoder::new(archive)).unpack(folder.inputs())?;
     // The assignment is written last, because the supervisor starts the command as soon as it appears.
-    write_json(&folder.assignment(), assignment)
+    write_json(&folder.assignment_file(), assignment)
 }
 
-/// Sends each result of the pod's command as it appears in the folder, and finally how the command has ended. The
-/// results of `stored_units` are skipped, because the user's machine already has them.
+/// Sends each result (delivery) of the pod's command as its file appears, and finally how the command has ended.
+/// `stored_units` names the results that the user's machine already has, which are skipped.
 async fn stream_results(
     folder: &PodFolder,
     stored_units: &[String],
@@ -80,11 +82,11 @@ async fn stream_results(
     let mut next_heartbeat = Instant::now();
     loop {
         // The end is read before the results. Otherwise a result that appears just before the end could be missed.
-        let end: Option<CommandEnd> = read_json(&folder.command_end())?;
+        let end: Option<CommandEnd> = read_json(&folder.command_end_file())?;
 
-        while let Some(delivery) = read_json::<Delivery>(&folder.delivery(next_number))? {
+        while let Some(delivery) = read_json::<Delivery>(&folder.delivery_file(next_number))? {
             if !stored_units.contains(&delivery.unit) {
-                send_result(output, delivery, &folder.archive(next_number)).await?;
+                send_result(output, delivery, &folder.archive_file(next_number)).await?;
             }
             next_number += 1;
         }
@@ -119,6 +121,6 @@ async fn send_heartbeat(
     output: &mut (impl AsyncWrite + Unpin),
     folder: &PodFolder,
 ) -> io::Result<()> {
-    let text = read_json(&folder.activity())?.unwrap_or_default();
+    let text = read_json(&folder.activity_file())?.unwrap_or_default();
     send(output, &FromPod::Activity { text }).await
 }

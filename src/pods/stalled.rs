@@ -8,7 +8,7 @@ use super::kubectl::Kubectl;
 use crate::sys::clock::human_duration;
 
 /// The kubelet pulls an image or starts a container a second time after 10 s.
-const TIME_FOR_SECOND_ATTEMPT: Duration = Duration::from_secs(25);
+const TIME_FOR_KUBELET_TO_RETRY: Duration = Duration::from_secs(25);
 /// How long scheduled pods get to pull their images and start, and how long Kubernetes gets to replace a pod.
 const MAX_START_TIME: Duration = Duration::from_mins(10);
 
@@ -21,10 +21,10 @@ pub(super) fn explain_pending_pods(
 ) -> Option<PodsError> {
     let pending: Vec<&Pod> = pods.iter().filter(|pod| pod.is_pending()).collect();
 
-    // An image that cannot be pulled, or a container that crashes, is reported soon.
-    let retry_limit = TIME_FOR_SECOND_ATTEMPT.min(scheduling_limit);
-    if waited > retry_limit
-        && let Some(problem) = start_problem_if_all_scheduled_fail(&pending)
+    // An image that cannot be pulled, or a container that crashes, is reported once the kubelet has tried again.
+    let limit_for_broken_pods = TIME_FOR_KUBELET_TO_RETRY.min(scheduling_limit);
+    if waited > limit_for_broken_pods
+        && let Some(problem) = problem_if_no_scheduled_pod_can_start(&pending)
     {
         return Some(problem);
     }
@@ -39,9 +39,8 @@ pub(super) fn explain_pending_pods(
         });
     }
 
-    // Without a known cause, the pods get the longest time.
-    let overall_limit = MAX_START_TIME.max(scheduling_limit);
-    if waited > overall_limit {
+    let limit_without_known_cause = MAX_START_TIME.max(scheduling_limit);
+    if waited > limit_without_known_cause {
         return Some(PodsError::CannotStart {
             problem: format!("no pod has started in {}", human_duration(waited)),
             hint: "`kubectl get events` may say why",
@@ -52,7 +51,7 @@ pub(super) fn explain_pending_pods(
 
 /// Returns the first scheduled pod's problem if every scheduled pod has a problem. The trouble of a single machine must
 /// not end the Job.
-fn start_problem_if_all_scheduled_fail(pending: &[&Pod]) -> Option<PodsError> {
+fn problem_if_no_scheduled_pod_can_start(pending: &[&Pod]) -> Option<PodsError> {
     let mut scheduled = pending.iter().filter(|pod| !pod.is_unscheduled());
     let first_problem = scheduled.next()?.start_problem()?;
     let others_fail_too = scheduled.all(|pod| pod.start_problem().is_some());

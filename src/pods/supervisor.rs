@@ -25,8 +25,8 @@ const MAX_WAIT_AFTER_STOP: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const KEPT_OUTPUT_LINES: usize = 20;
 
-/// Runs as the main process of a pod: waits for an assignment from the user's joinder, runs its command, and stays
-/// until the results have been fetched.
+/// Runs as the main process of a pod: waits until the user's machine has sent a command (the assignment), runs it, and
+/// stays until the results have been fetched.
 ///
 /// Returns the exit code for the pod. `show` is called with each line of the command's output.
 pub(crate) async fn supervise(folder: &Path, stop: &Stop, show: &dyn Fn(&str)) -> io::Result<u8> {
@@ -34,8 +34,14 @@ pub(crate) async fn supervise(folder: &Path, stop: &Stop, show: &dyn Fn(&str)) -
     show(
         "waiting for the joinder that has created this Job; if that has ended, its command attaches again",
     );
-    wait_until(|| folder.assignment().exists(), MAX_WAIT_FOR_USER, stop).await;
-    let Some(assignment) = read_json(&folder.assignment())? else {
+    wait_for_users_machine(
+        || folder.assignment_file().exists(),
+        MAX_WAIT_FOR_USER,
+        stop,
+    )
+    .await;
+    let Some(assignment) = read_json(&folder.assignment_file())? else {
+        // Kubernetes replaces a pod that was terminated, but not one that has waited in vain and is inconclusive.
         if stop.soft.is_cancelled() {
             return Ok(EXIT_TERMINATED);
         }
@@ -43,26 +49,26 @@ pub(crate) async fn supervise(folder: &Path, stop: &Stop, show: &dyn Fn(&str)) -
     };
 
     let end = run_command(&folder, &assignment, stop, show).await?;
-    write_json(&folder.command_end(), &end)?;
+    write_json(&folder.command_end_file(), &end)?;
 
     wait_until_results_are_fetched(&folder, stop).await;
 
     // If the pod is deleted before its results were fetched, `EXIT_TERMINATED` makes Kubernetes replace it.
-    let has_lost_results = stop.soft.is_cancelled() && !folder.release().exists();
+    let has_lost_results = stop.soft.is_cancelled() && !folder.are_results_fetched();
     if has_lost_results {
         return Ok(EXIT_TERMINATED);
     }
     Ok(end.exit_code)
 }
 
-/// Keeps the pod alive until the user's joinder has fetched its results, which would be lost when the pod exits.
+/// Keeps the pod alive until the user's machine has fetched its results, which would be lost when the pod exits.
 async fn wait_until_results_are_fetched(folder: &PodFolder, stop: &Stop) {
-    // The user's joinder releases the pod when it has stored all results.
-    wait_until(|| folder.release().exists(), MAX_WAIT_FOR_USER, stop).await;
+    wait_for_users_machine(|| folder.are_results_fetched(), MAX_WAIT_FOR_USER, stop).await;
 
-    // A stop ends the wait above, but a session that is still open gets some time to fetch the last results.
+    // If the pod was asked to stop, a connection that is still open gets some time to fetch the last results. So this
+    // wait ignores `stop`.
     let never_stopped = Stop::new();
-    wait_until(
+    wait_for_users_machine(
         || !folder.has_session(),
         MAX_WAIT_AFTER_STOP,
         &never_stopped,
@@ -70,8 +76,9 @@ async fn wait_until_results_are_fetched(folder: &PodFolder, stop: &Stop) {
     .await;
 }
 
-/// Waits until the condition holds, `limit` has passed, or a stop is requested. The caller finds out which it was.
-async fn wait_until(condition: impl Fn() -> bool, limit: Duration, stop: &Stop) {
+/// Waits until the joinder process on the user's machine has made `condition` true, `limit` has passed, or the pod is
+/// asked to stop. The caller finds out which it was.
+async fn wait_for_users_machine(condition: impl Fn() -> bool, limit: Duration, stop: &Stop) {
     let options = WaitOptions {
         limit,
         interval: POLL_INTERVAL,
@@ -96,11 +103,13 @@ async fn run_command(
     show: &dyn Fn(&str),
 ) -> io::Result<CommandEnd> {
     let mut child = spawn_command(folder, assignment)?;
+    // joinder prints its progress and its errors to standard error.
     let Some(stderr) = child.stderr.take() else {
         return Err(io::Error::other("the command has no pipe"));
     };
     let mut last_lines = tokio::select! {
         lines = follow_output(stderr, folder, show) => lines?,
+        // This future never completes. It only runs for as long as the output is read.
         never = pass_on_stop(pid_of(&child), stop) => match never {},
     };
 
@@ -118,13 +127,15 @@ async fn run_command(
     })
 }
 
+/// Starts this same joinder program with the user's arguments. Its working directory and the paths in its arguments are
+/// changed to the pod's copies of the user's files.
 fn spawn_command(folder: &PodFolder, assignment: &Assignment) -> io::Result<Child> {
-    let current_dir = folder.input(&assignment.current_dir);
+    let current_dir = folder.copy_of(&assignment.current_dir);
     std::fs::create_dir_all(&current_dir)?;
     let arguments = assignment
         .arguments
         .iter()
-        .map(|argument| relocate_argument(argument, &assignment.sent_paths, folder));
+        .map(|argument| point_argument_to_copy(argument, &assignment.sent_paths, folder));
     Command::new(std::env::current_exe()?)
         .args(arguments)
         .current_dir(current_dir)
@@ -164,7 +175,7 @@ async fn follow_output(
         let line = String::from_utf8_lossy(&bytes).into_owned();
         show(&line);
         // The activity is only displayed, so a failed write does not matter.
-        let _ = write_json(&folder.activity(), &line);
+        let _ = write_json(&folder.activity_file(), &line);
 
         last_lines.push_back(line);
         if last_lines.len() > KEPT_OUTPUT_LINES {
@@ -175,7 +186,7 @@ async fn follow_output(
 }
 
 /// Rewrites an argument `/PATH` or `NAME=/PATH` so that it names the pod's copy of that path, if the pod has a copy.
-pub(super) fn relocate_argument(
+pub(super) fn point_argument_to_copy(
     argument: &str,
     sent_paths: &[PathBuf],
     folder: &PodFolder,
@@ -184,12 +195,13 @@ pub(super) fn relocate_argument(
         // The path can also be a folder with sent files in it, such as a folder of workflows.
         let path = Path::new(argument);
         if sent_paths.iter().any(|sent| sent.starts_with(path)) {
-            return folder.input(path).display().to_string();
+            return folder.copy_of(path).display().to_string();
         }
     } else if let Some((name, below_root)) = argument.split_once("=/") {
+        // The split has consumed the path's leading slash.
         let path = PathBuf::from(format!("/{below_root}"));
         if sent_paths.contains(&path) {
-            return format!("{name}={}", folder.input(&path).display());
+            return format!("{name}={}", folder.copy_of(&path).display());
         }
     }
     argument.to_owned()
