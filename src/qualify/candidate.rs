@@ -114,18 +114,18 @@ impl Candidates {
 
     /// Whether all images of a recorded round count for this side.
     pub(super) fn ran_with(&self, side: Side, round: &LedgerEntry) -> bool {
-        images_of_round(round).all(|image| self.image_counts_for(side, &image))
+        images_of_round(round).all(|image| self.is_chosen_image_of(side, &image))
     }
 
     /// Whether a recorded round began with the old side's image, and upgraded to that of the new side.
     pub(super) fn upgraded_in(&self, round: &LedgerEntry) -> bool {
         let ends_with_new = match &round.upgrade_image {
-            Some(image) => self.image_counts_for(Side::New, image),
+            Some(image) => self.is_chosen_image_of(Side::New, image),
             // Without a recorded image, the round upgraded to the release. Such a round only counts if the new side is
             // the release too, and not an image that the user has named.
             None => self.new.image.is_none(),
         };
-        ends_with_new && self.image_counts_for(Side::Old, &round.node_image())
+        ends_with_new && self.is_chosen_image_of(Side::Old, &round.node_image())
     }
 
     /// Chooses for each side the image that most of these rounds ran with. Only the rounds with that image count,
@@ -164,9 +164,9 @@ impl Candidates {
             .or_else(|| self.most_recorded.get(&side))
     }
 
-    /// Whether `image` is what this side tests: it has the side's version of Kubernetes, and is the image that the user
-    /// has named or, if the user has named no image, the release.
-    fn has_version_and_name_of(&self, side: Side, image: &UsedImage) -> bool {
+    /// Whether `image` is the one that the user has asked for as the new or the old version (`side`). That is the image
+    /// that they have named or, by default, the official release of that version of Kubernetes.
+    fn is_requested_image_of(&self, side: Side, image: &UsedImage) -> bool {
         let candidate = self.get(side);
         if candidate.version != image.kubernetes {
             return false;
@@ -184,28 +184,29 @@ impl Candidates {
     }
 
     /// Whether rounds with this image count for a side: it has the side's version and name, and the chosen contents.
-    fn image_counts_for(&self, side: Side, image: &UsedImage) -> bool {
+    fn is_chosen_image_of(&self, side: Side, image: &UsedImage) -> bool {
         let Some(contents) = self.chosen_contents(side) else {
             return false;
         };
-        self.has_version_and_name_of(side, image) && contents.matches(image)
+        self.is_requested_image_of(side, image) && contents.matches(image)
     }
 
-    /// Returns the version of etcd and the build that most of a side's rounds ran with, or `None` if the side has no
-    /// rounds. Images with the same name can differ in both.
+    /// Finds the build and the version of etcd that the new or the old version (`side`) was most often tested with,
+    /// since images with the same name can differ in both. Returns `None` if none of the recorded test `rounds` has
+    /// used it.
     fn most_frequent_contents(&self, side: Side, rounds: &[LedgerEntry]) -> Option<ImageContents> {
         let images = rounds
             .iter()
-            .filter(|round| has_standard_setup(round))
+            .filter(|round| ran_without_fast_or_customizations(round))
             .flat_map(images_of_round)
-            .filter(|image| self.has_version_and_name_of(side, image));
+            .filter(|image| self.is_requested_image_of(side, image));
 
         let mut counts: BTreeMap<ImageContents, usize> = BTreeMap::new();
         for image in images {
             *counts.entry(ImageContents::from_image(&image)).or_default() += 1;
         }
 
-        // A known version of etcd is preferred, because a round without a recorded version matches any.
+        // Prefer a known version of etcd. The rounds that have not recorded theirs will count together with it.
         if counts.keys().any(ImageContents::has_known_etcd) {
             counts.retain(|contents, _| contents.has_known_etcd());
         }
@@ -213,8 +214,8 @@ impl Candidates {
         Some(contents)
     }
 
-    /// If a recorded round ran with something other than the two compared versions, names that, in words that complete
-    /// the sentence "it ran with …". `None` if the round belongs to the comparison.
+    /// Explains why a recorded test result says nothing about the two compared versions, in words that complete the
+    /// sentence "it ran with …". Returns `None` if the result belongs to the comparison.
     fn describe_unrelated_setup(&self, round: &LedgerEntry) -> Option<String> {
         if round.is_fast {
             return Some("--fast".to_owned());
@@ -224,8 +225,8 @@ impl Candidates {
         }
 
         for image in images_of_round(round) {
-            let is_compared = self.image_counts_for(Side::New, &image)
-                || self.image_counts_for(Side::Old, &image);
+            let is_compared = self.is_chosen_image_of(Side::New, &image)
+                || self.is_chosen_image_of(Side::Old, &image);
             if !is_compared {
                 return Some(self.describe_unrelated_image(&image));
             }
@@ -234,8 +235,7 @@ impl Candidates {
     }
 
     /// Says how a node image differs from those of the two compared versions, in words that complete the sentence "it
-    /// ran with …". It names the first difference: in the version of Kubernetes, the image's name, its build, or its
-    /// etcd.
+    /// ran with …". The image must be neither of those two.
     fn describe_unrelated_image(&self, image: &UsedImage) -> String {
         let UsedImage {
             name,
@@ -243,7 +243,8 @@ impl Candidates {
             etcd,
             custom_id,
         } = image;
-        if kubernetes.is_empty() {
+        let is_etcd_only_cluster = kubernetes.is_empty();
+        if is_etcd_only_cluster {
             return "etcd alone".to_owned();
         }
 
@@ -255,19 +256,19 @@ impl Candidates {
 
         let side_with_same_name = Side::BOTH
             .into_iter()
-            .find(|side| self.has_version_and_name_of(*side, image));
+            .find(|side| self.is_requested_image_of(*side, image));
         let Some(side) = side_with_same_name else {
             return format!(
                 "the image {name}; name it with --image or --against-image to compare it"
             );
         };
 
-        // Only an image that the user has built has a custom id.
+        // Version and name match, so the contents must differ. A user's own build is identified by its id.
         if let Some(id) = custom_id {
             return format!("another build of {name}, which had the ID {id}");
         }
 
-        // Everything else matches, so the difference is in etcd.
+        // For a release, that leaves only etcd.
         let expected_etcd = self.etcd_version(side).unwrap_or("of this image");
         format!("{kubernetes} and etcd {etcd}, and not etcd {expected_etcd}")
     }
@@ -281,7 +282,7 @@ fn warn_of_removed_rounds(count: usize, cause: &str) -> String {
 }
 
 /// Whether the round ran without `--fast`, and without a replaced program or configuration.
-fn has_standard_setup(round: &LedgerEntry) -> bool {
+fn ran_without_fast_or_customizations(round: &LedgerEntry) -> bool {
     !round.is_fast && round.customizations.is_empty()
 }
 
@@ -290,10 +291,10 @@ fn images_of_round(round: &LedgerEntry) -> impl Iterator<Item = UsedImage> {
     std::iter::once(round.node_image()).chain(round.upgrade_image.clone())
 }
 
-/// Makes the result of a round with the user's own build of Kubernetes comparable to that of a round with a release.
+/// Makes a test result of the user's own build of Kubernetes comparable to that of a release.
 ///
-/// A workflow only expects a known bug in releases, where the ledger lists it in `known_failures`. In a custom build
-/// the same bug is listed as an ordinary failure, in `reasons`. This moves it to `known_failures`.
+/// Only releases are expected to have a known bug, so in a custom build it is recorded as an ordinary failure, in
+/// `reasons`. This moves it to `known_failures`, and drops the other failures that it has caused.
 pub(super) fn reclassify_known_bugs(round: &mut LedgerEntry) {
     let has_custom_build = images_of_round(round).any(|image| image.custom_id.is_some());
     if !has_custom_build {

@@ -36,16 +36,18 @@ impl Comparison {
         self.candidates.use_image(side, image);
     }
 
-    /// Loads the rounds of these ledgers, in place of those loaded before. Rounds that ran with neither of the two
-    /// compared versions are left out. Returns warnings about what was left out.
+    /// Loads the test results (rounds) from these files, in place of those loaded before. Results that belong to
+    /// neither of the two compared versions are left out. Returns warnings about what was left out.
     pub(crate) fn read_ledgers(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
         self.ledger = file::read_ledgers(ledgers)?;
         let rounds = &mut self.ledger.entries;
 
+        // The files may have results of several builds of one version, which must not be mixed.
         self.candidates.choose_most_recorded_images(rounds);
         let warnings = self.candidates.remove_unrelated_rounds(rounds);
         self.ledger.warnings.extend(warnings);
 
+        // A known bug must count the same in a custom build as in a release.
         for round in rounds {
             reclassify_known_bugs(round);
         }
@@ -56,7 +58,7 @@ impl Comparison {
         &self.ledger.warnings
     }
 
-    pub(super) fn has_damaged_ledger(&self) -> bool {
+    pub(super) fn has_unreadable_results(&self) -> bool {
         self.ledger.is_incomplete
     }
 
@@ -88,15 +90,15 @@ impl Comparison {
         self.rounds(test, side).count()
     }
 
-    /// Sorts the recorded rounds of a test with one version into passed, failed and inconclusive ones.
+    /// Sorts the recorded executions (rounds) of a test with the new or the old version (`side`) into passed, failed
+    /// and inconclusive ones.
     pub(super) fn results(&self, test: &Test, side: Side) -> TestResults<'_> {
         let mut results = TestResults::default();
         for round in self.rounds(test, side) {
-            let has_failure_or_known_bug = failure_reasons(round).next().is_some();
             if test.upgrades_old_to_new && failed_before_upgrade(round) {
                 // The new version has not run at all, so the failure says nothing about it.
                 results.inconclusive += 1;
-            } else if has_failure_or_known_bug {
+            } else if has_failure_or_known_bug(round) {
                 results.failed.push(round);
             } else if round.outcome == RoundOutcome::Inconclusive {
                 results.inconclusive += 1;
@@ -128,6 +130,11 @@ impl Comparison {
             self.candidates.ran_with(side, round)
         }
     }
+}
+
+/// A known bug counts against a version, even though it does not make the round's outcome a failure.
+fn has_failure_or_known_bug(round: &LedgerEntry) -> bool {
+    failure_reasons(round).next().is_some()
 }
 
 /// Whether a round of the upgrade test has failed before it reached the task that upgrades, which then has no recorded

@@ -90,17 +90,16 @@ impl ComparisonFolder {
         Ok(page.finding)
     }
 
-    /// Creates the folder and locks it, so that only one comparison uses it. If another one has locked it, this tells
-    /// the user and waits. The lock ends when the returned file is closed, and the child processes have ended.
+    /// Creates the folder and locks it, so that only one `joinder qualify` uses it. If another one has locked it, this
+    /// tells the user and waits. The lock ends when the returned file is closed, and the child processes have ended.
     pub(crate) async fn lock(
         &self,
         stop: &Stop,
         show_message: impl Fn(&str),
     ) -> Result<File, QualifyError> {
         let folder = self.create_and_open()?;
-        // Child processes inherit the lock if close-on-exec is cleared. The folder then stays locked while a test runs,
-        // even if this process is killed.
-        fcntl(&folder, FcntlArg::F_SETFD(FdFlag::empty())).map_err(QualifyError::ShareLock)?;
+        // The folder must stay locked while a test runs, even if this process is killed.
+        share_with_child_processes(&folder).map_err(QualifyError::ShareLock)?;
 
         if !try_lock(&folder) {
             let description = format!(
@@ -127,14 +126,19 @@ impl ComparisonFolder {
     }
 }
 
+/// Clears the file's close-on-exec flag, so that child processes inherit the file and its lock.
+fn share_with_child_processes(file: &File) -> nix::Result<()> {
+    fcntl(file, FcntlArg::F_SETFD(FdFlag::empty())).map(drop)
+}
+
 /// Tries to lock the folder, and returns `false` if another process holds the lock. Any other error counts as success,
 /// so that a file system without locks can be used.
 fn try_lock(folder: &File) -> bool {
     !matches!(folder.try_lock(), Err(TryLockError::WouldBlock))
 }
 
-/// Tries to lock the folder again and again, until that succeeds or the user presses Ctrl-C. `description` names the
-/// wait in the error.
+/// Waits until the `joinder qualify` that holds the folder's lock has ended, and takes the lock. Only Ctrl-C ends the
+/// wait early. `description` names the wait in the error.
 async fn wait_for_lock(folder: &File, description: &str, stop: &Stop) -> Result<(), WaitError> {
     let options = WaitOptions {
         limit: FOREVER,

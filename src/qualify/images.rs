@@ -54,9 +54,10 @@ async fn provide_image(
     let candidate = comparison.candidate(side);
     let used_image = if let Some(name) = &candidate.image {
         let image = provider.named_image(name).await?;
-        // The user's own name for the image is passed on, because it decides whether this counts as a custom build.
+        // The image is recorded under the name that the user has given.
         describe_node_image(&image, name, provider).await?
     } else {
+        // Results that are already recorded only keep counting if the image has the same etcd as they had.
         let etcd_of_earlier_rounds = comparison.etcd_version(side);
         provide_release_image(&candidate.version, etcd_of_earlier_rounds, provider).await?
     };

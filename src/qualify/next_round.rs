@@ -40,11 +40,11 @@ pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<
         comparison,
         excluded,
         test_count: total_test_count.min(PRIORITY_TESTS),
-        timed_rounds: MIN_TIMED_ROUNDS,
+        max_timed_rounds: MIN_TIMED_ROUNDS,
     };
     let full_stage = Stage {
         test_count: total_test_count,
-        timed_rounds: MAX_TIMED_ROUNDS,
+        max_timed_rounds: MAX_TIMED_ROUNDS,
         ..priority_stage
     };
 
@@ -53,8 +53,10 @@ pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<
         .or_else(|| full_stage.next_round())
 }
 
-/// Chooses the next round to start while the `running` rounds go on. Returns `None` if no round is missing, or if the
-/// next round has to wait.
+/// Chooses the next round (one test with one version) to start while the `running` ones go on. The `excluded` rounds
+/// were tried and left no result, and are not chosen again.
+///
+/// Returns `None` if nothing is left to run, or if the next round has to wait.
 pub(super) fn next_round_during(
     comparison: &Comparison,
     running: &[Round],
@@ -79,14 +81,14 @@ struct Stage<'a> {
     excluded: &'a [Round],
     test_count: usize,
     /// Rounds of the first test with each version.
-    timed_rounds: usize,
+    max_timed_rounds: usize,
 }
 
 impl Stage<'_> {
     fn next_round(&self) -> Option<Round> {
         self.next_to_find_problems()
             .or_else(|| self.next_with_old_version())
-            .or_else(|| self.next_to_compare_times())
+            .or_else(|| self.next_timed_round())
     }
 
     fn next_to_find_problems(&self) -> Option<Round> {
@@ -97,12 +99,12 @@ impl Stage<'_> {
     /// and, if it fails there, also with the old one.
     fn next_to_find_problem_in(&self, test_index: usize) -> Option<Round> {
         let test = self.comparison.test(test_index);
-        if !test.is_assigned_to_this_part(Side::New) {
+        if !test.is_assigned_to_this_machine(Side::New) {
             return None;
         }
         let new_results = self.comparison.results(test, Side::New);
         // A failure that is not a known bug may be chance.
-        let needs_confirmation = new_results.has_unknown_failure();
+        let needs_confirmation = new_results.has_failure_besides_known_bugs();
         let required_rounds = if needs_confirmation {
             CONFIRMATION_ROUNDS
         } else {
@@ -113,13 +115,17 @@ impl Stage<'_> {
         if self.needs_another_round(with_new, required_rounds) {
             return Some(with_new);
         }
-        if !new_results.has_failures() || !test.runs_separately_with_old_version() {
+
+        let needs_old_version =
+            new_results.has_failures() && test.runs_separately_with_old_version();
+        if !needs_old_version {
             return None;
         }
 
-        // In a split comparison, the old version may be assigned to another part. That part runs it only once, so a
-        // failure is confirmed here.
-        let runs_old_version_here = test.is_assigned_to_this_part(Side::Old) || needs_confirmation;
+        // If several machines share the tests, another one may have the old version. It runs the test only once, so
+        // the repetitions that confirm a failure are made here.
+        let runs_old_version_here =
+            test.is_assigned_to_this_machine(Side::Old) || needs_confirmation;
         let with_old = Round::new(test_index, Side::Old);
         if runs_old_version_here && self.needs_another_round(with_old, required_rounds) {
             return Some(with_old);
@@ -127,13 +133,14 @@ impl Stage<'_> {
         None
     }
 
-    /// Chooses the first test that has no result with the old version yet, to run it with that version.
+    /// Chooses the first test that this machine still has to run with the old version. The upgrade test is skipped,
+    /// because its rounds use both versions at once.
     fn next_with_old_version(&self) -> Option<Round> {
         for test_index in 0..self.test_count {
             let test = self.comparison.test(test_index);
             let round = Round::new(test_index, Side::Old);
             if test.runs_separately_with_old_version()
-                && test.is_assigned_to_this_part(Side::Old)
+                && test.is_assigned_to_this_machine(Side::Old)
                 && self.needs_another_round(round, MIN_ROUNDS)
             {
                 return Some(round);
@@ -142,11 +149,11 @@ impl Stage<'_> {
         None
     }
 
-    /// Chooses the next round of the timed test, or `None` once both versions have enough. The version with fewer
-    /// rounds is next, so that the two take turns.
-    fn next_to_compare_times(&self) -> Option<Round> {
+    /// Chooses the next repetition of the test that compares the speed of the two versions (sides), or `None` once both
+    /// have enough. The version with fewer repetitions is next, so that the two take turns.
+    fn next_timed_round(&self) -> Option<Round> {
         let timed_test = self.comparison.tests().get(TIMED_TEST_INDEX)?;
-        let required_rounds = self.timed_rounds.min(timed_test.timed_rounds);
+        let required_rounds = timed_test.timed_rounds.min(self.max_timed_rounds);
 
         let one_round_per_version = Side::BOTH.map(|side| Round::new(TIMED_TEST_INDEX, side));
         one_round_per_version

@@ -25,20 +25,19 @@ impl Receiver for RoundReceiver<'_> {
             .collect())
     }
 
-    /// Shows a line for each round that a pod has delivered, and updates the comparison and its page. The rounds have
-    /// already been appended to the folder's ledger.
+    /// Shows a line for each test result (round) that a pod has delivered, and updates the comparison and its page.
     fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
         for line in &delivery.rounds {
             let round: LedgerEntry = serde_json::from_str(line)?;
-            let test = format!("{} {}", round.workflow, round.case);
             self.show(&format!(
                 "part {}  {}  {}",
                 delivery.part + 1,
                 round.kubernetes,
-                test.trim_end()
+                round.workflow_with_variables()
             ));
         }
 
+        // The new results are already in the folder's file, from which this reloads the comparison.
         self.folder
             .read_rounds(self.comparison)
             .map_err(io::Error::other)?;

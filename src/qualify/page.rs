@@ -43,9 +43,9 @@ enum Conclusion {
     NewProblems(usize),
     NothingFinished,
     /// A test fails with the new version, and has not run with the old one yet.
-    UncomparedFailure,
-    DamagedLedger,
-    TooFewTests,
+    FailureWithoutOldResult,
+    UnreadableResults,
+    SomeWithoutResult,
     NoNewProblem,
 }
 
@@ -55,10 +55,10 @@ impl Conclusion {
     fn finding(self) -> Finding {
         match self {
             Self::NewProblems(_) => Finding::Worse,
-            Self::NothingFinished | Self::UncomparedFailure | Self::DamagedLedger => {
+            Self::NothingFinished | Self::FailureWithoutOldResult | Self::UnreadableResults => {
                 Finding::Unknown
             }
-            Self::TooFewTests => Finding::Incomplete,
+            Self::SomeWithoutResult => Finding::Incomplete,
             Self::NoNewProblem => Finding::NoNewProblem,
         }
     }
@@ -107,11 +107,12 @@ impl Section {
         }
 
         if !new.has_failures() {
-            // It counts as fixed if the old version fails too often for these passes to be luck.
-            let is_fixed = old.is_fixed_by_passes(new.passed);
+            // If the new version still had the old one's problem, so many passes would be unlikely.
+            let is_fixed = old.fails_too_often_for_passes_in_a_row(new.passed);
             return if is_fixed { Self::Fixed } else { Self::Passed };
         }
 
+        // A failure cannot be classified before the old version has run too. Only the upgrade test has no such run.
         let awaits_old_result =
             test.runs_separately_with_old_version() && old.conclusive_count() == 0;
         if awaits_old_result {
@@ -154,12 +155,12 @@ impl<'a> PageWriter<'a> {
         self.sections.get(&section).map_or(&[], Vec::as_slice)
     }
 
-    /// The most serious thing that can be said about the new version, from the sections that the tests are in.
+    /// Returns the most serious thing that the tests' results say about the new version.
     fn conclude(&self) -> Conclusion {
         let comparison = self.comparison;
         let new_problem_count = self.tests_in(Section::NewProblems).len();
         let without_result = self.tests_in(Section::NoResult);
-        let has_uncompared_failure = without_result
+        let has_failure_without_old_result = without_result
             .iter()
             .any(|test| comparison.results(test, Side::New).has_failures());
 
@@ -167,12 +168,12 @@ impl<'a> PageWriter<'a> {
             Conclusion::NewProblems(new_problem_count)
         } else if without_result.len() == comparison.tests().len() {
             Conclusion::NothingFinished
-        } else if has_uncompared_failure {
-            Conclusion::UncomparedFailure
-        } else if comparison.has_damaged_ledger() {
-            Conclusion::DamagedLedger
+        } else if has_failure_without_old_result {
+            Conclusion::FailureWithoutOldResult
+        } else if comparison.has_unreadable_results() {
+            Conclusion::UnreadableResults
         } else if !without_result.is_empty() {
-            Conclusion::TooFewTests
+            Conclusion::SomeWithoutResult
         } else {
             Conclusion::NoNewProblem
         }
@@ -189,13 +190,13 @@ impl<'a> PageWriter<'a> {
                 format!("{count} tests found a new problem in {new}.")
             }
             Conclusion::NothingFinished => "No test has finished.".to_owned(),
-            Conclusion::UncomparedFailure => {
+            Conclusion::FailureWithoutOldResult => {
                 format!("A test fails with {new} and has no result with {old} yet.")
             }
-            Conclusion::DamagedLedger => {
+            Conclusion::UnreadableResults => {
                 "A part of a ledger cannot be read, and may hide a problem.".to_owned()
             }
-            Conclusion::TooFewTests => {
+            Conclusion::SomeWithoutResult => {
                 "Too few tests have run to rule out a new problem.".to_owned()
             }
             Conclusion::NoNewProblem => "No new problem was found.".to_owned(),
@@ -323,7 +324,9 @@ impl<'a> PageWriter<'a> {
     fn describe_problem(&self, test: &Test) -> String {
         let new_results = self.comparison.results(test, Side::New);
         let old_results = self.comparison.results(test, Side::Old);
-        let new_failure = new_results.most_telling_failure(&old_results);
+        // Of the new version's failures, one that the old version lacks matters most. For the old one, any example will
+        // do.
+        let new_failure = new_results.regression_or_first_failure(&old_results);
         let old_failure = old_results.failures().next();
 
         let mut text = format!("- **{}**\n", test_title(test));
@@ -359,18 +362,24 @@ impl<'a> PageWriter<'a> {
         }
 
         let timed_test = escape_markdown(&self.comparison.test(TIMED_TEST_INDEX).summary);
-        let mut text = format!(
-            "\n## Times\n\n{timed_test}: {TIMES_NOTE}.\n\n| | {} | {} | ratio | |\n|---|---|---|---|---|\n",
+        let mut text = format!("\n## Times\n\n{timed_test}: {TIMES_NOTE}.\n\n");
+
+        let _ = writeln!(
+            text,
+            "| | {} | {} | ratio | |",
             self.new_name, self.old_name
         );
+        text += "|---|---|---|---|---|\n";
         for TimedOperation { name, times } in operations {
+            let TimeComparison {
+                new,
+                old,
+                difference,
+            } = times;
+            let ratio = times.ratio_of_medians();
             let _ = writeln!(
                 text,
-                "| {name} | {} | {} | {:.2} | {} |",
-                times.new,
-                times.old,
-                times.ratio_of_medians(),
-                times.difference
+                "| {name} | {new} | {old} | {ratio:.2} | {difference} |"
             );
         }
         text

@@ -41,7 +41,7 @@ impl<'a> TestResults<'a> {
     }
 
     /// Is there a failure that is not a known bug?
-    pub(super) fn has_unknown_failure(&self) -> bool {
+    pub(super) fn has_failure_besides_known_bugs(&self) -> bool {
         self.failures()
             .any(|failure| !failure.round.known_failures.contains(failure.reason))
     }
@@ -57,7 +57,7 @@ impl<'a> TestResults<'a> {
     }
 
     /// Returns a regression against the `old` results if there is one, and otherwise the first failure.
-    pub(super) fn most_telling_failure(&self, old: &Self) -> Option<RoundFailure<'a>> {
+    pub(super) fn regression_or_first_failure(&self, old: &Self) -> Option<RoundFailure<'a>> {
         self.find_regression(old).or_else(|| self.failures().next())
     }
 
@@ -68,9 +68,9 @@ impl<'a> TestResults<'a> {
             || self.find_regression(old).is_some()
     }
 
-    /// Whether the failure in these results is probably fixed in another version that has passed `passes` times and
-    /// never failed. That is so if, at the failure rate of these results, so many passes in a row would be unlikely.
-    pub(super) fn is_fixed_by_passes(&self, passes: usize) -> bool {
+    /// Whether `passes` passes in a row would be unlikely at the failure rate of these results. Another version that
+    /// has passed so often, and never failed, has then probably fixed the failure.
+    pub(super) fn fails_too_often_for_passes_in_a_row(&self, passes: usize) -> bool {
         if !self.has_failures() {
             return false;
         }
@@ -99,7 +99,7 @@ impl<'a> TestResults<'a> {
         }
     }
 
-    /// In how many of the rounds that have passed or failed this check has failed.
+    /// How often this check has failed, out of all conclusive rounds.
     fn failure_rate_of(&self, check: &CheckPath) -> FailureRate {
         let failed_rounds = self
             .failed

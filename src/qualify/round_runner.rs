@@ -40,7 +40,7 @@ pub(crate) struct RoundRunner<'a> {
 }
 
 /// One test with one version, in a child process that appends its result to the ledger.
-struct StartedRound {
+struct PreparedRound {
     round: Round,
     cluster_name: String,
     /// How many rounds of that test and version the ledger had before.
@@ -51,7 +51,7 @@ struct StartedRound {
 
 /// A round whose process has ended, or could not be started.
 struct EndedRound {
-    started: StartedRound,
+    prepared: PreparedRound,
     exit: Result<ProcessExit, QualifyError>,
 }
 
@@ -82,15 +82,15 @@ impl RoundSlots {
         Some((round, cluster_name))
     }
 
-    fn release(&mut self, ended: StartedRound) {
+    fn release(&mut self, ended: PreparedRound) {
         self.running.retain(|round| *round != ended.round);
         self.free_cluster_names.push(ended.cluster_name);
     }
 }
 
 impl RoundRunner<'_> {
-    /// Runs the rounds that the comparison still lacks, until all have run, the `budget` is used up, or a stop is
-    /// requested.
+    /// Runs the rounds (one test with one version) that the comparison still lacks, as many at a time as there are
+    /// cluster names. Ends when all have run, the `budget` is used up, or a stop is requested.
     pub(crate) async fn run_missing_rounds(
         &self,
         comparison: &mut Comparison,
@@ -106,46 +106,50 @@ impl RoundRunner<'_> {
                 processes.push(self.run_round(prepared));
             }
 
-            let Some(EndedRound { started, exit }) = processes.next().await else {
+            let Some(EndedRound { prepared, exit }) = processes.next().await else {
                 break;
             };
-            let has_result = self.read_result(comparison, &started, &exit?)?;
+            let exit = exit?;
+            let has_result = self.finish_round(comparison, &prepared, &exit)?;
             if !has_result {
-                slots.without_result.push(started.round);
+                slots.without_result.push(prepared.round);
             }
-            slots.release(started);
+            slots.release(prepared);
         }
 
-        // In a pod, missing results are an error, so that the part gets another pod, whose machine may work.
-        let is_in_pod = self.outbox.is_some();
-        if is_in_pod && !slots.without_result.is_empty() {
+        // An error makes Kubernetes retry the work in another pod, whose machine may work.
+        if self.runs_in_pod() && !slots.without_result.is_empty() {
             return Err(QualifyError::NoResults(slots.without_result.len()));
         }
         Ok(())
+    }
+
+    fn runs_in_pod(&self) -> bool {
+        self.outbox.is_some()
     }
 
     fn may_start_round(&self, budget: Duration) -> bool {
         self.started.elapsed() < budget && !self.stop.soft.is_cancelled()
     }
 
-    async fn run_round(&self, started: StartedRound) -> EndedRound {
+    async fn run_round(&self, prepared: PreparedRound) -> EndedRound {
         let exit = self
-            .run_with_log(&started.program, &started.paths.log)
+            .run_with_log(&prepared.program, &prepared.paths.log)
             .await;
-        EndedRound { started, exit }
+        EndedRound { prepared, exit }
     }
 
-    /// Tells the user which test runs next, and prepares the command and the file paths for that round.
+    /// Tells the user which test runs next and with which version, and prepares the command and the file paths for it.
     fn prepare_round(
         &self,
         comparison: &Comparison,
         round: Round,
         cluster_name: String,
-    ) -> Result<StartedRound, QualifyError> {
+    ) -> Result<PreparedRound, QualifyError> {
         let test = comparison.test(round.test_index);
-        let candidate = comparison.candidate(round.side).label();
+        let version = comparison.candidate(round.side).label();
         (self.show_message)(&format!(
-            "{:>7}  {candidate}  {}",
+            "{:>7}  {version}  {}",
             human_duration(self.started.elapsed()),
             test.name()
         ));
@@ -155,7 +159,7 @@ impl RoundRunner<'_> {
         let image = self.images.get(round.side);
         let paths = self.folder.round_paths(test, image, &round_name);
 
-        Ok(StartedRound {
+        Ok(PreparedRound {
             program: self.program_for(test, round.side, &paths.artifacts, &cluster_name)?,
             round,
             cluster_name,
@@ -172,29 +176,30 @@ impl RoundRunner<'_> {
         }
     }
 
-    /// Reads the ledger again after a round's process has ended, and updates the page. In a pod, also sends the round's
-    /// files to the user's machine. Returns whether the round has added a result to the ledger.
-    fn read_result(
+    /// Handles the end of a test's process: reloads the results from the file that it appends to, and updates the
+    /// report. In a pod, also sends the test's files to the user's machine. Returns whether the test has left a result.
+    fn finish_round(
         &self,
         comparison: &mut Comparison,
-        ended: &StartedRound,
+        prepared: &PreparedRound,
         exit: &ProcessExit,
     ) -> Result<bool, QualifyError> {
         self.folder.read_rounds(comparison)?;
         self.folder.write_page(comparison)?;
 
-        let test = comparison.test(ended.round.test_index);
-        let has_result = comparison.round_count(test, ended.round.side) > ended.earlier_rounds;
+        let test = comparison.test(prepared.round.test_index);
+        let has_result =
+            comparison.round_count(test, prepared.round.side) > prepared.earlier_rounds;
         if !has_result && !self.stop.soft.is_cancelled() {
             (self.show_message)(&format!(
                 "warning: {} gave no result ({exit}): see {}",
                 test.name(),
-                ended.paths.log.display()
+                prepared.paths.log.display()
             ));
         }
 
         if let Some(outbox) = self.outbox {
-            deliver_round(outbox, &ended.paths).map_err(QualifyError::Deliver)?;
+            deliver_round(outbox, &prepared.paths).map_err(QualifyError::Deliver)?;
         }
         Ok(has_result)
     }
@@ -216,6 +221,7 @@ impl RoundRunner<'_> {
             tested_image
         };
         let version = &tested_image.kubernetes;
+        // Tests without an upgrade ignore this image.
         let upgrade_image = Some(tested_image.name.as_str());
 
         let mut args = test.arguments(version, &initial_image.name, upgrade_image);

@@ -8,7 +8,7 @@ use super::timing::MIN_TIMED_ROUNDS;
 use crate::split::Part;
 
 /// A test with the versions that one machine runs it with.
-struct Unit {
+struct WorkItem {
     test_index: usize,
     /// `None` for both.
     only_side: Option<Side>,
@@ -25,23 +25,23 @@ pub(crate) fn limit_timed_rounds(tests: &mut [Test]) {
     }
 }
 
-/// Returns the tests that one part of a split comparison runs, in their original order. The parts take about equally
-/// long, so a part may get a long test with only one of the two versions.
+/// Returns the tests that one machine runs if the comparison is split into parts, in their original order. The parts
+/// take about equally long, so a machine may get a long test with only one of the two versions.
 pub(crate) fn select_part(tests: &[Test], part: Part) -> Vec<Test> {
-    // A unit of work is a test with both versions, or with only one of them.
-    let all_work = list_units(tests, part.count);
-    let own_work = part.select(all_work, |unit| unit.duration);
+    let all_work = list_work_items(tests, part.count);
+    let own_work = part.select(all_work, |item| item.duration);
 
     let mut selected = Vec::new();
     for (test_index, test) in tests.iter().enumerate() {
-        let units_of_test: Vec<&Unit> = own_work
+        let items_of_test: Vec<&WorkItem> = own_work
             .iter()
-            .filter(|unit| unit.test_index == test_index)
+            .filter(|item| item.test_index == test_index)
             .collect();
-        let only_side = match units_of_test.as_slice() {
+        let only_side = match items_of_test.as_slice() {
             [] => continue,
-            [unit] => unit.only_side,
-            _units_of_both_versions => None,
+            [item] => item.only_side,
+            // The test was split by version, but this machine has got both halves, so it is not limited to one.
+            _ => None,
         };
         selected.push(Test {
             only_side,
@@ -56,30 +56,32 @@ pub(crate) fn expected_time(tests: &[Test]) -> Duration {
     tests.iter().map(Test::expected_time).sum()
 }
 
-/// Divides the tests into the units of work that are distributed among `part_count` parts. A test is one unit, unless
-/// it takes longer than an average part. Then it becomes one unit for each version, if that is possible.
-fn list_units(tests: &[Test], part_count: usize) -> Vec<Unit> {
+/// Divides the tests into the items of work that are distributed among `part_count` machines. A test is normally one
+/// item. If it takes longer than a machine's fair share, its run with the new version and its run with the old version
+/// become separate items, where possible.
+fn list_work_items(tests: &[Test], part_count: usize) -> Vec<WorkItem> {
     let time_per_part = expected_time(tests) / u32::try_from(part_count).unwrap_or(u32::MAX);
 
-    let mut units = Vec::new();
+    let mut items = Vec::new();
     for (test_index, test) in tests.iter().enumerate() {
         if test.expected_time() > time_per_part && can_split_by_version(test) {
             for side in Side::BOTH {
-                units.push(Unit {
+                items.push(WorkItem {
                     test_index,
                     only_side: Some(side),
+                    // Such an item runs the test once, with one version (side).
                     duration: test.round_time,
                 });
             }
         } else {
-            units.push(Unit {
+            items.push(WorkItem {
                 test_index,
                 only_side: None,
                 duration: test.expected_time(),
             });
         }
     }
-    units
+    items
 }
 
 /// The timed test stays whole, because its times must come from one machine.
@@ -116,7 +118,7 @@ mod tests {
                     assert_eq!(
                         copies
                             .iter()
-                            .filter(|copy| copy.is_assigned_to_this_part(side))
+                            .filter(|copy| copy.is_assigned_to_this_machine(side))
                             .count(),
                         1,
                         "{}",

@@ -48,7 +48,7 @@ impl Test {
     }
 
     /// Whether this part of the comparison is responsible for running the test with this side's version.
-    pub(super) fn is_assigned_to_this_part(&self, side: Side) -> bool {
+    pub(super) fn is_assigned_to_this_machine(&self, side: Side) -> bool {
         self.only_side.is_none_or(|own_side| own_side == side)
     }
 

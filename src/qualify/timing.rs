@@ -73,21 +73,13 @@ impl TimeDifference {
     /// Decides with the Mann-Whitney test whether the `new` times differ from the `old` ones by more than chance.
     ///
     /// Each new time is paired with each old one. If both versions are equally fast, the new time is the longer one
-    /// about as often as the shorter one. An imbalance of more than two standard deviations has a chance of less than
-    /// 5 %.
+    /// about as often as the shorter one.
     fn between(new: &[Duration], old: &[Duration]) -> Self {
-        const STANDARD_DEVIATIONS: usize = 2;
-
         let slower_pairs = count_longer_pairs(new, old);
         let faster_pairs = count_longer_pairs(old, new);
         let imbalance = slower_pairs.abs_diff(faster_pairs);
 
-        // The variance of the imbalance for samples of the sizes n and m is n * m * (n + m + 1) / 3.
-        let variance = new.len() * old.len() * (new.len() + old.len() + 1) / 3;
-        // Both sides are squared, which avoids a square root.
-        let could_be_chance = imbalance.pow(2) <= STANDARD_DEVIATIONS.pow(2) * variance;
-
-        if could_be_chance {
+        if imbalance <= max_imbalance_by_chance(new.len(), old.len()) {
             Self::Unclear
         } else if slower_pairs > faster_pairs {
             Self::Slower
@@ -105,6 +97,14 @@ impl fmt::Display for TimeDifference {
             Self::Faster => "faster",
         })
     }
+}
+
+/// Returns two standard deviations of the imbalance between slower and faster pairs, rounded down. For two equally fast
+/// versions with `n` and `m` times, a larger imbalance has a chance of less than 5 %.
+fn max_imbalance_by_chance(n: usize, m: usize) -> usize {
+    // This is the variance of Mann-Whitney's U, times 4 because the imbalance changes by 2 when U changes by 1.
+    let variance = n * m * (n + m + 1) / 3;
+    (4 * variance).isqrt()
 }
 
 /// In how many pairs of one time from each list the time from `times` is the longer one.
