@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::explored_task::Subject;
 use super::point::{CallPoint, Point, is_write};
-use super::point_names::{CallNames, Visit, list_visits};
+use super::point_names::{CallNames, Visit, trace_calls_and_phases};
 use super::symptom::gist;
-use super::task_log::TaskLog;
+use super::task_log::{NodeCall, TaskLog};
 use crate::event::{ClusterFacts, Server};
 use crate::expect::ExpectedState;
 
@@ -46,93 +46,97 @@ pub(super) struct Baseline {
 /// What was recorded.
 #[derive(Default)]
 pub(super) struct GoodRuns {
-    pub(super) tasks: Vec<TaskLog>,
-    /// How many clusters the tasks have run on.
-    pub(super) cluster_count: usize,
+    pub(super) logs: Vec<TaskLog>,
     /// The cluster before the task, and after it was undone.
     pub(super) facts_before: Vec<ClusterFacts>,
     pub(super) time_between_runs: Duration,
     pub(super) initial_kubernetes: String,
-    pub(super) api_calls_unwatched: Option<String>,
-    /// The folder of the last good run, and those of the runs that had to be repeated.
-    pub(super) last_run: String,
-    pub(super) failed_runs: Vec<String>,
+    pub(super) why_api_calls_unwatched: Option<String>,
+    pub(super) last_run_folder: String,
+    pub(super) folders_of_failed_clusters: Vec<String>,
 }
 
 impl GoodRuns {
     fn kubernetes_after_task(&self) -> &str {
-        let recorded = self.tasks.iter().find_map(|log| log.kubernetes.as_deref());
+        let recorded = self.logs.iter().find_map(|log| log.kubernetes.as_deref());
         recorded.unwrap_or(&self.initial_kubernetes)
     }
 
     fn facts_after(&self) -> Vec<ClusterFacts> {
-        self.tasks
+        self.logs
             .iter()
             .filter_map(|log| log.facts.clone())
             .collect()
     }
 
     fn gists_of_warnings(&self) -> BTreeSet<String> {
-        let warnings = self.tasks.iter().flat_map(|log| &log.warnings);
+        let warnings = self.logs.iter().flat_map(|log| &log.warnings);
         warnings.map(|text| gist(text)).collect()
     }
 
     fn longest_duration(&self) -> Duration {
-        let durations = self.tasks.iter().map(|log| log.duration);
+        let durations = self.logs.iter().map(|log| log.duration);
         durations.max().unwrap_or_default()
     }
 }
 
 impl Baseline {
-    /// Sums up several runs of the subject's task without faults: which calls kubeadm makes, and which state the
-    /// cluster has before and afterwards.
+    /// Sums up several fault-free runs of the explored task: which calls kubeadm makes, and which state the cluster has
+    /// before and afterwards.
     pub(super) fn new(subject: &Subject, runs: &GoodRuns) -> Self {
-        let logs = &runs.tasks;
+        let logs = &runs.logs;
+        // The name of a call is stable if it has no random part, and so is the same in each run.
         let stable_names = intersect_all(logs.iter().map(exact_call_names));
         let names = CallNames {
             cluster_name: &subject.cluster_name,
-            made_by_all_runs: &stable_names,
+            stable_names: &stable_names,
         };
-        // A trace lists the calls and phases of one run, in order.
-        let traces: Vec<Vec<Visit>> = logs.iter().map(|log| list_visits(log, &names)).collect();
+
+        let traces: Vec<Vec<Visit>> = logs
+            .iter()
+            .map(|log| trace_calls_and_phases(log, &names))
+            .collect();
 
         let calls_of_first_run = match traces.first() {
             Some(trace) => calls_in(trace).cloned().collect(),
             None => Vec::new(),
         };
-        let calls_of_all_runs = traces.iter().flat_map(|trace| calls_in(trace));
+        let calls_of_any_run = traces.iter().flat_map(|trace| calls_in(trace));
 
         Self {
             initial_kubernetes: runs.initial_kubernetes.clone(),
             kubernetes: runs.kubernetes_after_task().to_owned(),
             points: common_points(&traces),
             calls: calls_of_first_run,
-            usual_calls: calls_of_all_runs.map(name_and_last_write).collect(),
+            usual_calls: calls_of_any_run.map(name_and_last_write).collect(),
             writes: common_writes(logs, &names),
             usual_warnings: runs.gists_of_warnings(),
             before: common_state(&runs.facts_before),
             after: common_state(&runs.facts_after()),
             duration: runs.longest_duration(),
             preparation: runs.time_between_runs,
-            api_calls_unwatched: runs.api_calls_unwatched.clone(),
-            failed_runs: runs.failed_runs.clone(),
+            api_calls_unwatched: runs.why_api_calls_unwatched.clone(),
+            failed_runs: runs.folders_of_failed_clusters.clone(),
             stable_names,
         }
     }
 
-    pub(super) fn has_several_callers(&self) -> bool {
+    pub(super) fn has_calls_from_several_nodes(&self) -> bool {
         self.calls
             .windows(2)
             .any(|pair| pair[0].node != pair[1].node)
     }
 
-    /// Returns the calls in `log` that no good run has made after the same write. A repeated call is listed once.
+    /// Returns the calls that kubeadm has only made because of a fault.
+    ///
+    /// A call in `log` is unusual if no fault-free run has made it after the same preceding write. If kubeadm repeats
+    /// such a call, it is listed once.
     pub(super) fn unusual_calls(&self, subject: &Subject, log: &TaskLog) -> Vec<CallPoint> {
         let names = CallNames {
             cluster_name: &subject.cluster_name,
-            made_by_all_runs: &self.stable_names,
+            stable_names: &self.stable_names,
         };
-        let trace = list_visits(log, &names);
+        let trace = trace_calls_and_phases(log, &names);
         calls_in(&trace)
             .filter(|call| call.is_first_since_write())
             .filter(|call| !self.usual_calls.contains(&name_and_last_write(call)))
@@ -142,7 +146,7 @@ impl Baseline {
 }
 
 fn name_and_last_write(point: &CallPoint) -> (String, Option<String>) {
-    (point.call.clone(), point.since.clone())
+    (point.call.clone(), point.last_write.clone())
 }
 
 fn exact_call_names(log: &TaskLog) -> BTreeSet<String> {
@@ -159,8 +163,10 @@ fn calls_in(trace: &[Visit]) -> impl Iterator<Item = &CallPoint> {
     })
 }
 
-/// Returns the calls and phases that every run has reached, in the order of the first run. Polls, which kubeadm repeats
-/// while it waits, are left out because their number varies.
+/// Returns the calls and phases that every run has reached, in the order of the first run. Each of the `traces` lists
+/// those of one run.
+///
+/// Polls, which kubeadm repeats while it waits, are left out because their number varies.
 fn common_points(traces: &[Vec<Visit>]) -> Vec<Point> {
     let Some(first_trace) = traces.first() else {
         return Vec::new();
@@ -168,14 +174,14 @@ fn common_points(traces: &[Vec<Visit>]) -> Vec<Point> {
 
     let mut points = Vec::new();
     for Visit { point, .. } in first_trace {
-        let visits: Vec<&Visit> = traces
+        let occurrences: Vec<&Visit> = traces
             .iter()
             .filter_map(|trace| find_visit(trace, point))
             .collect();
-        let is_in_every_run = visits.len() == traces.len();
-        // On a busy machine, a pause can make an ordinary call look like a poll. So all runs must agree.
-        let is_poll = visits.iter().all(|visit| visit.is_poll);
-        if is_in_every_run && !is_poll {
+        let is_in_every_run = occurrences.len() == traces.len();
+        // On a busy machine, a pause can make an ordinary call look like a poll in a single run.
+        let is_poll_in_every_run = occurrences.iter().all(|visit| visit.is_poll);
+        if is_in_every_run && !is_poll_in_every_run {
             points.push(point.clone());
         }
     }
@@ -203,11 +209,12 @@ fn common_writes(logs: &[TaskLog], names: &CallNames<'_>) -> BTreeMap<String, us
     lowest_counts
 }
 
+/// Counts how often each write to the API server, such as `create jobs`, has succeeded in one run.
 fn count_successful_api_writes(log: &TaskLog, names: &CallNames<'_>) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
-    for made in &log.calls {
-        let name = names.generalize(&made.call);
-        if name.server() == Server::ApiServer && is_write(&name) && made.call.has_succeeded() {
+    for NodeCall { call, .. } in &log.calls {
+        let name = names.name_without_variable_part(call);
+        if name.server() == Server::ApiServer && is_write(&name) && call.has_succeeded() {
             *counts.entry(name.to_string()).or_default() += 1;
         }
     }

@@ -9,7 +9,7 @@ use super::judge::{Judge, TrialResult};
 use super::progress::Batch;
 use super::search::Search;
 use super::task_log::RunLog;
-use super::workflows::TrialTasks;
+use super::workflows::{TrialTasks, TrialWorkflow};
 use crate::event::EventRecord;
 
 /// After so many batches without a result, the machine is taken to be unusable.
@@ -43,42 +43,46 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Runs the trials on one new cluster, records their results in the journal, and returns how many have a result.
+    /// Tries the batch's faults one after the other on one new cluster, and records the result of each trial in the
+    /// search's journal. Returns how many trials have a result.
     async fn run_and_judge_trials(
         &mut self,
         batch: &Batch,
-        run: &str,
+        run_folder: &str,
     ) -> Result<usize, ExploreError> {
-        let written = batch.subject.batch_workflow(&batch.baseline, &batch.trials);
-        let plan = self.prepare_run(&written.workflow, run)?;
-        let artifacts = self.folder.path().join(run);
+        let TrialWorkflow {
+            workflow,
+            tasks_by_trial,
+        } = batch.subject.batch_workflow(&batch.baseline, &batch.trials);
+        let plan = self.prepare_run(&workflow, run_folder)?;
+        let artifacts = self.folder.path().join(run_folder);
         let runner = self.options.runner;
 
-        let mut follower = BatchFollower {
+        let mut batch_judge = BatchJudge {
             search: self,
             batch,
-            tasks: &written.trials,
-            run,
+            tasks_by_trial: &tasks_by_trial,
+            run_folder,
             log: RunLog::new(&batch.subject, &plan),
             judged_count: 0,
             flow: ControlFlow::Continue(()),
             error: None,
         };
         runner
-            .run(plan, &artifacts, &mut |entry| follower.on_event(entry))
+            .run(plan, &artifacts, &mut |entry| batch_judge.on_event(entry))
             .await?;
-        let judged_count = follower.finish()?;
-        self.folder.finish_run(run)?;
+        let judged_count = batch_judge.finish()?;
+        self.folder.finish_run(run_folder)?;
         Ok(judged_count)
     }
 }
 
 /// Judges each trial of a running batch as soon as it has ended.
-struct BatchFollower<'a, 's> {
+struct BatchJudge<'a, 's> {
     search: &'a mut Search<'s>,
     batch: &'a Batch,
-    tasks: &'a [TrialTasks],
-    run: &'a str,
+    tasks_by_trial: &'a [TrialTasks],
+    run_folder: &'a str,
     log: RunLog<'a>,
     judged_count: usize,
     /// `Break` once the remaining trials are given up.
@@ -86,7 +90,7 @@ struct BatchFollower<'a, 's> {
     error: Option<ExploreError>,
 }
 
-impl BatchFollower<'_, '_> {
+impl<'a> BatchJudge<'a, '_> {
     fn on_event(&mut self, entry: &EventRecord) -> ControlFlow<()> {
         let ended_task = self.log.apply(entry);
         if let Some(task) = ended_task
@@ -97,8 +101,8 @@ impl BatchFollower<'_, '_> {
         self.flow
     }
 
-    /// Called when a task of the batch has ended. If that completes a trial, the trial is judged. Returns `Break` to
-    /// give up the batch's remaining trials.
+    /// Called when a task of the workflow has ended. The workflow has several tasks for each trial of a fault, and a
+    /// trial is judged after its last task. Returns `Break` to give up the remaining trials.
     fn on_task_end(&mut self, task: &str) -> ControlFlow<()> {
         // After a failure, later trials could not rely on the state of the cluster.
         if self.log.any_failure().is_some() {
@@ -108,20 +112,20 @@ impl BatchFollower<'_, '_> {
             return ControlFlow::Continue(());
         }
         // The last trial is judged after the run, because a `Break` here would skip the run's final checks.
-        let is_last_trial = self.judged_count + 1 == self.tasks.len();
-        if is_last_trial {
+        if self.is_at_last_trial() {
             return ControlFlow::Continue(());
         }
 
         let has_passed = match self.judge_current_trial() {
             Ok(Some(attempt)) => attempt.has_passed(),
+            // One of its tasks was stopped or skipped.
             Ok(None) => false,
             Err(error) => {
                 self.error = Some(error);
                 false
             }
         };
-        if has_passed && self.search.may_go_on() {
+        if has_passed && self.search.may_start_more_work() {
             ControlFlow::Continue(())
         } else {
             ControlFlow::Break(())
@@ -130,10 +134,20 @@ impl BatchFollower<'_, '_> {
 
     /// A trial is complete after it was undone, when the invariants have had the time to notice what it has done.
     fn completes_current_trial(&self, task: &str) -> bool {
-        let Some(current) = self.tasks.get(self.judged_count) else {
+        let Some((_trial, tasks)) = self.current_trial_and_tasks() else {
             return false;
         };
-        current.afterwards.as_deref() == Some(task)
+        tasks.afterwards.as_deref() == Some(task)
+    }
+
+    /// Returns the first trial that has no result yet, with the names of its tasks in the workflow.
+    fn current_trial_and_tasks(&self) -> Option<(&'a Trial, &'a TrialTasks)> {
+        let trial = self.batch.trials.get(self.judged_count)?;
+        Some((trial, &self.tasks_by_trial[self.judged_count]))
+    }
+
+    fn is_at_last_trial(&self) -> bool {
+        self.judged_count + 1 == self.batch.trials.len()
     }
 
     /// Judges the trial at which the run has ended, and returns how many have a result.
@@ -141,15 +155,15 @@ impl BatchFollower<'_, '_> {
         if let Some(error) = self.error.take() {
             return Err(error);
         }
-        self.withdraw_unproven_passes()?;
+        self.withdraw_passes_if_inconclusive()?;
         self.judge_current_trial()?;
         Ok(self.judged_count)
     }
 
-    /// Records the passed trials of this batch as undecided if an invariant was inconclusive. Trials are judged while
-    /// the run goes on, but only the end of the run shows whether the invariants had their evidence.
-    fn withdraw_unproven_passes(&mut self) -> Result<(), ExploreError> {
-        let Some(reason) = self.log.unproven_invariant.clone() else {
+    /// Takes back the passes of this run's trials if an invariant could not be checked. That only becomes known at the
+    /// end of the run, when the trials have already been judged.
+    fn withdraw_passes_if_inconclusive(&mut self) -> Result<(), ExploreError> {
+        let Some(reason) = self.log.inconclusive_invariant.clone() else {
             return Ok(());
         };
 
@@ -170,13 +184,12 @@ impl BatchFollower<'_, '_> {
         Ok(())
     }
 
-    /// Records the result of the current trial, and moves on to the next trial. Returns `None` if no trial is left, or
-    /// if the run has ended before the trial did.
+    /// Decides how kubeadm has coped with the current fault, records that, and moves on to the next trial. Returns
+    /// `None` if no trial is left, or if the run has ended before the trial did.
     fn judge_current_trial(&mut self) -> Result<Option<Attempt>, ExploreError> {
-        let Some(trial) = self.batch.trials.get(self.judged_count) else {
+        let Some((trial, tasks)) = self.current_trial_and_tasks() else {
             return Ok(None);
         };
-        let tasks = &self.tasks[self.judged_count];
         let judge = Judge {
             subject: &self.batch.subject,
             baseline: &self.batch.baseline,
@@ -185,11 +198,11 @@ impl BatchFollower<'_, '_> {
             return Ok(None);
         };
 
-        let logs = self.log.ended_among(tasks.all());
+        let task_logs = self.log.ended_among(tasks.all());
         let attempt = Attempt {
             result,
-            run: self.run.to_owned(),
-            duration: logs.iter().map(|log| log.duration).sum(),
+            run: self.run_folder.to_owned(),
+            duration: task_logs.iter().map(|log| log.duration).sum(),
         };
         self.judged_count += 1;
         self.record_attempt(trial, attempt.clone())?;
@@ -202,7 +215,7 @@ impl BatchFollower<'_, '_> {
             trial: trial.clone(),
             attempt,
         })?;
-        let line = self.search.progress().describe_attempt(trial);
+        let line = self.search.progress().format_progress_line(trial);
         self.search.show(&line);
         Ok(())
     }

@@ -73,7 +73,7 @@ impl CaseRunner for LocalRunner<'_> {
     }
 
     fn command_for(&self, file: &Path) -> String {
-        run_command(file, &self.nodes)
+        format_run_command(file, &self.nodes)
     }
 }
 
@@ -113,13 +113,14 @@ impl LocalRunner<'_> {
         // The future of a whole run is large, so it is boxed.
         let ended = Box::pin(run.execute(cases)).await?;
 
-        // The run's record ends with an event that has its exit code and its duration.
+        // Errors are returned only after the run's record has got its last event, with the exit code and the duration.
         let conclusion = match ended.setup_error {
             Some(_) => Conclusion::Inconclusive,
             None => ended.summary.conclusion,
         };
         let exit_code = (self.exit_code)(conclusion);
         let duration = Stamp::now().since(started);
+        // `finish` returns the error of writing the run's files, if there was one.
         let artifacts_error = ended.recording.finish(exit_code, duration).await;
 
         if let Some(error) = ended.setup_error {
@@ -131,6 +132,8 @@ impl LocalRunner<'_> {
         Ok(())
     }
 
+    /// Returns the options for a run that prints nothing, writes its files to `folder`, and removes its cluster
+    /// afterwards.
     fn run_options(&self, folder: &Path) -> RunOptions {
         RunOptions {
             plan_options: PlanOptions::default(),
@@ -163,12 +166,12 @@ impl CaseRunner for RemoteRunner {
     }
 
     fn command_for(&self, file: &Path) -> String {
-        run_command(file, &self.nodes)
+        format_run_command(file, &self.nodes)
     }
 }
 
-/// For example `joinder run finding.yaml --image IMAGE --kubeadm PATH`.
-fn run_command(file: &Path, nodes: &NodeOptions) -> String {
+/// Returns the command line that runs a workflow file, such as `joinder run finding.yaml --kubeadm PATH`.
+fn format_run_command(file: &Path, nodes: &NodeOptions) -> String {
     let mut words = vec![
         "joinder".to_owned(),
         "run".to_owned(),

@@ -13,10 +13,10 @@ use super::judge::{Judge, TrialResult};
 use super::options::OtherVersion;
 use super::search::Search;
 use super::symptom::{Severity, Symptom};
-use super::workflows::plan_workflow;
+use super::workflows::{TrialWorkflow, plan_workflow};
 
 /// All of them must go wrong. On a busy machine, some do so in another way.
-const MAX_RUNS_TO_CONFIRM: usize = 5;
+const MAX_REPETITIONS: usize = 5;
 
 /// One trial, ready to run alone.
 #[derive(Clone, Copy)]
@@ -24,8 +24,8 @@ struct Repetition<'a> {
     subject: &'a Subject,
     baseline: &'a Baseline,
     trial: &'a Trial,
-    /// If given, the workflow only expects what has gone wrong here.
-    symptom: Option<&'a Symptom>,
+    /// If given, the workflow only checks what has gone wrong in this symptom. Otherwise it checks everything.
+    only_check: Option<&'a Symptom>,
     runner: &'a dyn CaseRunner,
 }
 
@@ -33,7 +33,7 @@ impl Repetition<'_> {
     fn has_valid_workflow(&self) -> bool {
         let written = self
             .subject
-            .single_workflow(self.baseline, self.trial, self.symptom);
+            .single_workflow(self.baseline, self.trial, self.only_check);
         plan_workflow(&written.workflow).is_ok()
     }
 }
@@ -42,7 +42,7 @@ impl Repetition<'_> {
 struct RepetitionResult {
     /// `None` if the run has not come as far.
     result: Option<TrialResult>,
-    run: String,
+    run_folder: String,
 }
 
 impl RepetitionResult {
@@ -68,20 +68,21 @@ impl RepetitionResult {
         Verification {
             verdict,
             symptom: self.symptom().cloned(),
-            run: self.run,
+            run: self.run_folder,
         }
     }
 }
 
 impl Search<'_> {
-    /// Repeats a suspect trial alone on new clusters, and records in the journal whether it is confirmed, dismissed or
-    /// intermittent. Nothing is recorded if the search is stopped meanwhile, so that the next search confirms it again.
+    /// Checks whether a fault that has gone wrong on a shared cluster does so on new clusters too, and records the
+    /// verdict in the journal.
     pub(super) async fn confirm(
         &mut self,
         trial: &Trial,
-        symptom: &Symptom,
+        symptom_in_batch: &Symptom,
     ) -> Result<(), ExploreError> {
-        let Some((subject, baseline)) = self.progress().subject_of(trial) else {
+        // Each trial is made from a recorded baseline, so this lookup succeeds.
+        let Some((subject, baseline)) = self.progress().task_and_baseline_of(trial) else {
             return Ok(());
         };
         self.show(&format!("confirming on new clusters: {trial}"));
@@ -89,15 +90,19 @@ impl Search<'_> {
             subject: &subject,
             baseline: &baseline,
             trial,
-            symptom: Some(symptom),
+            only_check: Some(symptom_in_batch),
             runner: self.options.runner,
         };
 
         let first = self.repeat(repetition).await?;
         let verification = match first.symptom().cloned() {
-            Some(bug) => self.verify_bug(repetition, first, &bug).await?,
-            None => self.verify_pass(repetition, first).await?,
+            Some(symptom_alone) => {
+                self.shrink_and_reproduce(repetition, first, &symptom_alone)
+                    .await?
+            }
+            None => self.dismiss_if_it_passes_twice(repetition, first).await?,
         };
+        // An interrupted run proves nothing. Without a recorded verdict, the next search tries again.
         if self.is_stopped() {
             return Ok(());
         }
@@ -109,16 +114,15 @@ impl Search<'_> {
         })
     }
 
-    /// Checks whether a bug can be reproduced: makes the workflow as small as possible, and then runs it several times.
-    ///
-    /// `first` is a run of the trial on a cluster of its own, which has shown `bug`.
-    async fn verify_bug(
+    /// Makes the workflow that shows `bug` as small as possible, and then checks that it fails reliably. `failed_run`
+    /// is the run of `original` in which the bug has appeared.
+    async fn shrink_and_reproduce(
         &self,
         original: Repetition<'_>,
-        first: RepetitionResult,
+        failed_run: RepetitionResult,
         bug: &Symptom,
     ) -> Result<Verification, ExploreError> {
-        let smallest = self.shrink(original, first, bug).await?;
+        let smallest = self.shrink(original, failed_run, bug).await?;
         let repetition = Repetition {
             subject: &smallest.subject,
             ..original
@@ -126,11 +130,11 @@ impl Search<'_> {
         let verdict = self
             .repeat_until_confirmed(repetition, bug.severity)
             .await?;
-        Ok(smallest.failure.into_verification(verdict))
+        Ok(smallest.failed_run.into_verification(verdict))
     }
 
-    /// Repeats a trial until `RUNS_TO_CONFIRM` runs have gone wrong with this severity. The trial is intermittent if a
-    /// run does not go wrong, or if `MAX_RUNS_TO_CONFIRM` runs are not enough.
+    /// Repeats a failing workflow until `RUNS_TO_CONFIRM` runs have failed with this severity. The failure is
+    /// intermittent if a run does not fail, or if `MAX_REPETITIONS` runs are not enough.
     async fn repeat_until_confirmed(
         &self,
         repetition: Repetition<'_>,
@@ -138,11 +142,12 @@ impl Search<'_> {
     ) -> Result<VerificationVerdict, ExploreError> {
         // The caller has already made the first run.
         let mut runs_with_severity = 1;
-        for _run_number in 2..=MAX_RUNS_TO_CONFIRM {
+        for _run_number in 2..=MAX_REPETITIONS {
             let result = self.repeat(repetition).await?;
             let Some(symptom) = result.symptom() else {
                 return Ok(VerificationVerdict::Intermittent);
             };
+            // On a busy machine, a run can fail in another way. That counts neither for nor against the bug.
             if symptom.severity == severity {
                 runs_with_severity += 1;
             }
@@ -153,20 +158,21 @@ impl Search<'_> {
         Ok(VerificationVerdict::Intermittent)
     }
 
-    /// Decides on a trial that went wrong in a batch, but not in its `first` run on a cluster of its own. It is
-    /// dismissed if that run and a second one both pass, and otherwise counts as intermittent.
-    async fn verify_pass(
+    /// Decides on a fault that led to a failure on a shared cluster, but not in the `first` run on a cluster of its
+    /// own. The failure is dismissed if that run and a second one both pass, and otherwise counts as intermittent.
+    async fn dismiss_if_it_passes_twice(
         &self,
         original: Repetition<'_>,
         first: RepetitionResult,
     ) -> Result<Verification, ExploreError> {
+        // A run can also end without any result, for example if its fault has not taken effect.
         if !first.has_passed() {
             return Ok(first.into_verification(VerificationVerdict::Intermittent));
         }
 
-        // The first run has only checked what had gone wrong in the batch.
+        // The first run has only checked what had gone wrong on the shared cluster.
         let with_all_checks = Repetition {
-            symptom: None,
+            only_check: None,
             ..original
         };
         let second = self.repeat(with_all_checks).await?;
@@ -178,16 +184,17 @@ impl Search<'_> {
         Ok(second.into_verification(verdict))
     }
 
-    /// Leaves out tasks and nodes as long as the bug still shows. `failure` is a run of `original` that shows the bug.
+    /// Leaves tasks and nodes out of a workflow, one at a time, and keeps each change after which `bug` still appears.
+    /// `failed_run` is the run of `original` that has shown the bug.
     async fn shrink(
         &self,
         original: Repetition<'_>,
-        failure: RepetitionResult,
+        failed_run: RepetitionResult,
         bug: &Symptom,
     ) -> Result<Reproducer, ExploreError> {
         let mut smallest = Reproducer {
             subject: original.subject.clone(),
-            failure,
+            failed_run,
         };
         for reduction in list_reductions(original.subject) {
             let Some(smaller) = reduction.apply(&smallest.subject) else {
@@ -198,22 +205,26 @@ impl Search<'_> {
                 ..original
             };
             // The smaller workflow can be invalid, for example if a task names a node that is now left out.
-            if !repetition.has_valid_workflow() || !self.may_go_on() {
+            if !repetition.has_valid_workflow() {
                 continue;
+            }
+            if !self.may_start_more_work() {
+                break;
             }
 
             let result = self.run_once(repetition).await?;
             if result.shows_bug(bug) {
                 smallest = Reproducer {
                     subject: smaller,
-                    failure: result,
+                    failed_run: result,
                 };
             }
         }
         Ok(smallest)
     }
 
-    /// Runs a finding's trial with the other version, and records whether that has the bug too.
+    /// Injects the fault that has shown `bug` into the version of kubeadm that the user compares with, and records
+    /// whether that version has the bug too.
     pub(super) async fn compare(
         &mut self,
         trial: &Trial,
@@ -223,6 +234,7 @@ impl Search<'_> {
             return Ok(());
         };
         let has_bug = self.other_version_shows_bug(other, trial, bug).await?;
+        // An interrupted run proves nothing.
         if self.is_stopped() {
             return Ok(());
         }
@@ -237,7 +249,8 @@ impl Search<'_> {
         })
     }
 
-    /// Runs the trial with the other version, and returns whether that shows the same bug.
+    /// Injects the trial's fault into the `other` version of kubeadm, and returns whether that fails in the same way.
+    /// Returns `false` if there is nothing to run with that version.
     async fn other_version_shows_bug(
         &mut self,
         other: &OtherVersion<'_>,
@@ -247,11 +260,12 @@ impl Search<'_> {
         let Some(subject) = self.options.subject_with_other_version(&trial.subject) else {
             return Ok(false);
         };
-        // The trial is judged against good runs of that version, which are recorded on first use.
+        // The result is compared with fault-free runs of that version, which are recorded on first use.
         let baseline_name = format!("{} with {}", trial.subject, other.version);
         self.record_baseline(subject, &baseline_name, other.runner)
             .await?;
         let Some(baseline) = self.folder.journal.baselines.get(&baseline_name) else {
+            // The search was stopped during the recording.
             return Ok(false);
         };
 
@@ -259,7 +273,7 @@ impl Search<'_> {
             subject,
             baseline,
             trial,
-            symptom: None,
+            only_check: None,
             runner: other.runner,
         };
         let result = self.repeat(repetition).await?;
@@ -276,26 +290,33 @@ impl Search<'_> {
         self.run_once(repetition).await
     }
 
+    /// Tries one fault on a new cluster of its own, and judges the outcome. Runs nothing if the search is stopped.
     async fn run_once(&self, repetition: Repetition<'_>) -> Result<RepetitionResult, ExploreError> {
         let Repetition {
             subject,
             baseline,
             trial,
-            symptom,
+            only_check,
             runner,
         } = repetition;
-        let run = self.folder.next_run_folder("alone");
+        let run_folder = self.folder.next_run_folder("alone");
         if self.is_stopped() {
-            return Ok(RepetitionResult { result: None, run });
+            return Ok(RepetitionResult {
+                result: None,
+                run_folder,
+            });
         }
 
-        let written = subject.single_workflow(baseline, trial, symptom);
+        let TrialWorkflow {
+            workflow,
+            tasks_by_trial,
+        } = subject.single_workflow(baseline, trial, only_check);
         let log = self
-            .run_to_end(subject, &written.workflow, &run, runner)
+            .run_to_end(subject, &workflow, &run_folder, runner)
             .await?;
-        let tasks_of_only_trial = &written.trials[0];
+        let tasks_of_only_trial = &tasks_by_trial[0];
         let result = Judge { subject, baseline }.judge(trial, tasks_of_only_trial, &log);
-        Ok(RepetitionResult { result, run })
+        Ok(RepetitionResult { result, run_folder })
     }
 }
 
@@ -312,7 +333,7 @@ fn describe_verdict(verdict: VerificationVerdict) -> &'static str {
 /// The smallest subject that has shown a bug, and the run in which it did.
 struct Reproducer {
     subject: Subject,
-    failure: RepetitionResult,
+    failed_run: RepetitionResult,
 }
 
 /// A way to make a subject smaller.
@@ -322,7 +343,7 @@ enum Reduction {
     OneControlPlaneLess,
 }
 
-/// Lists the ways to shrink a subject, in the order in which they are tried.
+/// Lists the ways to make the workflow of a failing task smaller, in the order in which they are tried.
 fn list_reductions(subject: &Subject) -> Vec<Reduction> {
     let mut reductions = Vec::new();
     for task in subject.setup.iter().rev() {
@@ -332,10 +353,8 @@ fn list_reductions(subject: &Subject) -> Vec<Reduction> {
     }
     reductions.push(Reduction::WithoutWorkers);
 
-    // Control planes are removed one at a time. Their number is at most that of all nodes, and surplus attempts are
-    // skipped.
-    let node_count = subject.short_names.len();
-    for _ in 0..node_count {
+    // There are at most as many control planes as nodes. Once only one is left, this reduction is skipped.
+    for _ in 0..subject.node_count() {
         reductions.push(Reduction::OneControlPlaneLess);
     }
     reductions
@@ -348,7 +367,8 @@ fn builds_cluster(task: &Value) -> bool {
 }
 
 impl Reduction {
-    /// Returns a copy of the subject with this reduction, or `None` if it has no such node to leave out.
+    /// Returns a copy of the subject whose workflow has one task less, or fewer nodes. Returns `None` if the cluster
+    /// has no worker, or no second control plane, to leave out.
     fn apply(&self, subject: &Subject) -> Option<Subject> {
         let mut smaller = subject.clone();
         let cluster = &mut smaller.settings["cluster"];

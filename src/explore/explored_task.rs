@@ -24,7 +24,7 @@ pub struct Subject {
     pub(super) task_name: String,
     pub(super) step: Step,
     /// A step that brings the cluster back to where it was before the task, if there is one.
-    pub(super) undo: Option<Value>,
+    pub(super) undo_step: Option<Value>,
     pub(super) has_load: bool,
     pub(super) cluster_name: String,
     /// `cp2` for each container's name.
@@ -40,9 +40,10 @@ impl Subject {
         let position = find_task(plan, task_name)?;
         let step = plan.tasks[position].step.clone();
 
-        let mut tasks = written_tasks(plan).into_iter();
-        let setup = tasks.by_ref().take(position).collect();
-        let mut task = tasks.next().unwrap_or_default();
+        let tasks = tasks_as_json(plan);
+        let setup = tasks.iter().take(position).cloned().collect();
+        let mut task = tasks.get(position).cloned().unwrap_or_default();
+        // The search decides for itself when the task runs, what it must achieve, and how it is described.
         remove_keys(
             &mut task,
             &["expect", "ignoreError", "force", "description"],
@@ -52,8 +53,8 @@ impl Subject {
         let short_names = nodes.map(|node| (node.name.clone(), node.numbered().to_string()));
         Ok(Self {
             name: plan.case.clone(),
-            undo: undo_step(&step, &plan.topology),
-            settings: written_settings(plan),
+            undo_step: undo_step(&step, &plan.topology),
+            settings: settings_as_json(plan),
             setup,
             task,
             task_name: task_name.to_owned(),
@@ -78,12 +79,16 @@ impl Subject {
         self.short_names.get(container).unwrap_or(container).clone()
     }
 
+    pub(super) fn node_count(&self) -> usize {
+        self.short_names.len()
+    }
+
     pub(super) fn can_be_undone(&self) -> bool {
-        self.undo.is_some()
+        self.undo_step.is_some()
     }
 
     /// Whether joinder knows how to go on after kubeadm was killed in the task.
-    pub(super) fn can_be_repeated(&self) -> bool {
+    pub(super) fn can_recover_from_kill(&self) -> bool {
         matches!(
             self.step,
             Step::Join(_) | Step::Reset(_) | Step::Upgrade(_) | Step::Certs(_)
@@ -92,7 +97,7 @@ impl Subject {
 }
 
 /// Returns the keys of the plan's workflow that describe the cluster and its environment.
-fn written_settings(plan: &Plan) -> Value {
+fn settings_as_json(plan: &Plan) -> Value {
     let mut settings = plan.workflow.clone();
     remove_keys(&mut settings, &["knownBad", "summary", "tasks"]);
     // `plan.workflow` lacks the environment and a name that was given with `--name`, so both are added.
@@ -108,7 +113,7 @@ fn written_settings(plan: &Plan) -> Value {
 }
 
 /// Returns the tasks of the plan's workflow as they are written, but with the names that they have in the plan.
-fn written_tasks(plan: &Plan) -> Vec<Value> {
+fn tasks_as_json(plan: &Plan) -> Vec<Value> {
     let mut tasks = plan.workflow["tasks"]
         .as_array()
         .cloned()
@@ -128,8 +133,8 @@ fn remove_keys(map: &mut Value, keys: &[&str]) {
     }
 }
 
-/// Returns the position of the named task among those that are not in a group. Fails if the plan has no such task, or
-/// if the task cannot be explored.
+/// Returns the position of the named task in the workflow's top-level list of tasks. Fails if it is not in that list,
+/// or if it does not run kubeadm.
 fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
     if plan.language != Language::V2 {
         return Err(unsuitable_task(
@@ -140,7 +145,9 @@ fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
     let Some(position) = plan.tasks.iter().position(|task| task.name == name) else {
         return Err(explain_missing_task(plan, name));
     };
-    if !can_run_kubeadm(&plan.tasks[position].step) || plan.topology.is_etcd_only() {
+    let cluster_has_kubeadm = !plan.topology.is_etcd_only();
+    let runs_kubeadm = cluster_has_kubeadm && can_run_kubeadm(&plan.tasks[position].step);
+    if !runs_kubeadm {
         return Err(unsuitable_task(
             name,
             "name one that runs kubeadm with init, join, reset, upgrade, certs or exec, or a group of them",
@@ -199,10 +206,11 @@ fn undo_step(step: &Step, topology: &Topology) -> Option<Value> {
         _ => return None,
     };
 
-    // A selector such as `leader` does not tell in advance which nodes it means.
+    // There is no fixed list of nodes for a selector such as `leader`, which is only resolved during the run.
     let nodes = selected.certain_nodes()?;
-    // A reset of the first control plane cannot be undone, because that node cannot join.
-    if nodes.is_empty() || nodes.contains(&FIRST_CONTROL_PLANE) {
+    // The first control plane cannot join, so nothing undoes its reset.
+    let resets_first_control_plane = nodes.contains(&FIRST_CONTROL_PLANE);
+    if nodes.is_empty() || resets_first_control_plane {
         return None;
     }
     let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::baseline::Baseline;
 use super::explored_task::Subject;
 use super::point::{CallPoint, Point, is_write};
+use crate::event::Server;
 use crate::fault::CallSelector;
 
 /// Long enough to break the connection, and shorter than any pause before a retry.
@@ -55,7 +56,7 @@ impl FaultKind {
     }
 
     /// Whether it touches nothing but the call at its point.
-    pub(super) fn is_about_one_call(self) -> bool {
+    pub(super) fn only_fails_one_call(self) -> bool {
         matches!(self, Self::Refused | Self::LostAnswer)
     }
 
@@ -63,8 +64,8 @@ impl FaultKind {
         self >= Self::Outage
     }
 
-    /// Where the call is held until the fault is injected.
-    fn held_at(self) -> Option<&'static str> {
+    /// Which message of the call is held back until the fault is injected.
+    fn held_message(self) -> Option<&'static str> {
         match self {
             Self::KilledBefore | Self::LeaderKilledBefore => Some("request"),
             Self::KilledAfter | Self::LeaderKilledAfter | Self::PowerOff => Some("answer"),
@@ -73,6 +74,8 @@ impl FaultKind {
     }
 
     /// Returns the `do` key of a workflow's fault of this kind. `node` is the node on which kubeadm runs.
+    ///
+    /// Kinds with the same action differ in other keys of the fault: in when it begins, or in how long it lasts.
     fn action(self, node: &str) -> Value {
         match self {
             Self::Refused => json!({"refuse": {}}),
@@ -128,37 +131,42 @@ impl Disturbance {
 
     /// Returns the `on` key of the fault, such as `{call: MemberList, node: cp2, since: MemberAdd, nth: 2}`.
     fn trigger(&self) -> Value {
-        let point = match &self.point {
+        let call_point = match &self.point {
             Point::Phase { node, phase } => return json!({"phase": phase, "node": node}),
-            Point::Call(point) => point,
+            Point::Call(call_point) => call_point,
         };
 
-        let mut trigger = json!({"call": point.call, "node": point.node});
-        if let Some(write) = &point.since {
-            trigger["since"] = json!(write);
+        let mut trigger = json!({"call": call_point.call, "node": call_point.node});
+        if let Some(last_write) = &call_point.last_write {
+            trigger["since"] = json!(last_write);
         }
-        if point.nth > 1 {
-            trigger["nth"] = json!(point.nth);
+        if call_point.nth > 1 {
+            trigger["nth"] = json!(call_point.nth);
         }
-        if let Some(stage) = self.kind.held_at() {
-            trigger["at"] = json!(stage);
+        // `at` holds back the request or the answer until the fault is injected.
+        if let Some(request_or_answer) = self.kind.held_message() {
+            trigger["at"] = json!(request_or_answer);
         }
         trigger
     }
 
     /// Ranks this fault by how likely it is to find a bug, which decides the order of the trials.
     fn priority(&self) -> Priority {
-        let Point::Call(point) = &self.point else {
-            return Priority::KilledInPhase;
+        let call = match &self.point {
+            Point::Call(call) => call,
+            // The only fault that is tried at a phase is a kill.
+            Point::Phase { .. } => return Priority::KilledInPhase,
         };
+        if is_write(&call.name()) && matches!(self.kind, FaultKind::Refused | FaultKind::LostAnswer)
+        {
+            return Priority::DisturbedWrite;
+        }
+
         match self.kind {
-            FaultKind::Refused | FaultKind::LostAnswer if is_write(&point.name()) => {
-                Priority::DisturbedWrite
-            }
-            FaultKind::Refused if point.is_first_since_write() => Priority::RefusedFirstRead,
+            FaultKind::Refused if call.is_first_since_write() => Priority::RefusedFirstRead,
             FaultKind::Refused => Priority::RefusedRepeatedRead,
-            FaultKind::KilledBefore | FaultKind::KilledAfter => Priority::KilledAtCall,
             FaultKind::LostAnswer => Priority::LostAnswerToRead,
+            FaultKind::KilledBefore | FaultKind::KilledAfter => Priority::KilledAtCall,
             FaultKind::BrokenConnection => Priority::BrokenConnection,
             FaultKind::LeaderKilledBefore | FaultKind::LeaderKilledAfter => Priority::LeaderKilled,
             FaultKind::PowerOff => Priority::PowerOff,
@@ -216,12 +224,13 @@ impl Trial {
         let Point::Call(point) = &self.fault.point else {
             return true;
         };
-        let mut calls = std::iter::once(&point.call).chain(&point.since);
+        let mut calls = std::iter::once(&point.call).chain(&point.last_write);
         calls.all(|call| call.parse::<CallSelector>().is_ok())
     }
 
-    /// The trials of a call that kubeadm has only made because of this trial's fault.
-    pub(super) fn follow_ups(&self, call: &CallPoint) -> [Self; 2] {
+    /// Returns two trials that keep this trial's fault and add a second one at `call`: one refuses the call, and the
+    /// other loses its answer.
+    pub(super) fn with_second_fault_at(&self, call: &CallPoint) -> [Self; 2] {
         [FaultKind::Refused, FaultKind::LostAnswer].map(|kind| Self {
             subject: self.subject.clone(),
             fault: Disturbance {
@@ -247,7 +256,8 @@ impl fmt::Display for Trial {
     }
 }
 
-/// All trials with one fault, the most promising first.
+/// Returns a trial for each fault at each call and phase of the fault-free runs, the most promising first. `is_deep`
+/// adds the kinds of fault that only `--deep` tries.
 pub(super) fn single_fault_trials(
     subject: &Subject,
     baseline: &Baseline,
@@ -257,7 +267,8 @@ pub(super) fn single_fault_trials(
     if !is_deep {
         faults.retain(|fault| !fault.kind.needs_deep_search());
     }
-    if !subject.can_be_repeated() {
+    // A kill is judged by whether a second attempt succeeds, which not every task allows.
+    if !subject.can_recover_from_kill() {
         faults.retain(|fault| !fault.kind.ends_kubeadm());
     }
     faults.sort_by_key(Disturbance::priority);
@@ -272,15 +283,27 @@ pub(super) fn single_fault_trials(
         .collect()
 }
 
-/// Pairs each point with each kind of fault that can be injected there.
+/// Identifies one of kubeadm's connections to etcd or to the API server.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Connection<'a> {
+    node: &'a str,
+    server: Server,
+    last_write: Option<&'a str>,
+}
+
+/// Pairs each call and phase of kubeadm in `points` with each kind of fault that can be injected there.
 fn list_disturbances(points: &[Point]) -> Vec<Disturbance> {
     let mut disturbances = Vec::new();
     let mut connections = BTreeSet::new();
     for point in points {
         let mut kinds = kinds_for(point);
         if let Point::Call(call) = point {
-            // kubeadm connects to a server again for each part of its work, so after each write.
-            let connection = (&call.node, call.name().server(), &call.since);
+            // kubeadm is taken to open a new connection after each write. Each connection is broken only once.
+            let connection = Connection {
+                node: &call.node,
+                server: call.name().server(),
+                last_write: call.last_write.as_deref(),
+            };
             let is_first_call_on_connection = connections.insert(connection);
             if is_first_call_on_connection {
                 kinds.push(FaultKind::BrokenConnection);

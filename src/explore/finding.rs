@@ -3,7 +3,7 @@
 use super::fault_trials::Trial;
 use super::journal::{Journal, Verification, VerificationVerdict};
 use super::judge::TrialResult;
-use super::symptom::Symptom;
+use super::symptom::{Severity, Symptom};
 
 pub(super) const RUNS_TO_CONFIRM: usize = 3;
 const MAX_NAME_LENGTH: usize = 80;
@@ -24,21 +24,33 @@ impl Suspect<'_> {
             return false;
         }
 
-        // A kill tests the recovery afterwards, while any other fault tests kubeadm's handling of an error.
-        let is_kill = fault.kind.ends_kubeadm();
-        if is_kill != other_fault.kind.ends_kubeadm() {
-            return false;
+        match (fault.kind.ends_kubeadm(), other_fault.kind.ends_kubeadm()) {
+            (true, true) => self.has_similar_message(other),
+            (false, false) => self.fails_in_same_error_handling(other),
+            // A kill tests the recovery afterwards, while any other fault tests kubeadm's handling of an error.
+            (true, false) | (false, true) => false,
         }
-        // Errors of the same call are handled by the same code.
-        if !is_kill && fault.point == other_fault.point {
+    }
+
+    /// Guesses whether two faults that kubeadm gets to see as errors have hit the same place in its code.
+    fn fails_in_same_error_handling(&self, other: &Self) -> bool {
+        let fault = &self.trial.fault;
+        let other_fault = &other.trial.fault;
+        let hit_same_call = fault.point == other_fault.point;
+        if hit_same_call {
             return true;
         }
 
-        // Two calls that each make kubeadm fail are two places in its code, even if the error message is the same.
-        let are_two_calls = fault.kind.is_about_one_call() && other_fault.kind.is_about_one_call();
-        if are_two_calls && self.symptom.error.is_some() {
+        // If kubeadm gives up at two different calls, each lacks its own retry, even if the message is the same.
+        let each_hits_one_call =
+            fault.kind.only_fails_one_call() && other_fault.kind.only_fails_one_call();
+        if each_hits_one_call && self.symptom.error.is_some() {
             return false;
         }
+        self.has_similar_message(other)
+    }
+
+    fn has_similar_message(&self, other: &Self) -> bool {
         self.symptom.signature() == other.symptom.signature()
     }
 }
@@ -52,9 +64,11 @@ pub(super) struct Finding<'a> {
 }
 
 impl<'a> Finding<'a> {
-    /// Starts a finding with a suspect that `verification` has confirmed by repeating it on a cluster of its own.
+    /// Starts the report of a bug from one failed trial. The trial has first failed on a shared cluster (`suspect`),
+    /// and then again on clusters of its own (`verification`).
     fn new(suspect: Suspect<'a>, verification: &'a Verification) -> Self {
-        // The repetition's symptom is preferred, because it ran without the short timeouts of a batch.
+        // The report describes the later failure, which had kubeadm's normal timeouts. The first failure is kept too,
+        // to compare it with other failures on shared clusters.
         let confirmed = Suspect {
             trial: suspect.trial,
             symptom: verification.symptom.as_ref().unwrap_or(suspect.symptom),
@@ -64,6 +78,10 @@ impl<'a> Finding<'a> {
             verification,
             suspects: vec![suspect],
         }
+    }
+
+    pub(super) fn severity(&self) -> Severity {
+        self.confirmed.symptom.severity
     }
 
     fn shares_cause_with(&self, suspect: &Suspect<'a>) -> bool {
@@ -87,10 +105,9 @@ impl<'a> Finding<'a> {
 
         let mut name = words.join("-");
         if name.len() > MAX_NAME_LENGTH {
-            // The run's number keeps the shortened name unique.
-            let run_number = self.verification.run.chars().filter(char::is_ascii_digit);
+            // The number of the run that has confirmed the bug keeps the shortened name unique.
             name.truncate(MAX_NAME_LENGTH);
-            name.extend(run_number);
+            name.extend(self.verification.digits_of_run_folder());
         }
         name
     }
@@ -127,7 +144,8 @@ impl<'a> MergedSuspects<'a> {
     }
 }
 
-/// Groups the trials that have gone wrong into findings, one for each confirmed cause.
+/// Groups the journal's failed trials by the bug that has probably caused them. A group becomes a finding once one of
+/// its trials has been repeated and has failed again.
 pub(super) fn merge_suspects(journal: &Journal) -> MergedSuspects<'_> {
     let mut merged = MergedSuspects::default();
     for (trial, attempt) in &journal.attempts {
@@ -148,8 +166,6 @@ pub(super) fn merge_suspects(journal: &Journal) -> MergedSuspects<'_> {
         }
     }
 
-    merged
-        .findings
-        .sort_by_key(|finding| finding.confirmed.symptom.severity);
+    merged.findings.sort_by_key(Finding::severity);
     merged
 }

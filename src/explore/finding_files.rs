@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::error::ExploreError;
+use super::fault_trials::Trial;
 use super::finding::{Finding, RUNS_TO_CONFIRM};
 use super::folder::WORKFLOW_FILE;
 use super::page::PAGE_FILE;
@@ -28,17 +29,18 @@ impl Novelty<'_> {
 }
 
 impl Finding<'_> {
-    /// Its path below the search's folder.
-    pub(super) fn file(&self, extension: &str) -> String {
-        format!("findings/{}.{extension}", self.name())
+    /// The path of the workflow that reproduces the bug, below the search's folder.
+    pub(super) fn workflow_file(&self) -> String {
+        format!("findings/{}.yaml", self.name())
+    }
+
+    /// The path of the text for an issue, below the search's folder.
+    pub(super) fn issue_file(&self) -> String {
+        format!("findings/{}.md", self.name())
     }
 
     pub(super) fn title(&self) -> String {
-        format!(
-            "{}: {}",
-            self.confirmed.symptom.severity.label(),
-            self.confirmed.trial
-        )
+        format!("{}: {}", self.severity().label(), self.confirmed.trial)
     }
 
     /// What happens, and which other faults have the same effect.
@@ -60,7 +62,7 @@ fn join_lines(text: &str) -> String {
 
 impl Progress<'_> {
     pub(super) fn workflow_path(&self, finding: &Finding<'_>) -> PathBuf {
-        self.folder.path().join(finding.file("yaml"))
+        self.folder.path().join(finding.workflow_file())
     }
 
     /// Writes the workflow and the issue text of each finding, from the run that has confirmed it.
@@ -73,10 +75,10 @@ impl Progress<'_> {
             };
             let workflow = self.workflow_header(finding) + &workflow;
             self.folder
-                .write(&finding.file("yaml"), workflow.as_bytes())?;
+                .write(&finding.workflow_file(), workflow.as_bytes())?;
 
             let issue = self.render_issue(finding, &run);
-            self.folder.write(&finding.file("md"), issue.as_bytes())?;
+            self.folder.write(&finding.issue_file(), issue.as_bytes())?;
         }
         Ok(())
     }
@@ -115,12 +117,11 @@ impl Progress<'_> {
         header
     }
 
+    /// Returns the beginning of a bug report in Markdown: a title that names the version and the fault, and a list of
+    /// what goes wrong.
     fn issue_header(&self, finding: &Finding<'_>) -> String {
         let trial = finding.confirmed.trial;
-        let version = match self.find_subject(trial) {
-            Some(recorded) => recorded.baseline.kubernetes.as_str(),
-            None => "",
-        };
+        let version = self.kubeadm_version_of(trial).unwrap_or_default();
         let title = format!("kubeadm {version}, {}: {}", trial.subject, finding.title());
 
         let mut header = format!("# {}\n\n", escape_markdown(&title));
@@ -130,23 +131,28 @@ impl Progress<'_> {
         header + "\n"
     }
 
-    /// For example `66 trials: 52 passed, 9 with 4 findings, 5 not tried`.
+    fn kubeadm_version_of(&self, trial: &Trial) -> Option<&str> {
+        Some(&self.find_subject(trial)?.baseline.kubernetes)
+    }
+
+    /// Sums up the trials in one line, such as `66 trials: 52 passed, 9 with 4 findings, 5 not tried`. There, 9 trials
+    /// have failed because of 4 different bugs.
     pub(super) fn describe_counts(&self) -> String {
         let counts = self.count_trials();
-        let with_findings = match self.findings.len() {
+        let label_for_failed = match self.findings.len() {
             1 => "with 1 finding".to_owned(),
             count => format!("with {count} findings"),
         };
         let by_status = join_counts(&[
             (counts.passed, "passed"),
-            (counts.in_findings, &with_findings),
-            (counts.suspect, "failed but not confirmed"),
+            (counts.failed_with_confirmed_bug, &label_for_failed),
+            (counts.failed_unconfirmed, "failed but not confirmed"),
             (counts.undecided, "undecided"),
             (counts.not_tried, "not tried"),
         ]);
 
         let mut text = format!("{} trials: {by_status}", self.trials.len());
-        if let Some(reason) = self.reason_without_api_calls() {
+        if let Some(reason) = self.why_api_calls_were_not_recorded() {
             let _ = write!(text, "; no call to the API server was tried: {reason}");
         }
         for run in self.failures_without_fault() {
@@ -168,7 +174,8 @@ impl Progress<'_> {
         let _ = writeln!(text, "\n{}", self.describe_counts());
 
         let counts = self.count_trials();
-        if counts.not_tried > 0 || counts.suspect > 0 {
+        let has_work_left = counts.not_tried > 0 || counts.failed_unconfirmed > 0;
+        if has_work_left {
             text += "the same command continues the search\n";
         } else if !self.undecided_trials().is_empty() {
             text += "the same command repeats the undecided trials\n";
@@ -179,19 +186,24 @@ impl Progress<'_> {
         text
     }
 
+    fn trials_without_bug_in_other_version<'f>(&self, finding: &Finding<'f>) -> Vec<&'f Trial> {
+        finding
+            .suspects
+            .iter()
+            .filter(|suspect| self.result_with_other_version(suspect) == Comparison::NotSeen)
+            .map(|suspect| suspect.trial)
+            .collect()
+    }
+
+    /// Appends the lines about one bug to the summary: what goes wrong, which of its faults do not cause it in the
+    /// version that the user compares with, and the command that reproduces it.
     fn write_finding_details(&self, text: &mut String, finding: &Finding<'_>) {
         for line in finding.details() {
             let _ = writeln!(text, "    {line}");
         }
         if let Some(other) = &self.options.other_version {
-            for suspect in &finding.suspects {
-                if self.result_with_other_version(suspect) == Comparison::NotSeen {
-                    let _ = writeln!(
-                        text,
-                        "    not seen with {}: {}",
-                        other.version, suspect.trial
-                    );
-                }
+            for trial in self.trials_without_bug_in_other_version(finding) {
+                let _ = writeln!(text, "    not seen with {}: {trial}", other.version);
             }
         }
         let _ = writeln!(text, "    to repeat it: {}", self.repeat_command(finding));

@@ -49,7 +49,7 @@ impl SearchFolder {
             outbox: None,
             run_suffix: String::new(),
         };
-        folder.refresh()?;
+        folder.load_new_journal_lines()?;
         folder.remove_incomplete_last_line()?;
         folder.claim_for_search(fingerprint)?;
         Ok(folder)
@@ -102,7 +102,7 @@ impl SearchFolder {
             outbox: self.outbox.clone(),
             run_suffix: self.run_suffix.clone(),
         };
-        shared.refresh()?;
+        shared.load_new_journal_lines()?;
         Ok(shared)
     }
 
@@ -111,7 +111,7 @@ impl SearchFolder {
             .map_err(|error| ExploreError::file(&self.journal_path())(error.into()))?;
         self.append_line(&line)?;
         self.deliver(vec![line], &[])?;
-        self.refresh()
+        self.load_new_journal_lines()
     }
 
     /// Adds the lines of another machine's journal that this one lacks, and returns their entries.
@@ -120,7 +120,7 @@ impl SearchFolder {
             return Ok(Vec::new());
         }
         let known_lines = self
-            .result_lines()
+            .journal_lines_with_results()
             .map_err(ExploreError::file(&self.journal_path()))?;
 
         let mut entries = Vec::new();
@@ -128,19 +128,19 @@ impl SearchFolder {
             entries.push(self.parse(line.as_bytes())?);
             self.append_line(line)?;
         }
-        self.refresh()?;
+        self.load_new_journal_lines()?;
         Ok(entries)
     }
 
     /// Returns the lines of the journal, except those that say which search it belongs to.
-    pub(super) fn result_lines(&self) -> io::Result<Vec<String>> {
+    pub(super) fn journal_lines_with_results(&self) -> io::Result<Vec<String>> {
         let text = fs::read_to_string(self.journal_path())?;
         let results = text.lines().filter(|line| is_result_line(line));
         Ok(results.map(str::to_owned).collect())
     }
 
     /// Applies the lines that were added to the journal since the last call, also those of other jobs.
-    pub(super) fn refresh(&mut self) -> Result<(), ExploreError> {
+    pub(super) fn load_new_journal_lines(&mut self) -> Result<(), ExploreError> {
         let new_bytes = self
             .read_new_bytes()
             .map_err(ExploreError::file(&self.journal_path()))?;

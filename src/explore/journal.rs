@@ -73,6 +73,13 @@ pub(super) struct Verification {
     pub(super) run: String,
 }
 
+impl Verification {
+    /// Returns `007` for the run `runs/007-alone`.
+    pub(super) fn digits_of_run_folder(&self) -> impl Iterator<Item = char> {
+        self.run.chars().filter(char::is_ascii_digit)
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum VerificationVerdict {
@@ -91,7 +98,7 @@ pub(super) struct Journal {
     /// In the order in which they ran.
     pub(super) attempts: Vec<(Trial, Attempt)>,
     pub(super) verifications: BTreeMap<Trial, Verification>,
-    pub(super) comparisons: BTreeMap<(Trial, String), bool>,
+    comparisons: BTreeMap<(Trial, String), bool>,
 }
 
 impl Journal {
@@ -102,7 +109,8 @@ impl Journal {
                 format,
                 fingerprint,
             } => {
-                // Without a fingerprint, no search continues a journal of another format.
+                // A search only continues a journal whose fingerprint it recognizes. So the fingerprint is dropped if
+                // this joinder cannot continue the format.
                 let is_current_format = format == JOURNAL_FORMAT;
                 self.fingerprint = is_current_format.then_some(fingerprint);
             }
@@ -129,6 +137,13 @@ impl Journal {
                 self.comparisons.insert((trial, version), has_bug);
             }
         }
+    }
+
+    /// Returns whether the trial has shown its bug with this other version too, or `None` if it has not run with it.
+    pub(super) fn has_bug_in_version(&self, trial: &Trial, version: &str) -> Option<bool> {
+        self.comparisons
+            .get(&(trial.clone(), version.to_owned()))
+            .copied()
     }
 
     pub(super) fn attempts_of(&self, trial: &Trial) -> Vec<&Attempt> {

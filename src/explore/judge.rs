@@ -7,7 +7,7 @@ use super::explored_task::Subject;
 use super::fault_trials::Trial;
 use super::point::CallPoint;
 use super::symptom::{Severity, Symptom, gist};
-use super::task_log::{RunLog, TaskLog, describe_verdict};
+use super::task_log::{RunLog, TaskLog, describe_judgement};
 use super::workflows::TrialTasks;
 use crate::event::cluster_facts::{ETCD, HAS_QUORUM};
 use crate::event::{CheckId, ClusterFacts, ExpectationKey, Judgement, Verdict};
@@ -34,22 +34,22 @@ pub(super) struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    /// Decides from the log of a run whether a trial has passed, has gone wrong, or is undecided. Returns `None` if the
-    /// run has ended before the trial did.
+    /// Decides from the log of a run how kubeadm has coped with one fault: it has passed, has gone wrong, or the run
+    /// does not show which. Returns `None` if the run has ended before kubeadm's tasks did.
     pub(super) fn judge(
         &self,
         trial: &Trial,
         tasks: &TrialTasks,
         run: &RunLog<'_>,
     ) -> Option<TrialResult> {
-        let disturbed = run.ended(&tasks.disturbed)?;
-        if let Some(reason) = explain_ineffective_fault(trial, disturbed) {
+        let task_with_fault = run.ended(&tasks.with_fault)?;
+        if let Some(reason) = explain_ineffective_fault(trial, task_with_fault) {
             return Some(TrialResult::Undecided { reason });
         }
 
         // Check the task with the fault and, if the fault has killed kubeadm, the repair and the second attempt.
         let mut logs = Vec::new();
-        for name in tasks.disturbed_and_recovery() {
+        for name in tasks.with_fault_and_recovery() {
             let log = run.ended(name)?;
             if log.has_gone_wrong() {
                 let symptom = self.describe_failure(log, trial);
@@ -58,11 +58,11 @@ impl Judge<'_> {
             logs.push(log);
         }
 
-        // Some damage only shows in the task that follows the trial.
-        let last_attempt = logs.last()?;
-        if let Some(name) = &tasks.afterwards
-            && let Some(afterwards) = run.ended(name)
-            && let Some(result) = self.judge_task_afterwards(trial, last_attempt, afterwards)
+        // Some damage only shows in the next task. Not every workflow has one, and it need not have run.
+        let last_kubeadm_task = logs.last()?;
+        let next_task = tasks.afterwards.as_ref().and_then(|name| run.ended(name));
+        if let Some(next_task) = next_task
+            && let Some(result) = self.judge_task_afterwards(trial, last_kubeadm_task, next_task)
         {
             return Some(result);
         }
@@ -70,23 +70,25 @@ impl Judge<'_> {
         if let Some(reason) = find_missing_evidence(&logs, run) {
             return Some(TrialResult::Undecided { reason });
         }
-        let unusual_calls = self.baseline.unusual_calls(self.subject, disturbed);
+        let unusual_calls = self.baseline.unusual_calls(self.subject, task_with_fault);
         Some(TrialResult::Passed { unusual_calls })
     }
 
-    /// Judges the task that undoes a passed attempt, or that waits after it. Returns `None` if that task went well.
+    /// Judges the task that follows a passed kubeadm task, to undo it or only to wait. Returns `None` if that
+    /// `next_task` went well.
     fn judge_task_afterwards(
         &self,
         trial: &Trial,
-        attempt: &TaskLog,
-        afterwards: &TaskLog,
+        kubeadm_task: &TaskLog,
+        next_task: &TaskLog,
     ) -> Option<TrialResult> {
-        if afterwards.violates_invariant() {
-            let symptom = self.describe_late_violation(attempt, afterwards, trial);
+        if next_task.violates_invariant() {
+            let symptom = self.describe_late_violation(kubeadm_task, next_task, trial);
             return Some(TrialResult::Suspect { symptom });
         }
-        if afterwards.fails_case
-            && let Some(error) = afterwards.failure()
+        // A failed undo does not prove that kubeadm has mishandled the fault.
+        if next_task.counts_as_failure
+            && let Some(error) = next_task.failure()
         {
             let reason = format!("it could not be undone: {error}");
             return Some(TrialResult::Undecided { reason });
@@ -97,7 +99,7 @@ impl Judge<'_> {
     /// Builds the symptom of a task that has gone wrong, with the worst severity that applies.
     fn describe_failure(&self, log: &TaskLog, trial: &Trial) -> Symptom {
         let facts = log.facts.clone().unwrap_or_default();
-        let mut symptom = match command_error(log) {
+        let mut symptom = match find_kubeadm_error(log) {
             Some(error) => self.describe_failed_command(log, &facts, error, trial),
             None => self.describe_false_success(log, &facts),
         };
@@ -120,10 +122,12 @@ impl Judge<'_> {
         trial: &Trial,
     ) -> Symptom {
         let differences = self.baseline.before.differences(facts);
-        let severity = if differences.is_empty() && !trial.fault.kind.ends_kubeadm() {
-            Severity::CleanFailure
-        } else {
+        // A failure after a kill is blamed on what the killed kubeadm has left behind, even if the facts are unchanged.
+        let has_remains = !differences.is_empty() || trial.fault.kind.ends_kubeadm();
+        let severity = if has_remains {
             Severity::FailureWithRemains
+        } else {
+            Severity::CleanFailure
         };
 
         Symptom {
@@ -132,13 +136,13 @@ impl Judge<'_> {
             warning: self.first_unusual_warning(log).cloned(),
             differences,
             missing_writes: Vec::new(),
-            shows_late: false,
-            failure: log.failure().unwrap_or_default(),
+            is_noticed_after_task: false,
+            failed_check: log.failure().unwrap_or_default(),
         }
     }
 
-    /// Builds the symptom of a task that has gone wrong although kubeadm has reported success. The cluster's `facts`
-    /// are compared with the result of the good runs.
+    /// Describes a task that has gone wrong although kubeadm has reported success. The cluster's `facts` are compared
+    /// with its state after the fault-free runs of the `baseline`.
     fn describe_false_success(&self, log: &TaskLog, facts: &ClusterFacts) -> Symptom {
         Symptom {
             severity: Severity::FalseSuccess,
@@ -146,23 +150,23 @@ impl Judge<'_> {
             warning: self.first_unusual_warning(log).cloned(),
             differences: self.baseline.after.differences(facts),
             missing_writes: missing_writes(log),
-            shows_late: false,
-            failure: log.failure().unwrap_or_default(),
+            is_noticed_after_task: false,
+            failed_check: log.failure().unwrap_or_default(),
         }
     }
 
-    /// Builds the symptom of an `attempt` that has passed, but after which the task `later` has violated an invariant.
-    /// Some invariants allow a wrong state for several seconds, so the violation is attributed to the attempt.
+    /// Describes a kubeadm task that seemed to pass, but whose damage an invariant has reported during the next task.
+    /// Some invariants allow a wrong state for several seconds, so the violation is blamed on the earlier task.
     fn describe_late_violation(
         &self,
-        attempt: &TaskLog,
-        later: &TaskLog,
+        kubeadm_task: &TaskLog,
+        next_task: &TaskLog,
         trial: &Trial,
     ) -> Symptom {
-        let mut log = attempt.clone();
-        log.verdicts.extend(later.violations().cloned());
+        let mut log = kubeadm_task.clone();
+        log.judgements.extend(next_task.violations().cloned());
         Symptom {
-            shows_late: true,
+            is_noticed_after_task: true,
             ..self.describe_failure(&log, trial)
         }
     }
@@ -183,23 +187,23 @@ impl Judge<'_> {
 }
 
 /// Explains why the trial's fault has not taken effect. Returns `None` if it has.
-fn explain_ineffective_fault(trial: &Trial, disturbed: &TaskLog) -> Option<String> {
-    // A fault has a check of its own, which passes if the fault has taken effect.
-    let fault_checks: Vec<&Judgement> = disturbed
-        .verdicts
+fn explain_ineffective_fault(trial: &Trial, task_with_fault: &TaskLog) -> Option<String> {
+    // The run judges each fault too. That judgement passes if the fault has taken effect.
+    let judgements: Vec<&Judgement> = task_with_fault
+        .judgements
         .iter()
-        .filter(|check| is_about_fault(check))
+        .filter(|judgement| is_about_fault(judgement))
         .collect();
-    if fault_checks.is_empty() {
-        let failure = disturbed.failure();
+    if judgements.is_empty() {
+        let failure = task_with_fault.failure();
         return Some(failure.unwrap_or_else(|| "the fault has no verdict".to_owned()));
     }
-    for check in fault_checks {
-        if check.verdict != Verdict::Pass {
-            return Some(describe_verdict(check));
+    for judgement in judgements {
+        if judgement.verdict != Verdict::Pass {
+            return Some(describe_judgement(judgement));
         }
     }
-    if trial.fault.kind.ends_kubeadm() && disturbed.has_step_passed() {
+    if trial.fault.kind.ends_kubeadm() && task_with_fault.has_step_passed() {
         return Some("kubeadm had done its work before it was killed".to_owned());
     }
     None
@@ -209,22 +213,23 @@ fn explain_ineffective_fault(trial: &Trial, disturbed: &TaskLog) -> Option<Strin
 fn find_missing_evidence(logs: &[&TaskLog], run: &RunLog<'_>) -> Option<String> {
     for log in logs {
         if let Some(judgement) = log.with_verdict(Verdict::Inconclusive).next() {
-            return Some(describe_verdict(judgement));
+            return Some(describe_judgement(judgement));
         }
     }
-    run.unproven_invariant.clone()
+    run.inconclusive_invariant.clone()
 }
 
 fn is_about_fault(verdict: &Judgement) -> bool {
     matches!(verdict.name, CheckId::Fault { .. } | CheckId::Faults)
 }
 
-/// Returns the error of the task's first failed kubeadm command, or `None` if kubeadm has reported success.
-fn command_error(log: &TaskLog) -> Option<String> {
+/// Returns the error with which kubeadm has failed in a task, or `None` if it has reported success. Where kubeadm's own
+/// message is missing, the task's failure stands in for it.
+fn find_kubeadm_error(log: &TaskLog) -> Option<String> {
     if let Some(failed) = log.commands.iter().find(|command| !command.has_succeeded) {
         return failed.error.clone().or_else(|| log.failure());
     }
-    // If no command was recorded, the error of the task's step is the only hint that kubeadm has failed.
+    // Without any recorded kubeadm command, only a failed step shows that kubeadm has failed.
     if log.commands.is_empty() && !log.has_step_passed() {
         return log.failure();
     }
@@ -238,16 +243,17 @@ fn shows_lost_data(failed: &Judgement) -> bool {
         || check.is_invariant("one-cluster")
 }
 
-/// Returns the calls whose `calls` expectation has failed: the writes of a good run that this task has not made.
+/// Returns the writes to the API server that kubeadm makes without a fault, but has not made in this task. The workflow
+/// has a `calls` expectation for each of them, so these are the ones that have failed.
 fn missing_writes(log: &TaskLog) -> Vec<String> {
     let mut writes = Vec::new();
     for failed in log.with_verdict(Verdict::Fail) {
         if let CheckId::Expectation {
             key: ExpectationKey::Calls,
-            subject: Some(call),
+            subject: Some(write),
         } = &failed.name
         {
-            writes.push(call.clone());
+            writes.push(write.clone());
         }
     }
     writes

@@ -69,8 +69,8 @@ impl KnownBug {
         })
     }
 
-    /// Whether this known bug explains why the suspect has gone wrong: both disturb the same call of the same kubeadm
-    /// command, and the bug is in the version that has run.
+    /// Whether this known bug explains a failed trial: both disturb the same call of the same kubeadm command, and the
+    /// bug is in the version that has run.
     pub(super) fn explains(
         &self,
         suspect: &Suspect<'_>,
@@ -78,18 +78,19 @@ impl KnownBug {
         baseline: &Baseline,
     ) -> bool {
         let fault = &suspect.trial.fault;
-        let Point::Call(point) = &fault.point else {
+        let Point::Call(disturbed_call) = &fault.point else {
             return false;
         };
-
-        // A known bug is about how kubeadm handles one failed call, which a killed kubeadm never does.
-        if !self.disturbs_one_call() || fault.kind.ends_kubeadm() {
+        // The known bugs are in kubeadm's handling of an error, and a killed kubeadm gets no error to handle.
+        if fault.kind.ends_kubeadm() {
             return false;
         }
 
-        self.command == kubeadm_command(&subject.step)
+        let call_of_bug = self.selected_call(&baseline.calls, &disturbed_call.node);
+        self.disturbs_one_call()
+            && call_of_bug == Some(disturbed_call)
+            && self.command == kubeadm_command(&subject.step)
             && self.affects_release(&baseline.kubernetes)
-            && self.selected_call(&baseline.calls, &point.node) == Some(point)
     }
 
     fn disturbs_one_call(&self) -> bool {
@@ -136,15 +137,14 @@ impl KnownBug {
             calls.iter().filter(|call| call.node == node).collect();
         if let Some(since) = &trigger.since {
             // The trigger only counts the calls after the first one that `since` selects.
-            let start = candidates
-                .iter()
-                .position(|call| since.name().selects(&call.name()))?;
-            candidates.drain(..=start);
+            let since_index = candidates.iter().position(|call| call.matches(since))?;
+            candidates = candidates.split_off(since_index + 1);
         }
-        candidates.retain(|call| selector.name().selects(&call.name()));
+        candidates.retain(|call| call.matches(selector));
 
-        let number = trigger.nth.map_or(1, |nth| nth.get() as usize);
-        candidates.get(number - 1).copied()
+        // `nth` counts from 1.
+        let index = trigger.nth.map_or(0, |nth| nth.get() as usize - 1);
+        candidates.get(index).copied()
     }
 }
 

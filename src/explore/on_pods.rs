@@ -10,10 +10,11 @@ use crate::pods::{Delivery, Receiver};
 impl Receiver for Search<'_> {
     /// A pod continues with the whole journal, as another call on this machine would.
     fn earlier_results(&self) -> io::Result<Vec<String>> {
-        self.folder.result_lines()
+        self.folder.journal_lines_with_results()
     }
 
-    /// Adds a pod's results to the journal, shows each new trial, and updates the page and the findings.
+    /// Adds a pod's results to the search's journal, shows each fault that it has tried, and updates the page and the
+    /// findings. Never ends the Job early, because a search needs all results.
     fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
         let new_entries = self
             .folder
@@ -21,7 +22,7 @@ impl Receiver for Search<'_> {
             .map_err(io::Error::other)?;
         for entry in &new_entries {
             if let Entry::Tried { trial, .. } = entry {
-                self.show(&self.progress().describe_attempt(trial));
+                self.show(&self.progress().format_progress_line(trial));
             }
         }
 

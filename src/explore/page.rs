@@ -11,11 +11,15 @@ use crate::report::{GridCell, GridRow, PageFinding, SearchPage};
 pub(super) const PAGE_FILE: &str = "explore.html";
 
 impl Progress<'_> {
+    /// Writes `explore.html`: the bugs that were found, and a grid of all trials. The grid has a row for each call or
+    /// phase of kubeadm, and a column for each kind of fault.
     pub(super) fn write_page(&self) -> Result<(), ExploreError> {
-        let columns: BTreeSet<FaultKind> =
+        let fault_kinds: BTreeSet<FaultKind> =
             self.trials.iter().map(|trial| trial.fault.kind).collect();
-        let points = self.trials_by_point();
-        let rows = points.iter().map(|trials| self.grid_row(trials, &columns));
+        let trials_by_row = self.trials_by_point();
+        let rows = trials_by_row
+            .iter()
+            .map(|trials| self.grid_row(trials, &fault_kinds));
         let findings = self
             .findings
             .iter()
@@ -24,7 +28,7 @@ impl Progress<'_> {
             title: self.title(),
             sentence: self.describe_counts(),
             findings: findings.collect(),
-            faults: columns.iter().map(|kind| kind.label()).collect(),
+            faults: fault_kinds.iter().map(|kind| kind.label()).collect(),
             rows: rows.collect(),
         };
 
@@ -44,14 +48,15 @@ impl Progress<'_> {
         "nothing is recorded yet".to_owned()
     }
 
+    /// Returns what the page shows of one bug: its description, whether it is already known, and links to its files.
     fn page_finding(&self, finding: &Finding<'_>) -> PageFinding {
         PageFinding {
             title: finding.title(),
             novelty: self.novelty(finding).describe(),
             class: self.css_class_of(finding),
             details: finding.details(),
-            workflow: finding.file("yaml"),
-            issue: finding.file("md"),
+            workflow: finding.workflow_file(),
+            issue: finding.issue_file(),
             run: finding.verification.run.clone(),
         }
     }
@@ -63,9 +68,11 @@ impl Progress<'_> {
         }
     }
 
-    /// Builds the row of one point, with a cell for each column in which the point has a trial.
+    /// Builds the grid's row for one call or phase of kubeadm, from the trials that inject a fault there. There must be
+    /// at least one.
     fn grid_row(&self, trials_of_point: &[&Trial], columns: &BTreeSet<FaultKind>) -> GridRow {
         let first = trials_of_point[0];
+        // If several tasks are explored, the row also says which one it belongs to.
         let point = if self.options.subjects.len() == 1 {
             first.describe_point()
         } else {

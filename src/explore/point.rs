@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::event::CallName;
+use crate::fault::CallSelector;
 
 /// The methods of etcd's API that change nothing.
 const ETCD_READS: [&str; 5] = ["MemberList", "Status", "Range", "Hash", "HashKV"];
@@ -22,7 +23,8 @@ pub(super) struct CallPoint {
     pub(super) node: String,
     pub(super) call: String,
     /// The last write before it.
-    pub(super) since: Option<String>,
+    #[serde(rename = "since")]
+    pub(super) last_write: Option<String>,
     /// Counts from 1, among the calls with its name since that write.
     pub(super) nth: u32,
 }
@@ -39,6 +41,10 @@ impl Point {
 impl CallPoint {
     pub(super) fn name(&self) -> CallName {
         self.call.as_str().into()
+    }
+
+    pub(super) fn matches(&self, selector: &CallSelector) -> bool {
+        selector.name().selects(&self.name())
     }
 
     pub(super) fn is_first_since_write(&self) -> bool {
@@ -68,7 +74,7 @@ impl fmt::Display for Point {
                 if point.nth > 1 {
                     write!(f, " #{}", point.nth)?;
                 }
-                if let Some(last_write) = &point.since {
+                if let Some(last_write) = &point.last_write {
                     write!(f, " after {last_write}")?;
                 }
                 Ok(())

@@ -28,7 +28,7 @@ pub(super) struct Visit {
 pub(super) struct CallNames<'a> {
     pub(super) cluster_name: &'a str,
     /// The calls that all good runs have made under exactly this name.
-    pub(super) made_by_all_runs: &'a BTreeSet<String>,
+    pub(super) stable_names: &'a BTreeSet<String>,
 }
 
 impl CallNames<'_> {
@@ -36,7 +36,7 @@ impl CallNames<'_> {
     ///
     /// For example, `get pods/etcd-CLUSTER-cp2` becomes `get pods/etcd-*`, and `get jobs/check-x7k2p` becomes
     /// `get jobs/check-*`.
-    pub(super) fn generalize(&self, call: &KubeadmCall) -> CallName {
+    pub(super) fn name_without_variable_part(&self, call: &KubeadmCall) -> CallName {
         let mut general = call.name();
         if let CallName::Api(request) = &mut general
             && let Some(object_name) = &request.name
@@ -59,11 +59,13 @@ impl CallNames<'_> {
         call: &KubeadmCall,
         object_name: &'n str,
     ) -> Option<&'n str> {
+        // The names of nodes begin with the cluster's name, which can differ between runs.
         let start_of_node_name = format!("{}-", self.cluster_name);
         if let Some((prefix, _node)) = object_name.split_once(&start_of_node_name) {
             return Some(prefix);
         }
-        if self.made_by_all_runs.contains(&call.method) {
+        // A name that was the same in all recorded runs has no random part.
+        if self.stable_names.contains(&call.method) {
             return None;
         }
         // What follows the last dash is taken to be random.
@@ -73,7 +75,7 @@ impl CallNames<'_> {
 }
 
 /// All points of a task, in the order in which they were reached.
-pub(super) fn list_visits(log: &TaskLog, names: &CallNames<'_>) -> Vec<Visit> {
+pub(super) fn trace_calls_and_phases(log: &TaskLog, names: &CallNames<'_>) -> Vec<Visit> {
     let callers: BTreeSet<&str> = log.calls.iter().map(|call| call.node.as_str()).collect();
     let mut visits = phase_visits(log);
     for node in callers {
@@ -83,18 +85,20 @@ pub(super) fn list_visits(log: &TaskLog, names: &CallNames<'_>) -> Vec<Visit> {
     visits
 }
 
-/// Turns the calls of one node into points, in the order in which they began.
+/// Lists the calls of one node in the order in which they began. Each gets a description that finds the same call in
+/// another run, such as "the second `MemberList` after `MemberAdd`".
 fn call_visits(all_calls: &[NodeCall], node: &str, names: &CallNames<'_>) -> Vec<Visit> {
     let calls_of_node = all_calls.iter().filter(|made| made.node == node);
     let mut calls: Vec<&KubeadmCall> = calls_of_node.map(|made| &made.call).collect();
     calls.sort_by_key(|call| call.began);
 
     let mut visits = Vec::new();
+    // A call is described by the calls before it, so it is only added to the history afterwards.
     let mut history = CallHistory::default();
     for call in calls {
-        let name = names.generalize(call);
+        let name = names.name_without_variable_part(call);
         visits.push(Visit {
-            point: Point::Call(history.next_point(node, &name)),
+            point: Point::Call(history.describe_next_call(node, &name)),
             time: call.began,
             is_poll: history.is_poll(call),
         });
@@ -113,9 +117,10 @@ struct CallHistory<'a> {
 }
 
 impl<'a> CallHistory<'a> {
-    /// Describes a node's next call by its position, such as the second `MemberList` after `MemberAdd`. A fault's
-    /// trigger selects a call in the same way.
-    fn next_point(&self, node: &str, name: &CallName) -> CallPoint {
+    /// Describes a node's next call by its position after the node's last write, such as the second `MemberList` after
+    /// `MemberAdd`.
+    fn describe_next_call(&self, node: &str, name: &CallName) -> CallPoint {
+        // `name` can be a pattern such as `get pods/etcd-*`, which selects several calls.
         let earlier_count = self
             .since_last_write
             .iter()
@@ -124,7 +129,7 @@ impl<'a> CallHistory<'a> {
         CallPoint {
             node: node.to_owned(),
             call: name.to_string(),
-            since: self.writes.last().map(ToString::to_string),
+            last_write: self.writes.last().map(ToString::to_string),
             nth: u32::try_from(earlier_count + 1).unwrap_or(u32::MAX),
         }
     }
@@ -137,10 +142,12 @@ impl<'a> CallHistory<'a> {
         continues_poll || is_repetition(next, previous)
     }
 
-    /// Adds a call to the history. A new write restarts the counting of calls.
+    /// Adds a call to the history. Calls are numbered from the last write, as in "the second `MemberList` after
+    /// `MemberAdd`", so a new write restarts the numbering.
     fn push(&mut self, call: &'a KubeadmCall, name: CallName) {
         self.was_last_call_poll = self.is_poll(call);
-        // A repeated write is not new, because a fault's trigger counts from the first write with that name.
+        // "After `MemberAdd`" means the first `MemberAdd` that was carried out, so a repeated write is treated like a
+        // read.
         let is_new_write = is_write(&name) && was_executed(call) && !self.writes.contains(&name);
         if is_new_write {
             self.writes.push(name);
@@ -169,7 +176,7 @@ fn was_executed(call: &KubeadmCall) -> bool {
     call.has_succeeded()
 }
 
-/// Lists the phases that each node has entered, as points at which kubeadm can be killed. Only the first entry counts,
+/// Lists the phases at whose start kubeadm can be killed. A phase is listed for the first time that a node enters it,
 /// and only if kubeadm ran long enough afterwards for a kill to reach it.
 fn phase_visits(log: &TaskLog) -> Vec<Visit> {
     let mut visits = Vec::new();
@@ -183,6 +190,7 @@ fn phase_visits(log: &TaskLog) -> Vec<Visit> {
                     phase: entered.phase.clone(),
                 },
                 time: entered.time,
+                // Only calls are repeated while kubeadm waits.
                 is_poll: false,
             });
         }

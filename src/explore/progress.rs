@@ -70,8 +70,8 @@ pub(super) struct TrialCounts {
     pub(super) not_tried: usize,
     pub(super) passed: usize,
     pub(super) undecided: usize,
-    pub(super) suspect: usize,
-    pub(super) in_findings: usize,
+    pub(super) failed_unconfirmed: usize,
+    pub(super) failed_with_confirmed_bug: usize,
 }
 
 /// A point, as `--list` shows it.
@@ -106,11 +106,12 @@ pub(super) struct Progress<'a> {
     pub(super) trials: Vec<Trial>,
     /// The worst first.
     pub(super) findings: Vec<Finding<'a>>,
-    other_suspects: Vec<Suspect<'a>>,
+    suspects_without_finding: Vec<Suspect<'a>>,
 }
 
 impl<'a> Progress<'a> {
-    /// Works out from the folder's journal which trials the search has, and what they have found so far.
+    /// Works out from the folder's journal which faults the search tries, and what it has found so far. A failed trial
+    /// is a suspect; suspects with the same confirmed cause form a finding.
     pub(super) fn new(
         options: &'a SearchOptions<'a>,
         folder: &'a SearchFolder,
@@ -119,18 +120,18 @@ impl<'a> Progress<'a> {
         let trials = list_trials(options, &folder.journal);
         let merged = merge_suspects(&folder.journal);
         let mut findings = merged.findings;
-        let mut other_suspects = merged.without_finding;
+        let mut suspects_without_finding = merged.without_finding;
 
         // An earlier search with `--deep` may have left results of trials that this search does not have.
         findings.retain(|finding| trials.contains(finding.confirmed.trial));
-        other_suspects.retain(|suspect| trials.contains(suspect.trial));
+        suspects_without_finding.retain(|suspect| trials.contains(suspect.trial));
         Self {
             options,
             folder,
             known_bugs,
             trials,
             findings,
-            other_suspects,
+            suspects_without_finding,
         }
     }
 
@@ -138,7 +139,7 @@ impl<'a> Progress<'a> {
         &self.folder.journal
     }
 
-    pub(super) fn subject_of(&self, trial: &Trial) -> Option<(Subject, Baseline)> {
+    pub(super) fn task_and_baseline_of(&self, trial: &Trial) -> Option<(Subject, Baseline)> {
         let recorded = self.find_subject(trial)?;
         Some((recorded.subject.clone(), recorded.baseline.clone()))
     }
@@ -150,8 +151,8 @@ impl<'a> Progress<'a> {
         Some(RecordedSubject { subject, baseline })
     }
 
-    /// What a trial has shown so far. A trial that has gone wrong is repeated alone, and that verification overrides
-    /// its first result.
+    /// Returns what is known so far about the trial of one fault. A trial that has failed is repeated on new clusters,
+    /// which either confirms a bug (a finding) or dismisses the failure as chance.
     pub(super) fn status(&self, trial: &Trial) -> Status<'a> {
         if !trial.fits_in_workflow() {
             return Status::Undecided("a workflow cannot select this call");
@@ -168,23 +169,24 @@ impl<'a> Progress<'a> {
         };
 
         let verification = self.journal().verifications.get(trial);
-        if let Some(verification) = verification
-            && verification.verdict == VerificationVerdict::Dismissed
-        {
+        let verdict_of_repetition = verification.map(|verification| verification.verdict);
+        if verdict_of_repetition == Some(VerificationVerdict::Dismissed) {
             return Status::Passed;
         }
         match &attempt.result {
             TrialResult::Passed { .. } => Status::Passed,
             TrialResult::Undecided { reason } => Status::Undecided(reason),
-            TrialResult::Suspect { symptom } if verification.is_none() => Status::Suspect(symptom),
-            TrialResult::Suspect { .. } => {
-                Status::Undecided("it does not go wrong in the same way each time")
-            }
+            TrialResult::Suspect { symptom } => match verdict_of_repetition {
+                None => Status::Suspect(symptom),
+                // The repetition has neither confirmed nor dismissed the failure.
+                Some(_) => Status::Undecided("it does not go wrong in the same way each time"),
+            },
         }
     }
 
     /// Decides whether a finding is new, is known from a workflow in `bugs/`, or also occurs in the other version.
     pub(super) fn novelty(&self, finding: &Finding<'_>) -> Novelty<'a> {
+        // A finding merges all failures with the same effect, so a new bug can hide next to an old one.
         if self.may_include_new_bug(finding) {
             return Novelty::New;
         }
@@ -193,12 +195,20 @@ impl<'a> Progress<'a> {
                 return Novelty::Known(&bug.workflow);
             }
         }
-        // No known bug explains it. If another version is compared, that has shown the bug too, or the finding would
-        // have counted as new above.
-        match &self.options.other_version {
-            Some(other) => Novelty::AlsoIn(&other.version),
-            None => Novelty::New,
+        if let Some(other) = &self.options.other_version
+            && self.occurs_in_other_version(finding)
+        {
+            return Novelty::AlsoIn(&other.version);
         }
+        Novelty::New
+    }
+
+    /// Whether each of the finding's failed trials has failed in the same way with the other version.
+    fn occurs_in_other_version(&self, finding: &Finding<'_>) -> bool {
+        finding
+            .suspects
+            .iter()
+            .all(|suspect| self.result_with_other_version(suspect) == Comparison::SameBug)
     }
 
     /// A new bug with the same effect as an old bug is merged into the same finding. So when versions are compared, or
@@ -230,13 +240,15 @@ impl<'a> Progress<'a> {
         suspects
     }
 
-    /// Looks up in the journal whether the suspect's trial has gone wrong with the other version too.
+    /// Looks up whether the fault of a failed trial has the same effect in the version that the user compares with.
     pub(super) fn result_with_other_version(&self, suspect: &Suspect<'_>) -> Comparison {
         let Some(other) = &self.options.other_version else {
             return Comparison::NotTried;
         };
-        let key = (suspect.trial.clone(), other.version.clone());
-        match self.journal().comparisons.get(&key) {
+        match self
+            .journal()
+            .has_bug_in_version(suspect.trial, &other.version)
+        {
             Some(true) => Comparison::SameBug,
             Some(false) => Comparison::NotSeen,
             None => Comparison::NotTried,
@@ -244,24 +256,26 @@ impl<'a> Progress<'a> {
     }
 
     pub(super) fn next_suspect_to_confirm(&self) -> Option<(Trial, Symptom)> {
-        for suspect in &self.other_suspects {
+        for suspect in &self.suspects_without_finding {
             let is_verified = self.journal().verifications.contains_key(suspect.trial);
-            if self.is_in_own_part(suspect.trial) && !is_verified {
+            if self.is_assigned_to_this_job(suspect.trial) && !is_verified {
                 return Some((suspect.trial.clone(), suspect.symptom.clone()));
             }
         }
         None
     }
 
-    /// Returns a suspect of a finding that no known bug explains, and that has not run with the other version yet.
+    /// Returns the next failed trial that this job should repeat with the version that the user compares with. Only
+    /// failures that belong to a confirmed bug, and that no known bug explains, are repeated.
     pub(super) fn next_suspect_to_compare(&self) -> Option<(Trial, Symptom)> {
-        // Without another version, there is nothing to compare with.
+        // Without such a version, there is nothing to compare with.
         self.options.other_version.as_ref()?;
 
         for finding in &self.findings {
             for suspect in self.unexplained_suspects(finding) {
                 let comparison = self.result_with_other_version(&suspect);
-                if self.is_in_own_part(suspect.trial) && comparison == Comparison::NotTried {
+                if self.is_assigned_to_this_job(suspect.trial) && comparison == Comparison::NotTried
+                {
                     return Some((suspect.trial.clone(), suspect.symptom.clone()));
                 }
             }
@@ -269,15 +283,15 @@ impl<'a> Progress<'a> {
         None
     }
 
-    /// Picks the next pending trials of this part, all of the same subject. If the subject's task cannot be undone, the
-    /// batch has only one trial, because each trial then needs a new cluster.
+    /// Picks the trials that this job runs next on one cluster. They all inject their faults into the same task.
     pub(super) fn next_batch(&self) -> Option<Batch> {
         let mut trials = self.pending_trials();
-        trials.retain(|trial| self.is_in_own_part(trial));
+        trials.retain(|trial| self.is_assigned_to_this_job(trial));
         let first = trials.first()?.clone();
-        let (subject, baseline) = self.subject_of(&first)?;
+        let (subject, baseline) = self.task_and_baseline_of(&first)?;
 
         trials.retain(|trial| trial.subject == first.subject);
+        // If the task cannot be undone, each trial needs a new cluster.
         let max_trials = if subject.can_be_undone() {
             MAX_TRIALS_PER_BATCH
         } else {
@@ -291,9 +305,9 @@ impl<'a> Progress<'a> {
         })
     }
 
-    /// Returns whether the trial belongs to the part that this search runs. A follow-up trial is assigned by its
-    /// earlier fault, because only the part that has tried that fault is sure to know of the follow-up.
-    fn is_in_own_part(&self, trial: &Trial) -> bool {
+    /// Returns whether this job runs the trial, if several parallel jobs or pods share the search. A trial with two
+    /// faults is assigned by its earlier fault, because only the job that has tried that fault is sure to know of it.
+    fn is_assigned_to_this_job(&self, trial: &Trial) -> bool {
         let name = format!("{} {}", trial.subject, trial.first_fault());
         self.options.part.owns_name(&name)
     }
@@ -329,8 +343,8 @@ impl<'a> Progress<'a> {
         trials
     }
 
-    /// Estimates how long these trials take when they are divided between all parts. Confirmations are not included,
-    /// because they cannot be foreseen.
+    /// Estimates how long these trials take when they are divided between all parallel jobs. The time to repeat failed
+    /// trials is not included, because failures cannot be foreseen.
     fn expected_time(&self, trials: &[Trial]) -> Duration {
         let average = self.average_attempt_duration();
         let mut total = Duration::ZERO;
@@ -338,17 +352,19 @@ impl<'a> Progress<'a> {
             let Some(RecordedSubject { subject, baseline }) = self.find_subject(trial) else {
                 continue;
             };
-            // The average does not include the time to create a cluster, so it only fits trials that share one.
-            let shares_cluster = subject.can_be_undone();
-            if shares_cluster && let Some(average) = average {
+            // The average lacks the time to create a cluster. So it only fits a task that is undone after each trial,
+            // and thus reuses its cluster.
+            if subject.can_be_undone()
+                && let Some(average) = average
+            {
                 total += average;
             } else {
                 total += baseline.duration + baseline.preparation;
             }
         }
 
-        let part_count = u32::try_from(self.options.part.count).unwrap_or(u32::MAX);
-        total / part_count
+        let job_count = u32::try_from(self.options.part.count).unwrap_or(u32::MAX);
+        total / job_count
     }
 
     /// Returns `None` while there are too few attempts for a useful average.
@@ -374,13 +390,14 @@ impl<'a> Progress<'a> {
     }
 
     /// Returns the line of progress for a trial that has just ended: `[12/66, 9 min left] TRIAL: passed`.
-    pub(super) fn describe_attempt(&self, trial: &Trial) -> String {
+    pub(super) fn format_progress_line(&self, trial: &Trial) -> String {
         let pending = self.pending_trials();
         let result = match self.status(trial) {
             // `NotTried` does not occur, because the trial has just run.
             Status::NotTried | Status::Passed => "passed".to_owned(),
             Status::Undecided(reason) => format!("undecided ({reason})"),
             Status::Suspect(symptom) => symptom.severity.label().to_uppercase(),
+            // It has failed in the same way as a bug that is already confirmed.
             Status::Finding(index) => format!("the same as {}", self.findings[index].name()),
         };
         format!(
@@ -411,9 +428,11 @@ impl<'a> Progress<'a> {
             .position(|point| *point == trial.first_fault().point)
     }
 
+    /// Lists each call and phase of kubeadm at which faults are injected, with the kinds of those faults.
     pub(super) fn list_points(&self) -> Vec<ListedPoint> {
         let mut points = Vec::new();
         for trials in self.trials_by_point() {
+            // A group is never empty, and its trials differ only in the kind of fault.
             let first = trials[0];
             let faults = trials.iter().map(|trial| trial.fault.kind.label());
             points.push(ListedPoint {
@@ -432,14 +451,14 @@ impl<'a> Progress<'a> {
                 Status::NotTried => counts.not_tried += 1,
                 Status::Passed => counts.passed += 1,
                 Status::Undecided(_) => counts.undecided += 1,
-                Status::Suspect(_) => counts.suspect += 1,
-                Status::Finding(_) => counts.in_findings += 1,
+                Status::Suspect(_) => counts.failed_unconfirmed += 1,
+                Status::Finding(_) => counts.failed_with_confirmed_bug += 1,
             }
         }
         counts
     }
 
-    pub(super) fn reason_without_api_calls(&self) -> Option<&'a str> {
+    pub(super) fn why_api_calls_were_not_recorded(&self) -> Option<&'a str> {
         let mut baselines = self.journal().baselines.values();
         baselines.find_map(|baseline| baseline.api_calls_unwatched.as_deref())
     }
@@ -464,13 +483,12 @@ impl<'a> Progress<'a> {
             .findings
             .iter()
             .map(|finding| self.workflow_path(finding));
-        let without_verdict = counts.not_tried + counts.undecided + counts.suspect;
-        let were_api_calls_unrecorded = self.reason_without_api_calls().is_some();
 
         SearchResult {
             passed: counts.passed,
-            open: without_verdict,
-            lacks_points: were_api_calls_unrecorded,
+            open: counts.not_tried + counts.undecided + counts.failed_unconfirmed,
+            // Faults can only be tried at calls that were recorded.
+            lacks_points: self.why_api_calls_were_not_recorded().is_some(),
             has_unexplained_failure: self.failures_without_fault().next().is_some(),
             new_findings: new_findings.count(),
             workflows: workflows.collect(),
@@ -479,7 +497,7 @@ impl<'a> Progress<'a> {
     }
 }
 
-/// Lists the trials of all recorded subjects.
+/// Lists all faults to try, for each explored task (subject) whose fault-free runs are already in the journal.
 fn list_trials(options: &SearchOptions<'_>, journal: &Journal) -> Vec<Trial> {
     let mut trials = Vec::new();
     for (index, subject) in options.subjects.iter().enumerate() {
@@ -488,18 +506,19 @@ fn list_trials(options: &SearchOptions<'_>, journal: &Journal) -> Vec<Trial> {
         };
         // Only the task that the user has named gets the extra trials of `--deep`. The others are variants of it.
         let is_main_subject = index == 0;
-        let is_deep = options.is_deep && is_main_subject;
-        trials.extend(single_fault_trials(subject, baseline, is_deep));
-        if is_deep {
-            trials.extend(follow_up_trials(subject, journal));
+        let gets_deep_search = options.is_deep && is_main_subject;
+        trials.extend(single_fault_trials(subject, baseline, gets_deep_search));
+        if gets_deep_search {
+            trials.extend(two_fault_trials(subject, journal));
         }
-        add_trials_from_journal(&mut trials, subject, journal, is_deep);
+        add_unlisted_trials_that_have_run(&mut trials, subject, journal, gets_deep_search);
     }
     trials
 }
 
-/// Adds the subject's trials that have run but are not listed yet, such as those of a pod that recorded more points.
-fn add_trials_from_journal(
+/// Adds the trials of an explored task that have a result in the journal, but are not in `trials` yet. They can come
+/// from a pod whose kubeadm has made other calls. Trials that only `--deep` makes are left out unless `is_deep`.
+fn add_unlisted_trials_that_have_run(
     trials: &mut Vec<Trial>,
     subject: &Subject,
     journal: &Journal,
@@ -513,9 +532,11 @@ fn add_trials_from_journal(
     }
 }
 
-/// Returns the trials with two faults: where a passed trial has made kubeadm send a call that no good run has, that
-/// call is disturbed too. Each such call gets follow-ups only for the first trial that has led to it.
-fn follow_up_trials(subject: &Subject, journal: &Journal) -> Vec<Trial> {
+/// Returns the trials that also disturb kubeadm's recovery from a fault.
+///
+/// To survive a fault, kubeadm may make a call that it otherwise never makes. The first trial that has led to such a
+/// call is repeated with a second fault at that call.
+fn two_fault_trials(subject: &Subject, journal: &Journal) -> Vec<Trial> {
     let mut follow_ups = Vec::new();
     let mut covered_calls = BTreeSet::new();
     for (trial, attempt) in journal.attempts_with_subject(&subject.name) {
@@ -528,7 +549,7 @@ fn follow_up_trials(subject: &Subject, journal: &Journal) -> Vec<Trial> {
         for call in unusual_calls {
             let is_new = covered_calls.insert(call);
             if is_new {
-                follow_ups.extend(trial.follow_ups(call));
+                follow_ups.extend(trial.with_second_fault_at(call));
             }
         }
     }

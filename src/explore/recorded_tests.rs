@@ -103,7 +103,7 @@ fn a_batch_gives_the_invariants_time_after_its_last_trial() {
     let last_task = batch.workflow["tasks"].as_array().unwrap().last().unwrap();
     assert_eq!(last_task["wait"]["time"], "11s");
     assert_eq!(
-        batch.trials[1].afterwards.as_deref(),
+        batch.tasks_by_trial[1].afterwards.as_deref(),
         last_task["name"].as_str()
     );
 }
@@ -120,7 +120,8 @@ fn a_reset_that_keeps_its_member_has_lost_the_quorum_and_is_known_only_at_its_ow
         subject: &subject,
         baseline: &baseline,
     };
-    let Some(TrialResult::Suspect { symptom }) = judge.judge(&trial, &written.trials[0], &log)
+    let Some(TrialResult::Suspect { symptom }) =
+        judge.judge(&trial, &written.tasks_by_trial[0], &log)
     else {
         panic!("it is a suspect");
     };

@@ -33,8 +33,8 @@ struct GoodRunSchedule {
 }
 
 impl GoodRunSchedule {
-    /// A task that can be undone is repeated on one cluster. Any other task needs a new cluster for each run, which is
-    /// slow, so it only gets the two runs that a comparison needs.
+    /// Several runs are needed to see what varies between them. They are cheap for a task that can be undone, which is
+    /// repeated on one cluster. Any other task needs a new cluster for each run, so it only gets the minimum of two.
     fn for_subject(subject: &Subject) -> Self {
         if subject.can_be_undone() {
             Self {
@@ -86,8 +86,8 @@ impl<'a> Search<'a> {
         self.run_with_jobs(&[]).await
     }
 
-    /// Like [`Self::run`], but shares the trials with `other_jobs`, which run at the same time and in the same folder.
-    /// Each job has its own part of the trials and its own cluster names.
+    /// Like [`Self::run`], but divides the faults to try between this search and `other_jobs`, which run at the same
+    /// time. All jobs write to the same folder, and each has its own clusters.
     ///
     /// # Errors
     /// As [`Self::run`].
@@ -95,7 +95,7 @@ impl<'a> Search<'a> {
         &mut self,
         other_jobs: &'a [SearchOptions<'a>],
     ) -> Result<SearchResult, ExploreError> {
-        self.record_subjects().await?;
+        self.record_all_baselines().await?;
 
         let mut others = Vec::new();
         for options in other_jobs {
@@ -106,6 +106,7 @@ impl<'a> Search<'a> {
         }
 
         let all_jobs = std::iter::once(&mut *self).chain(&mut others);
+        // A job's future is large, so it is boxed.
         let results = join_all(all_jobs.map(|job| Box::pin(job.work()))).await;
         for result in results {
             result?;
@@ -116,17 +117,19 @@ impl<'a> Search<'a> {
 
     /// Writes the page and the findings for all that is in the folder.
     pub(crate) fn conclude(&mut self) -> Result<SearchResult, ExploreError> {
-        self.folder.refresh()?;
+        self.folder.load_new_journal_lines()?;
         self.write_results()?;
         Ok(self.progress().result())
     }
 
-    /// Confirms suspects, compares findings with the other version, and runs batches, until this job's part is done,
-    /// the budget is used up, or a stop is requested.
+    /// Tries faults and follows up on their failures, until this job has nothing left to do, the budget is used up, or
+    /// a stop is requested.
     async fn work(&mut self) -> Result<(), ExploreError> {
+        // `run_batch` counts here, and fails if too many batches in a row give no result.
         let mut batches_without_result = 0;
-        while self.may_go_on() {
-            // Confirming comes first, so that a search that runs out of time has its findings.
+        while self.may_start_more_work() {
+            // Failures are confirmed before more faults are tried, so that a search that runs out of time has bugs to
+            // report.
             if let Some((trial, symptom)) = self.progress().next_suspect_to_confirm() {
                 self.confirm(&trial, &symptom).await?;
             } else if let Some((trial, symptom)) = self.progress().next_suspect_to_compare() {
@@ -146,7 +149,7 @@ impl<'a> Search<'a> {
     /// # Errors
     /// As [`Self::run`].
     pub async fn list(&mut self) -> Result<Vec<ListedPoint>, ExploreError> {
-        self.record_subjects().await?;
+        self.record_all_baselines().await?;
         Ok(self.progress().list_points())
     }
 
@@ -154,7 +157,7 @@ impl<'a> Search<'a> {
         Progress::new(self.options, &self.folder, &self.known_bugs)
     }
 
-    pub(super) fn may_go_on(&self) -> bool {
+    pub(super) fn may_start_more_work(&self) -> bool {
         self.started.elapsed() < self.options.budget && !self.is_stopped()
     }
 
@@ -175,7 +178,8 @@ impl<'a> Search<'a> {
         progress.write_page()
     }
 
-    async fn record_subjects(&mut self) -> Result<(), ExploreError> {
+    /// Records how each explored task runs without faults, and then tells the user how much work is left.
+    async fn record_all_baselines(&mut self) -> Result<(), ExploreError> {
         for subject in self.options.subjects {
             self.record_baseline(subject, &subject.name, self.options.runner)
                 .await?;
@@ -186,8 +190,8 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Runs the subject's task without faults, and stores what these runs have in common in the journal, as the
-    /// baseline `baseline_name`. Does nothing if the journal already has that baseline, or the search is stopped.
+    /// Runs the explored task without faults, and stores what these runs have in common in the journal, under
+    /// `baseline_name`. Does nothing if the journal already has that baseline, or the search is stopped.
     pub(super) async fn record_baseline(
         &mut self,
         subject: &Subject,
@@ -202,10 +206,11 @@ impl<'a> Search<'a> {
         };
 
         let baseline = Box::new(Baseline::new(subject, &good_runs));
+        // Without any call of kubeadm, there is nowhere to inject a fault.
         if baseline.calls.is_empty() {
             return Err(ExploreError::NoPoints {
                 task: subject.task_name.clone(),
-                report: self.folder.report_of(&good_runs.last_run),
+                report: self.folder.report_of(&good_runs.last_run_folder),
             });
         }
         self.folder.append(&Entry::Recorded {
@@ -214,8 +219,8 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Runs the subject's task several times without faults, and returns what these runs have recorded. Returns `None`
-    /// if the search is stopped.
+    /// Runs the explored task several times without faults (its "good runs"), on one or more new clusters, and returns
+    /// what was recorded. Returns `None` if the search is stopped.
     async fn make_good_runs(
         &self,
         subject: &Subject,
@@ -230,7 +235,8 @@ impl<'a> Search<'a> {
 
         let recording = subject.recording_workflow(schedule.runs_per_cluster);
         let mut good_runs = GoodRuns::default();
-        while good_runs.cluster_count < schedule.clusters {
+        let mut good_cluster_count = 0;
+        while good_cluster_count < schedule.clusters {
             let run_folder = self.folder.next_run_folder("good");
             let began = Instant::now();
             let log = self
@@ -244,8 +250,10 @@ impl<'a> Search<'a> {
             }
 
             if let Some(reason) = log.any_failure() {
-                good_runs.failed_runs.push(run_folder.clone());
-                if good_runs.failed_runs.len() == MAX_FAILED_CLUSTERS {
+                good_runs
+                    .folders_of_failed_clusters
+                    .push(run_folder.clone());
+                if good_runs.folders_of_failed_clusters.len() == MAX_FAILED_CLUSTERS {
                     return Err(self.failure_without_fault(subject, runner, &run_folder, reason));
                 }
                 // The machine may be the cause, so another cluster may work.
@@ -253,25 +261,28 @@ impl<'a> Search<'a> {
                 self.show("trying again on a new cluster");
             } else {
                 add_good_runs(&mut good_runs, &recording, &log, began.elapsed());
-                good_runs.last_run = run_folder;
+                good_runs.last_run_folder = run_folder;
+                good_cluster_count += 1;
             }
         }
         Ok(Some(good_runs))
     }
 
+    /// Builds the error for a task that keeps failing although no fault is injected, with the report and the command of
+    /// its last run.
     fn failure_without_fault(
         &self,
         subject: &Subject,
         runner: &dyn CaseRunner,
-        last_run: &str,
+        last_run_folder: &str,
         reason: String,
     ) -> ExploreError {
-        let workflow = self.folder.path().join(last_run).join(WORKFLOW_FILE);
+        let workflow = self.folder.path().join(last_run_folder).join(WORKFLOW_FILE);
         ExploreError::FailsWithoutFault {
             task: subject.task_name.clone(),
             cluster_count: MAX_FAILED_CLUSTERS,
             reason,
-            report: self.folder.report_of(last_run),
+            report: self.folder.report_of(last_run_folder),
             command: runner.command_for(&workflow),
         }
     }
@@ -307,7 +318,8 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Adds what one cluster has recorded. `total` is the time of the whole run, including the setup of the cluster.
+/// Adds the fault-free runs of a task on one cluster to `good_runs`. `total` is the time of the whole workflow,
+/// including the setup of the cluster.
 pub(super) fn add_good_runs(
     good_runs: &mut GoodRuns,
     recording: &Recording,
@@ -315,16 +327,18 @@ pub(super) fn add_good_runs(
     total: Duration,
 ) {
     let runs = log.ended_among(&recording.run_names);
+    // These tasks leave the cluster in the state from which a run starts.
     let preparations = log.ended_among(&recording.preparation_names);
-    good_runs.time_between_runs = time_between_runs(&runs, &preparations, total);
 
     let facts_before = preparations.iter().filter_map(|task| task.facts.clone());
     good_runs.facts_before.extend(facts_before);
-    good_runs.tasks.extend(runs.into_iter().cloned());
-    good_runs.cluster_count += 1;
+    good_runs.logs.extend(runs.iter().copied().cloned());
+
+    // All clusters are set up alike, so the values of the last one stand for all.
+    good_runs.time_between_runs = time_between_runs(&runs, &preparations, total);
     good_runs.initial_kubernetes.clone_from(&log.kubernetes);
-    if let Some(reason) = &log.api_calls_unwatched {
-        good_runs.api_calls_unwatched = Some(reason.clone());
+    if let Some(reason) = &log.why_api_calls_unwatched {
+        good_runs.why_api_calls_unwatched = Some(reason.clone());
     }
 }
 

@@ -42,10 +42,11 @@ pub(super) struct Symptom {
     /// Writes of all good runs that have not succeeded.
     pub(super) missing_writes: Vec<String>,
     /// Only an invariant has noticed it, some seconds after the task.
-    #[serde(default)]
-    pub(super) shows_late: bool,
+    #[serde(default, rename = "shows_late")]
+    pub(super) is_noticed_after_task: bool,
     /// The first thing that has failed, in joinder's words.
-    pub(super) failure: String,
+    #[serde(rename = "failure")]
+    pub(super) failed_check: String,
 }
 
 impl Symptom {
@@ -55,11 +56,12 @@ impl Symptom {
             return gist(error);
         }
         if let Some(warning) = &self.warning {
-            // A warning reads `STEP: CAUSE`. The bug is that kubeadm ignores the step's error, whatever its cause.
+            // kubeadm's warning reads `STEP: CAUSE`. Only the step is compared, because the cause varies with the
+            // fault.
             let step = warning.split(": ").next().unwrap_or(warning);
             return gist(step);
         }
-        gist(&self.failure)
+        gist(&self.failed_check)
     }
 
     /// Describes how the trial has gone wrong, as sentences without a full stop: kubeadm's result, the writes that it
@@ -72,6 +74,7 @@ impl Symptom {
 
         let reports_success = self.error.is_none();
         if !self.differences.is_empty() {
+            // A successful kubeadm should leave the same state as without a fault. A failed one should change nothing.
             let reference = if reports_success {
                 "a good run"
             } else {
@@ -81,7 +84,7 @@ impl Symptom {
             lines.push(format!("compared with {reference}: {differences}"));
         } else if reports_success {
             // Neither an error nor the cluster's state shows what is wrong, so name the check that has failed.
-            lines.push(self.failure.clone());
+            lines.push(self.failed_check.clone());
         }
         lines
     }

@@ -40,14 +40,14 @@ pub(super) struct CommandEnd {
 pub(super) struct TaskLog {
     /// `None` while it runs.
     pub(super) outcome: Option<Outcome>,
-    pub(super) fails_case: bool,
+    pub(super) counts_as_failure: bool,
     pub(super) duration: Duration,
     pub(super) calls: Vec<NodeCall>,
     pub(super) phases: Vec<PhaseEntry>,
     pub(super) commands: Vec<CommandEnd>,
     pub(super) warnings: Vec<String>,
     /// The verdicts on its faults and expectations, and the violations of invariants.
-    pub(super) verdicts: Vec<Judgement>,
+    pub(super) judgements: Vec<Judgement>,
     pub(super) facts: Option<ClusterFacts>,
     /// The version of Kubernetes in the nodes afterwards.
     pub(super) kubernetes: Option<String>,
@@ -67,8 +67,9 @@ impl TaskLog {
     }
 
     pub(super) fn with_verdict(&self, verdict: Verdict) -> impl Iterator<Item = &Judgement> {
-        let verdicts = self.verdicts.iter();
-        verdicts.filter(move |judgement| judgement.verdict == verdict)
+        self.judgements
+            .iter()
+            .filter(move |judgement| judgement.verdict == verdict)
     }
 
     pub(super) fn violations(&self) -> impl Iterator<Item = &Judgement> {
@@ -81,7 +82,7 @@ impl TaskLog {
     }
 
     pub(super) fn has_gone_wrong(&self) -> bool {
-        self.fails_case || self.violates_invariant()
+        self.counts_as_failure || self.violates_invariant()
     }
 
     /// The error of its step, or else its first failed verdict.
@@ -90,10 +91,11 @@ impl TaskLog {
             return Some(step_error);
         }
         let first_failed = self.with_verdict(Verdict::Fail).next()?;
-        Some(describe_verdict(first_failed))
+        Some(describe_judgement(first_failed))
     }
 
-    /// Adds an event to this task's log, if it is one that a search needs. `subject` supplies the nodes' short names.
+    /// Adds an event to this task's log, or ignores it if it is not needed to judge the task. `subject` supplies the
+    /// nodes' short names, such as `cp2`.
     fn apply(&mut self, entry: &EventRecord, subject: &Subject) {
         match &entry.event {
             Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {
@@ -134,24 +136,29 @@ impl TaskLog {
                 Evidence::StepEnded { kubernetes, .. } => self.kubernetes.clone_from(kubernetes),
                 _ => {}
             },
-            Event::Judged { judgement, .. } => {
-                // Only a violation belongs to a task. An invariant's other verdicts are about the whole case.
-                let is_invariant = matches!(judgement.name, CheckId::Invariant { .. });
-                if !is_invariant || judgement.verdict == Verdict::Fail {
-                    self.verdicts.push(judgement.clone());
-                }
+            Event::Judged { judgement, .. } if belongs_to_task(judgement) => {
+                self.judgements.push(judgement.clone());
             }
             _ => {}
         }
     }
 }
 
-fn is_unproven_invariant(judgement: &Judgement) -> bool {
+/// Whether a judgement is about the current task. An invariant is violated during a task, but it only passes or is
+/// inconclusive for the run as a whole.
+fn belongs_to_task(judgement: &Judgement) -> bool {
+    match judgement.name {
+        CheckId::Invariant { .. } => judgement.verdict == Verdict::Fail,
+        _ => true,
+    }
+}
+
+fn is_inconclusive_invariant(judgement: &Judgement) -> bool {
     matches!(judgement.name, CheckId::Invariant { .. })
         && judgement.verdict == Verdict::Inconclusive
 }
 
-pub(super) fn describe_verdict(judgement: &Judgement) -> String {
+pub(super) fn describe_judgement(judgement: &Judgement) -> String {
     format!("{}: {}", judgement.name, judgement.actual)
 }
 
@@ -167,9 +174,9 @@ pub(super) struct RunLog<'a> {
     /// Those of joinder, not of kubeadm.
     pub(super) warnings: Vec<String>,
     /// Why kubeadm's calls to the API server were not recorded, if that is so.
-    pub(super) api_calls_unwatched: Option<String>,
+    pub(super) why_api_calls_unwatched: Option<String>,
     /// An invariant that was inconclusive at the end of the run, as text.
-    pub(super) unproven_invariant: Option<String>,
+    pub(super) inconclusive_invariant: Option<String>,
 }
 
 impl<'a> RunLog<'a> {
@@ -185,22 +192,23 @@ impl<'a> RunLog<'a> {
             current_task: String::new(),
             kubernetes: String::new(),
             warnings: Vec::new(),
-            api_calls_unwatched: None,
-            unproven_invariant: None,
+            why_api_calls_unwatched: None,
+            inconclusive_invariant: None,
         }
     }
 
-    /// Records an event of the run, and returns the name of the task that it ends, if any. A task inside a group does
-    /// not count as a task here; its events go to the group's log.
+    /// Records an event of the run. If the event ends a top-level task, returns the name of that task.
     pub(super) fn apply(&mut self, entry: &EventRecord) -> Option<String> {
         match &entry.event {
             Event::CaseStarted { kubernetes, .. } => self.kubernetes.clone_from(kubernetes),
             Event::Warning { text } if self.warnings.len() < MAX_WARNINGS => {
                 self.warnings.push(text.clone());
             }
-            Event::ApiCallsUnwatched { reason } => self.api_calls_unwatched = Some(reason.clone()),
-            Event::Judged { judgement, .. } if is_unproven_invariant(judgement) => {
-                self.unproven_invariant = Some(describe_verdict(judgement));
+            Event::ApiCallsUnwatched { reason } => {
+                self.why_api_calls_unwatched = Some(reason.clone());
+            }
+            Event::Judged { judgement, .. } if is_inconclusive_invariant(judgement) => {
+                self.inconclusive_invariant = Some(describe_judgement(judgement));
             }
             Event::TaskStarted { index, name } if self.top_level_names.contains_key(index) => {
                 self.current_task.clone_from(name);
@@ -212,13 +220,15 @@ impl<'a> RunLog<'a> {
                 duration,
                 ..
             } => {
+                // The end of a task inside a group is ignored, because the whole group has one log.
                 let name = self.top_level_names.get(index)?;
                 let log = self.tasks.entry(name.clone()).or_default();
                 log.outcome = Some(outcome.clone());
-                log.fails_case = *counts_as_failure;
+                log.counts_as_failure = *counts_as_failure;
                 log.duration = *duration;
                 return Some(name.clone());
             }
+            // All other events go to the log of the top-level task that is running.
             _ => {
                 let log = self.tasks.entry(self.current_task.clone()).or_default();
                 log.apply(entry, self.subject);

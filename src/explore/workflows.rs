@@ -57,11 +57,16 @@ fn push_wait_for_invariants(tasks: &mut Vec<Value>, label: &str) -> String {
     name
 }
 
-/// Appends a task that runs the step `undo` and expects the cluster to be as it was `before`. Returns the task's name.
-fn push_undo(tasks: &mut Vec<Value>, label: &str, undo: &Value, before: &ExpectedState) -> String {
+/// Appends a task that runs `undo_step` and expects the cluster to be as it was `before`. Returns the task's name.
+fn push_undo(
+    tasks: &mut Vec<Value>,
+    label: &str,
+    undo_step: &Value,
+    before: &ExpectedState,
+) -> String {
     let name = format!("{label}: undo");
     let task = json!({"name": name, "expect": {"state": before}});
-    tasks.push(with_keys(task, undo.clone()));
+    tasks.push(with_keys_set(task, undo_step.clone()));
     name
 }
 
@@ -76,13 +81,13 @@ pub(super) struct Recording {
 /// A workflow with trials, and the names of their tasks.
 pub(super) struct TrialWorkflow {
     pub(super) workflow: Value,
-    pub(super) trials: Vec<TrialTasks>,
+    pub(super) tasks_by_trial: Vec<TrialTasks>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct TrialTasks {
     /// The subject's task with the fault.
-    pub(super) disturbed: String,
+    pub(super) with_fault: String,
     /// The repair and the next attempt, if the fault ends kubeadm.
     pub(super) recovery: Vec<String>,
     /// Prepares the cluster for the next trial, or only gives the invariants time.
@@ -90,18 +95,18 @@ pub(super) struct TrialTasks {
 }
 
 impl TrialTasks {
-    pub(super) fn disturbed_and_recovery(&self) -> impl Iterator<Item = &String> {
-        std::iter::once(&self.disturbed).chain(&self.recovery)
+    pub(super) fn with_fault_and_recovery(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.with_fault).chain(&self.recovery)
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &String> {
-        self.disturbed_and_recovery().chain(&self.afterwards)
+        self.with_fault_and_recovery().chain(&self.afterwards)
     }
 }
 
 impl Subject {
-    /// Builds a workflow that runs the task `count` times without faults, and records its calls and the cluster's
-    /// state. `count` must be 1 unless the task can be undone.
+    /// Builds a workflow that runs the explored task `count` times without faults, and records its calls and the
+    /// cluster's state before and after each run. `count` must be 1 unless the task can be undone.
     pub(super) fn recording_workflow(&self, count: usize) -> Recording {
         let mut tasks = self.setup.clone();
         let mut run_names = Vec::new();
@@ -117,18 +122,21 @@ impl Subject {
         }
         for number in 1..=count {
             let name = format!("good run {number}");
-            let good_run = self.watched_task(&name);
-            tasks.push(with_keys(good_run, json!({"expect": record_state})));
-            if let Some(undo) = &self.undo {
+            let good_run = self.copy_task_with_call_recording(&name);
+            tasks.push(with_keys_set(good_run, json!({"expect": record_state})));
+            if let Some(undo_step) = &self.undo_step {
                 let undo_name = format!("{name}: undo");
                 let undo_task = json!({"name": undo_name, "expect": record_state});
-                tasks.push(with_keys(undo_task, undo.clone()));
+                tasks.push(with_keys_set(undo_task, undo_step.clone()));
+                // The undo prepares the cluster for the next run.
                 preparation_names.push(undo_name);
             }
             run_names.push(name);
         }
 
         let mut workflow = self.workflow(&format!("Good runs of {}", self.task_name), tasks);
+        // `fast` shortens the waits around kubeadm's joins. The batches of trials, which are compared with these runs,
+        // use it too.
         workflow["cluster"]["fast"] = json!(true);
         Recording {
             workflow,
@@ -137,7 +145,8 @@ impl Subject {
         }
     }
 
-    /// Builds a workflow that runs the trials one after the other in one fast cluster, and undoes each before the next.
+    /// Builds a workflow that tries the faults of `trials` one after the other in one cluster, and undoes the task
+    /// between them. Each time, the result must be that of the fault-free runs in `baseline`.
     pub(super) fn batch_workflow(&self, baseline: &Baseline, trials: &[Trial]) -> TrialWorkflow {
         let requirements = json!({
             "expect": self.complete_expectations(baseline),
@@ -145,31 +154,33 @@ impl Subject {
         });
 
         let mut tasks = self.setup.clone();
-        let mut task_names = Vec::new();
+        let mut tasks_by_trial = Vec::new();
         for (number, trial) in (1..).zip(trials) {
             let label = format!("trial {number}");
-            let mut names = self.push_trial(&mut tasks, &label, trial, baseline, &requirements);
+            let mut task_names =
+                self.push_trial(&mut tasks, &label, trial, baseline, &requirements);
 
             let is_last = number == trials.len();
-            let afterwards = match &self.undo {
-                Some(undo) if !is_last => push_undo(&mut tasks, &label, undo, &baseline.before),
-                _ => push_wait_for_invariants(&mut tasks, &label),
+            let name_of_closing_task = if !is_last && let Some(undo_step) = &self.undo_step {
+                push_undo(&mut tasks, &label, undo_step, &baseline.before)
+            } else {
+                push_wait_for_invariants(&mut tasks, &label)
             };
-            names.afterwards = Some(afterwards);
-            task_names.push(names);
+            task_names.afterwards = Some(name_of_closing_task);
+            tasks_by_trial.push(task_names);
         }
 
         let mut workflow = self.workflow(&format!("Trials of {}", self.task_name), tasks);
         speed_up_cluster(&mut workflow["cluster"], &baseline.initial_kubernetes);
         TrialWorkflow {
             workflow,
-            trials: task_names,
+            tasks_by_trial,
         }
     }
 
-    /// Builds a workflow for one trial, with the user's own cluster settings and timeouts. With a `symptom`, the
-    /// workflow only checks what has gone wrong in that symptom; otherwise it expects everything that the good runs
-    /// have shown.
+    /// Builds a workflow that tries one fault, with the user's own cluster settings and timeouts. Given the `symptom`
+    /// of an earlier failure, it only checks what went wrong then. Otherwise it expects the whole result of the
+    /// fault-free runs in `baseline`.
     pub(super) fn single_workflow(
         &self,
         baseline: &Baseline,
@@ -177,7 +188,7 @@ impl Subject {
         symptom: Option<&Symptom>,
     ) -> TrialWorkflow {
         let expect = match symptom {
-            Some(symptom) => self.expectations_against(baseline, symptom),
+            Some(symptom) => self.expectations_that_expose(baseline, symptom),
             None => self.complete_expectations(baseline),
         };
         let mut tasks = self.setup.clone();
@@ -185,25 +196,29 @@ impl Subject {
         let requirements = json!({"expect": expect});
         let mut task_names = self.push_trial(&mut tasks, label, trial, baseline, &requirements);
 
-        // Invariants need several seconds to notice a wrong state. A symptom that shows at once needs no such wait.
-        let shows_at_once = symptom.is_some_and(|symptom| !symptom.shows_late);
-        if !shows_at_once {
+        // Invariants need several seconds to notice a wrong state.
+        let needs_wait = match symptom {
+            Some(symptom) => symptom.is_noticed_after_task,
+            None => true,
+        };
+        if needs_wait {
             task_names.afterwards = Some(push_wait_for_invariants(&mut tasks, label));
         }
 
         let summary = format!("{label} with a fault at {trial}");
         let mut workflow = self.workflow(&summary, tasks);
+        // The version is pinned if it was recorded, so that the workflow reproduces the bug later too.
         if !baseline.initial_kubernetes.is_empty() {
             workflow["cluster"]["kubernetes"] = json!(baseline.initial_kubernetes);
         }
         TrialWorkflow {
             workflow,
-            trials: vec![task_names],
+            tasks_by_trial: vec![task_names],
         }
     }
 
-    /// Appends the tasks of a trial to `tasks`, and returns their names. `requirements` are keys such as `expect` that
-    /// say what a successful attempt must achieve.
+    /// Appends the tasks that try one fault to `tasks`, and returns their names. `label` names the first task, and
+    /// begins the names of the others. `requirements` are keys such as `expect` that say what kubeadm must achieve.
     fn push_trial(
         &self,
         tasks: &mut Vec<Value>,
@@ -212,32 +227,33 @@ impl Subject {
         baseline: &Baseline,
         requirements: &Value,
     ) -> TrialTasks {
-        let disturbed = self.disturbed_task(label, trial);
+        let task_with_fault = self.task_with_faults_of(label, trial);
         let mut recovery_names = Vec::new();
         if trial.fault.kind.ends_kubeadm() {
             // A killed kubeadm cannot succeed, so the requirements apply to a second attempt, after a repair.
-            tasks.push(with_keys(disturbed, json!({"ignoreError": true})));
+            tasks.push(with_keys_set(task_with_fault, json!({"ignoreError": true})));
             for task in self.recovery_tasks(label, trial, baseline, requirements) {
                 recovery_names.extend(task["name"].as_str().map(str::to_owned));
                 tasks.push(task);
             }
         } else {
-            tasks.push(with_keys(disturbed, requirements.clone()));
+            tasks.push(with_keys_set(task_with_fault, requirements.clone()));
         }
 
         TrialTasks {
-            disturbed: label.to_owned(),
+            with_fault: label.to_owned(),
             recovery: recovery_names,
+            // The caller may append a task that undoes this one, or that waits.
             afterwards: None,
         }
     }
 
     /// Returns the subject's task with the trial's faults added to its own.
-    fn disturbed_task(&self, name: &str, trial: &Trial) -> Value {
+    fn task_with_faults_of(&self, name: &str, trial: &Trial) -> Value {
         let mut faults = self.task["faults"].as_array().cloned().unwrap_or_default();
         faults.extend(trial.to_faults());
         let keys = json!({"description": trial.to_string(), "faults": faults});
-        with_keys(self.watched_task(name), keys)
+        with_keys_set(self.copy_task_with_call_recording(name), keys)
     }
 
     /// Returns the tasks that follow a fault that has ended kubeadm: the repair, and a second attempt.
@@ -256,8 +272,11 @@ impl Subject {
         tasks.extend(self.repair_tasks(label, baseline));
 
         let name = format!("{label}: again");
-        let mut second_attempt = with_keys(self.watched_task(&name), requirements.clone());
-        // The first attempt may have made some of the writes, so the second one need not make them all.
+        let mut second_attempt = with_keys_set(
+            self.copy_task_with_call_recording(&name),
+            requirements.clone(),
+        );
+        // `calls` expects each write of a fault-free run. The first attempt may already have made some of them.
         if let Some(expectations) = second_attempt["expect"].as_object_mut() {
             expectations.remove("calls");
         }
@@ -271,27 +290,29 @@ impl Subject {
             return Vec::new();
         }
 
-        // The interrupted join may have left a learner in etcd. It normally stays, as after a plain `kubeadm reset`,
-        // but it would block the joins of other nodes.
-        let several_nodes_join = baseline.has_several_callers();
+        // Only the joining nodes run kubeadm, so only they make calls.
+        let several_nodes_join = baseline.has_calls_from_several_nodes();
+        // The killed join may have left a half-added etcd member, a learner. A plain `kubeadm reset` leaves it there,
+        // and the node's next join must cope with it. But it would keep any other node from joining.
+        let keep_learner = !several_nodes_join;
         let mut tasks = vec![json!({
             "name": format!("{label}: repair"),
-            "repair": {"keepUnusedLearner": !several_nodes_join},
+            "repair": {"keepUnusedLearner": keep_learner},
             "expect": {"state": any_state()},
         })];
 
-        // Of several nodes, some may have joined and others failed. All of them start over.
-        if several_nodes_join && let Some(undo) = self.undo.clone() {
+        // Of several nodes, some may have joined and others not. All are reset with the step that undoes the join.
+        if several_nodes_join && let Some(reset_step) = self.undo_step.clone() {
             let name = format!("{label}: reset all");
-            tasks.push(with_keys(json!({"name": name}), undo));
+            tasks.push(with_keys_set(json!({"name": name}), reset_step));
         }
         tasks
     }
 
-    /// Returns the subject's task under another name, with its calls recorded.
-    fn watched_task(&self, name: &str) -> Value {
-        let mut task = with_keys(self.task.clone(), json!({"name": name, "watchCalls": true}));
-        // A workflow can have several copies of a group, so the names of the group's tasks get a prefix.
+    /// Returns a copy of the explored task that has this name, and that records kubeadm's calls.
+    fn copy_task_with_call_recording(&self, name: &str) -> Value {
+        let mut task = with_keys_set(self.task.clone(), json!({"name": name, "watchCalls": true}));
+        // The task can be a group of tasks. Their names get a prefix, so that they stay unique among several copies.
         if let Some(Value::Array(inner_tasks)) = task.pointer_mut("/group/tasks") {
             for inner in inner_tasks {
                 let inner_name = inner["name"].as_str().unwrap_or_default();
@@ -313,28 +334,30 @@ impl Subject {
 
     /// Builds the `expect` section for a workflow that reproduces one symptom. It only checks what was wrong, so that a
     /// kubeadm with the bug fails it and a fixed kubeadm meets it.
-    fn expectations_against(&self, baseline: &Baseline, symptom: &Symptom) -> Value {
+    fn expectations_that_expose(&self, baseline: &Baseline, symptom: &Symptom) -> Value {
         // If kubeadm fails, that already fails the task, and the state needs no check.
         let succeeds_with_wrong_state = symptom.error.is_none() && !symptom.differences.is_empty();
         let state = if succeeds_with_wrong_state {
-            json!(state_without(&symptom.differences))
+            json!(state_that_corrects(&symptom.differences))
         } else {
             any_state()
         };
         let mut expect = json!({"state": state});
 
-        let mut missing_writes = baseline.writes.clone();
-        missing_writes.retain(|call, _| symptom.missing_writes.contains(call));
-        expect_writes(&mut expect, &missing_writes);
+        // Require the writes to the API server that the faulty kubeadm has skipped.
+        let mut required_writes = baseline.writes.clone();
+        required_writes.retain(|call, _| symptom.missing_writes.contains(call));
+        expect_writes(&mut expect, &required_writes);
 
+        // `lostWrites` is about the test data that joinder's load writes to etcd.
         if symptom.severity == Severity::LostData && self.has_load {
             expect["lostWrites"] = json!({"max": 0});
         }
         expect
     }
 
-    /// Builds a workflow from the subject's settings and these tasks. It turns off the invariants in `INVARIANTS_OFF`,
-    /// in addition to those that the user has turned off.
+    /// Builds a workflow from the user's settings and these tasks. It turns off the invariants in `INVARIANTS_OFF`, in
+    /// addition to those that the user has turned off.
     fn workflow(&self, summary: &str, tasks: Vec<Value>) -> Value {
         let mut disabled = self.settings["invariants"]["off"]
             .as_array()
@@ -346,13 +369,13 @@ impl Subject {
             }
         }
 
-        let keys = json!({
+        let replaced_keys = json!({
             "summary": summary,
             // `failFast` would end a task at the first violation, before its expectations are judged.
             "invariants": {"failFast": false, "off": disabled},
             "tasks": Value::Array(tasks),
         });
-        with_keys(self.settings.clone(), keys)
+        with_keys_set(self.settings.clone(), replaced_keys)
     }
 }
 
@@ -370,8 +393,9 @@ fn expect_writes(expect: &mut Value, writes: &BTreeMap<String, usize>) {
     }
 }
 
-/// Returns the state that rules out these differences: it has each missing fact, and lacks each extra fact.
-fn state_without(differences: &[Difference]) -> ExpectedState {
+/// Turns what was wrong with a cluster into what is expected of it: a fact that was missing is required, and a fact
+/// that was extra is forbidden. Facts are grouped by their source, such as etcd or a node.
+fn state_that_corrects(differences: &[Difference]) -> ExpectedState {
     let mut state = ExpectedState::default();
     for difference in differences {
         let facts_by_source = if difference.is_missing {
@@ -393,8 +417,8 @@ fn any_state() -> Value {
     json!({"has": {"cp1": [RUNS]}})
 }
 
-/// Adds the entries of the JSON object `keys` to `map`, replacing those with the same key.
-fn with_keys(mut map: Value, keys: Value) -> Value {
+/// Sets each top-level key of the JSON object `keys` in `map`. An existing value is replaced, not merged.
+fn with_keys_set(mut map: Value, keys: Value) -> Value {
     if let Some(map) = map.as_object_mut()
         && let Value::Object(keys) = keys
     {

@@ -25,9 +25,13 @@ const RESERVED_WORDS: [&str; 3] = ["true", "false", "null"];
 pub(super) fn to_yaml(workflow: &Value) -> String {
     let mut text = String::new();
     if let Value::Object(keys) = workflow {
-        write_map(&mut text, keys, "", "");
+        write_indented_map(&mut text, keys, "");
     }
     text
+}
+
+fn write_indented_map(text: &mut String, map: &Map<String, Value>, indent: &str) {
+    write_map(text, map, indent, indent);
 }
 
 /// Appends a map in YAML's block style. `first_prefix` begins the first line, so that it can have a list's dash, and
@@ -41,7 +45,8 @@ fn write_map(text: &mut String, map: &Map<String, Value>, first_prefix: &str, in
 
 /// Appends `key: value`. A long map or list goes on lines of its own below the key, and so do `tasks` and `faults`.
 ///
-/// The key's line begins with `prefix`, which is `indent` except that it may end in a list's dash.
+/// `prefix` begins the key's line, and `indent` is as many spaces. They only differ for the first key of a list item,
+/// where they are `"- "` and `"  "`, for example.
 fn write_entry(text: &mut String, key: &str, value: &Value, prefix: &str, indent: &str) {
     let key_line = format!("{prefix}{}:", quote(key));
     let single_line = format!("{key_line} {}", flow_style(value));
@@ -50,11 +55,11 @@ fn write_entry(text: &mut String, key: &str, value: &Value, prefix: &str, indent
     match value {
         Value::Object(map) if needs_block && !map.is_empty() => {
             let _ = writeln!(text, "{key_line}");
-            let deeper = format!("{indent}  ");
-            write_map(text, map, &deeper, &deeper);
+            write_indented_map(text, map, &format!("{indent}  "));
         }
         Value::Array(items) if needs_block && !items.is_empty() => {
             let _ = writeln!(text, "{key_line}");
+            // The dashes of a list stand directly below its key.
             write_list(text, items, indent);
         }
         _ => {
@@ -67,7 +72,9 @@ fn write_list(text: &mut String, items: &[Value], indent: &str) {
     for item in items {
         match item {
             Value::Object(map) if !map.is_empty() => {
-                write_map(text, map, &format!("{indent}- "), &format!("{indent}  "));
+                let first_line_prefix = format!("{indent}- ");
+                let other_lines_prefix = format!("{indent}  ");
+                write_map(text, map, &first_line_prefix, &other_lines_prefix);
             }
             _ => {
                 let _ = writeln!(text, "{indent}- {}", flow_style(item));
