@@ -119,12 +119,14 @@ impl ArtifactsWriter {
     /// Writes the files about the whole run, and returns the folder. Fails with the first error
     /// that has occurred since the writer was created.
     pub(super) fn finish(&mut self, run: &RunState) -> Result<PathBuf, ArtifactsError> {
+        // If this run is merged into another one later, that one writes these files.
         if !self.will_be_merged {
             for file in render_run_files(run) {
                 self.write_file(file);
             }
         }
-        let record_result = self.record.finish();
+        // Finish the file of events even if an earlier write has failed, but report the earlier error first.
+        let event_log_result = self.record.finish();
 
         if let Some(source) = self.first_error.take() {
             return Err(ArtifactsError::Write {
@@ -132,7 +134,7 @@ impl ArtifactsWriter {
                 source,
             });
         }
-        record_result?;
+        event_log_result?;
         Ok(self.dir.clone())
     }
 

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::case_queries::is_one_of_several_cases;
+use super::case_queries::has_several_cases;
 use super::ci::junit;
 use super::{html, trace};
 use crate::state::{Case, RunState};
@@ -40,14 +40,14 @@ pub(super) fn render_case_files(run: &RunState, case: &Case, now: Stamp) -> Vec<
     files
 }
 
-/// Renders the files that can only be completed at the end of a run: the index if there are several
-/// cases, and the last case's page and trace again, because the page shows the run's exit code.
+/// Renders the files that can only be completed at the end of a run.
 pub(super) fn render_run_files(run: &RunState) -> Vec<ReportFile> {
     let mut files = Vec::new();
+    // The last case's files were written when it ended, but only now can its page show the run's exit code.
     if let Some(case) = run.cases().last() {
         files.extend(render_page_and_trace(run, case));
     }
-    if run.cases().any(is_one_of_several_cases) {
+    if has_several_cases(run) {
         files.push(ReportFile {
             path: html::INDEX_FILE.into(),
             content: html::render_index(run),
@@ -70,7 +70,7 @@ pub(super) fn render_junit_file_without_case(exit_code: u8, duration: Duration) 
 
 fn render_page_and_trace(run: &RunState, case: &Case) -> [ReportFile; 2] {
     [
-        ReportFile::in_case_folder(case, html::PAGE_FILE, html::render_page(run, case)),
+        ReportFile::in_case_folder(case, html::CASE_PAGE_FILE, html::render_page(run, case)),
         ReportFile::in_case_folder(case, trace::FILE_NAME, trace::render_trace(run, case)),
     ]
 }

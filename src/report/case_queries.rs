@@ -12,6 +12,11 @@ pub(super) fn is_one_of_several_cases(case: &Case) -> bool {
     case.case_count > 1
 }
 
+/// Whether the run has planned more than one case, even if only one of them has started.
+pub(super) fn has_several_cases(run: &RunState) -> bool {
+    run.cases().any(is_one_of_several_cases)
+}
+
 pub(super) fn find_task(case: &Case, index: usize) -> Option<&TaskRecord> {
     case.tasks.iter().find(|task| task.plan.index == index)
 }

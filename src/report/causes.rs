@@ -6,7 +6,7 @@ use crate::state::{Case, KubeadmFailure, TaskRecord};
 
 /// The rows that explain each of kubeadm's failures in the case. Failures with the same rows, such as repeated
 /// attempts, are listed once.
-pub(super) fn rows_by_failure(case: &Case) -> Vec<Vec<Row>> {
+pub(super) fn explain_failure_causes(case: &Case) -> Vec<Vec<Row>> {
     distinct_explanations(case, case.kubeadm_failures.iter())
 }
 

@@ -119,13 +119,14 @@ impl RecordedRun {
         if let Some(case) = &state.current_case {
             cases.push(CaseWithRun::new(&state, case));
         }
-        // The pages show the run's exit code, which was not known yet when the cases ended.
+        // A case's page shows how the run has finished, which was not known yet when the case ended.
         for case in &mut cases {
             case.run.finished = state.finished;
         }
 
         Ok(Self {
             cases,
+            // `finished` is set by the run's last event. If that is missing, there is a warning too.
             warnings: warnings.messages(EndEvent::present_if_some(state.finished)),
         })
     }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::case_queries::task_verdicts;
-use super::causes::rows_by_failure;
+use super::causes::explain_failure_causes;
 use super::optional_text::prefix_unless_empty;
 use crate::cause::Row;
 use crate::event::{
@@ -43,6 +43,7 @@ pub(crate) struct Issue {
 pub(crate) fn render_issue(dir: &Path) -> Result<Issue, RecordError> {
     let mut search = FailureSearch::default();
     let read_warnings = read_events(dir, |entry| search.apply(entry))?;
+    // `finished` is set by the run's last event. If that is missing, there is a warning too.
     let warnings = read_warnings.messages(EndEvent::present_if_some(search.run.finished));
 
     if let Some(failure) = search.first_failure() {
@@ -309,7 +310,7 @@ impl Failure<'_> {
     fn write_what_happened(&self, text: &mut String) {
         text.push_str("#### What happened?\n\n");
 
-        for rows in rows_by_failure(self.case) {
+        for rows in explain_failure_causes(self.case) {
             let _ = writeln!(text, "{}", code_block(Row::to_text(&rows).trim_end()));
         }
         self.write_failed_steps(text);
@@ -354,8 +355,9 @@ impl Failure<'_> {
 
         let failed_checks = self.failed_checks();
         let has_kubeadm_failed = self.history.first_failed_node.is_some();
-        // A case without a failed check has failed because of a step.
-        if has_kubeadm_failed || failed_checks.is_empty() {
+        // If no check has failed, only a command can have failed the case.
+        let has_command_failed = has_kubeadm_failed || failed_checks.is_empty();
+        if has_command_failed {
             text.push_str("- every command succeeds\n");
         }
         for check in failed_checks {
@@ -391,11 +393,12 @@ impl Failure<'_> {
         }
     }
 
-    /// Writes the section that says how often the case has failed, and how often it was executed.
+    /// Writes how often the case has failed, under the last heading of kubeadm's issue template.
     fn write_failure_rate(&self, text: &mut String) {
         let failed = match self.confirmation {
-            // The failure was repeated in separate runs, all of which have failed.
+            // The case was run again separately to confirm the failure, and has failed each time.
             Some(confirmation) => confirmation.run_count,
+            // Each round of this run has executed the case once.
             None => self.count_rounds(CaseStatus::Failed),
         };
         let total = failed + self.count_rounds(CaseStatus::Passed);
@@ -450,18 +453,18 @@ impl Failure<'_> {
     /// The expectations and invariants that make the case fail.
     fn failed_checks(&self) -> Vec<FailedCheck<'_>> {
         let mut checks = Vec::new();
-        for (task, verdict) in task_verdicts(self.case) {
-            if verdict.judgement.verdict == Verdict::Fail && !task.ignores_failures() {
+        for (task, check) in task_verdicts(self.case) {
+            if check.judgement.verdict == Verdict::Fail && !task.ignores_failures() {
                 checks.push(FailedCheck {
                     task_name: &task.plan.name,
-                    judgement: &verdict.judgement,
+                    judgement: &check.judgement,
                 });
             }
         }
-        for verdict in self.case.invariants_with(Verdict::Fail) {
+        for check in self.case.invariants_with(Verdict::Fail) {
             checks.push(FailedCheck {
                 task_name: INVARIANTS_TASK,
-                judgement: &verdict.judgement,
+                judgement: &check.judgement,
             });
         }
         checks

@@ -162,7 +162,8 @@ struct TimeCell {
 
 pub(super) struct Measurement<'a> {
     pub(super) node: &'a str,
-    pub(super) column: &'static str,
+    /// What took the time: the title of a column in the table of times.
+    pub(super) activity: &'static str,
     pub(super) time: Duration,
 }
 
@@ -208,7 +209,7 @@ impl NodeTimes {
             for cell in &row.times {
                 measurements.push(Measurement {
                     node: &row.name,
-                    column: cell.column,
+                    activity: cell.column,
                     time: cell.time,
                 });
             }

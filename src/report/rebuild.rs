@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::case_files::{ReportFile, render_case_files, render_run_files};
-use super::case_queries::is_one_of_several_cases;
+use super::case_queries::has_several_cases;
 use super::html;
 use super::terminal::summary::render_summary;
 use crate::record::{EndEvent, RecordError, events_file, read_events};
@@ -31,10 +31,10 @@ pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
     }
     write_files(dir, render_run_files(&run))?;
 
-    let first_page = if run.cases().any(is_one_of_several_cases) {
+    let first_page = if has_several_cases(&run) {
         html::INDEX_FILE
     } else {
-        html::PAGE_FILE
+        html::CASE_PAGE_FILE
     };
     let artifacts_to_mention = None;
     let use_colour = false;
@@ -68,6 +68,7 @@ fn replay_and_write_cases(dir: &Path, run: &mut RunState) -> Result<Vec<String>,
         write_files(dir, render_case_files(run, unfinished, last_event_time))?;
     }
 
+    // `finished` is set by the run's last event. If that is missing, there is a warning too.
     Ok(warnings.messages(EndEvent::present_if_some(run.finished)))
 }
 

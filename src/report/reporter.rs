@@ -121,7 +121,7 @@ impl Reporter {
         }
         let text = match &mut self.parallel_output {
             Some(parallel_output) => {
-                parallel_output.render_event(entry, &self.run, self.mode, Stamp::now())
+                parallel_output.render_or_hold_back(entry, &self.run, self.mode, Stamp::now())
             }
             None => render_event(entry, &self.run, self.mode),
         };

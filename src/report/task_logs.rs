@@ -157,9 +157,7 @@ fn render_output_line(node: &str, line: &str) -> String {
     format!("{prefix}{}\n", parts.join("\t"))
 }
 
-/// A task that may have started kubeadm. Candidates are compared field by field, and the greatest
-/// is the most likely.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+/// A task that may have started kubeadm.
 struct Candidate {
     mentions_subcommand: bool,
     began: Stamp,
@@ -186,7 +184,9 @@ fn task_running_kubeadm(case: &Case, subcommand: &str) -> Option<usize> {
     }
 
     // A task whose summary mentions the subcommand is preferred, then the one that began last.
-    let most_likely = candidates.into_iter().max()?;
+    let most_likely = candidates
+        .into_iter()
+        .max_by_key(|task| (task.mentions_subcommand, task.began, task.task_index))?;
     Some(most_likely.task_index)
 }
 
@@ -206,6 +206,7 @@ pub(super) fn render_header(task: &TaskPlan, format: LogFormat) -> String {
     );
 
     match format {
+        // joinder puts its blank line before the settings, and kinder puts it after the header.
         LogFormat::Joinder => format!("{rule}\n{name}\n{description}\n{settings}\n{rule}\n"),
         LogFormat::Kinder => format!("{rule}\n{name}\n{description}{settings}\n{rule}\n\n"),
     }

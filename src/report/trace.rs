@@ -1,4 +1,5 @@
-//! `trace.json`: a case in Chrome's trace format, for Perfetto. Each node is a process; kubeadm, member and spans are its threads.
+//! `trace.json`: a case in Chrome's trace format, for Perfetto. The format calls a row a thread (`tid`), a group of
+//! rows a process (`pid`), and a bar a slice.
 
 use std::io;
 
@@ -23,14 +24,14 @@ const CLUSTER_PID: usize = 1;
 const CLIENTS_PID: usize = 2;
 const FIRST_NODE_PID: usize = 10;
 
-/// Threads of the cluster.
+/// Rows of the cluster.
 const LEADER_TID: usize = 1;
 const FIRST_TASK_TID: usize = 10;
 
-/// Threads of the clients.
+/// Rows of the clients.
 const FIRST_CLIENT_TID: usize = 1;
 
-/// Threads of a node.
+/// Rows of a node.
 const KUBEADM_TID: usize = 1;
 const MEMBER_TID: usize = 2;
 const SPANS_TID: usize = 3;
@@ -46,8 +47,8 @@ const THREAD_SCOPE: &str = "t";
 /// Viewers read times as doubles, which are exact up to here.
 const MAX_MICROSECONDS: u64 = (1 << 53) - 1;
 
-/// Renders a case in Chrome's trace format, which Perfetto shows as processes with threads. The
-/// cluster, the clients and each node become one process each.
+/// Renders a case in Chrome's trace format, which Perfetto shows as rows of bars. The cluster, the clients and each
+/// node get a group of rows.
 pub(super) fn render_trace(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
     let cluster = &run.cluster;
     let mut trace = TraceBuilder {
@@ -57,7 +58,7 @@ pub(super) fn render_trace(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
         events: Vec::new(),
     };
 
-    trace.add_process(CLUSTER_PID, "cluster");
+    trace.add_row_group(CLUSTER_PID, "cluster");
     for task in &case.tasks {
         trace.add_task(task);
     }
@@ -81,7 +82,7 @@ pub(super) fn render_trace(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
 }
 
 #[derive(Clone, Copy)]
-struct Thread {
+struct Row {
     pid: usize,
     tid: usize,
 }
@@ -95,17 +96,17 @@ struct TraceBuilder<'a> {
 
 /// What a case consists of.
 impl TraceBuilder<'_> {
-    /// Adds a task as a slice of the trace, with a mark for each of its verdicts at its end. A task
-    /// that never started is left out.
+    /// Adds a task to the Chrome trace as a bar, with a mark for each of its verdicts at its end. A task that never
+    /// started is left out.
     fn add_task(&mut self, task: &TaskRecord) {
         let Some(period) = task.run_time else {
             return;
         };
         let range = period.ending_by(self.cluster.now);
 
-        // tasks of a group run in parallel, so each has its own thread
+        // The tasks of a group run in parallel, so each task gets its own row.
         let index = task.plan.index;
-        let thread = self.add_thread(
+        let row = self.add_row(
             CLUSTER_PID,
             FIRST_TASK_TID + index,
             &format!("task {index}"),
@@ -115,14 +116,14 @@ impl TraceBuilder<'_> {
             "failed": task.failed(),
             "trouble": task.step_error(),
         });
-        self.add_slice(thread, &task.plan.name, range, &args);
+        self.add_bar(row, &task.plan.name, range, &args);
 
         for verdict in &task.verdicts {
-            self.add_verdict(thread, &verdict.judgement, range.end);
+            self.add_verdict(row, &verdict.judgement, range.end);
         }
     }
 
-    fn add_verdict(&mut self, thread: Thread, judgement: &Judgement, time: Stamp) {
+    fn add_verdict(&mut self, row: Row, judgement: &Judgement, time: Stamp) {
         let name = format!("{}: {}", verdict_label(judgement.verdict), judgement.name);
         let args = json!({
             "verdict": judgement.verdict,
@@ -130,21 +131,21 @@ impl TraceBuilder<'_> {
             "saw": judgement.actual,
             "events": judgement.evidence,
         });
-        self.add_instant(thread, &name, time, &args);
+        self.add_instant(row, &name, time, &args);
     }
 
-    /// Adds a thread with one slice for each Raft term, named after the term's leader.
+    /// Adds a row to the Chrome trace with one bar for each Raft term, named after the term's leader.
     fn add_leaders(&mut self) {
         if self.cluster.terms.is_empty() {
             return;
         }
 
-        let thread = self.add_thread(CLUSTER_PID, LEADER_TID, "leader");
+        let row = self.add_row(CLUSTER_PID, LEADER_TID, "leader");
         for (term, period) in leader_terms(self.cluster) {
             let leader = self.leader_name(term);
             // As in etcd, the ID 0 stands for no leader.
             let args = json!({"term": term.term, "member": term.leader.unwrap_or_default()});
-            self.add_slice(thread, &leader, period.ending_by(self.cluster.now), &args);
+            self.add_bar(row, &leader, period.ending_by(self.cluster.now), &args);
         }
     }
 
@@ -159,25 +160,25 @@ impl TraceBuilder<'_> {
         }
     }
 
-    /// Adds a process with one thread for each of joinder's test clients, which shows the client's
-    /// first calls.
+    /// Adds a row to the Chrome trace for each of joinder's test clients. It shows the client's earliest calls, since
+    /// only those are kept.
     fn add_clients(&mut self) {
         if self.cluster.clients.is_empty() {
             return;
         }
 
-        self.add_process(CLIENTS_PID, "clients");
+        self.add_row_group(CLIENTS_PID, "clients");
         for (index, (name, client)) in self.cluster.clients.iter().enumerate() {
-            let thread = self.add_thread(CLIENTS_PID, FIRST_CLIENT_TID + index, name);
+            let row = self.add_row(CLIENTS_PID, FIRST_CLIENT_TID + index, name);
             for call in &client.first_calls {
-                self.add_client_call(thread, call);
+                self.add_client_call(row, call);
             }
         }
     }
 
-    /// Adds a bar (slice) to the trace for one call of a test client. Its result is unknown if the
+    /// Adds a bar to the trace for one call of a test client. Its result is unknown if the
     /// client got an error, but the call may still have taken effect.
-    fn add_client_call(&mut self, thread: Thread, call: &CallSummary) {
+    fn add_client_call(&mut self, row: Row, call: &CallSummary) {
         let operation = match call.kind {
             CallKind::Write => "write",
             CallKind::Read => "read",
@@ -191,58 +192,58 @@ impl TraceBuilder<'_> {
         };
 
         let args = json!({"end": result, "why": call.failure_reason});
-        self.add_slice(
-            thread,
+        self.add_bar(
+            row,
             operation,
             TimeRange::new(call.began, call.ended),
             &args,
         );
     }
 
-    /// Adds a node as a process of the trace, with threads for kubeadm, its etcd member and the
-    /// timed parts of its joins (spans), and counters for its resource use.
+    /// Adds a node to the Chrome trace: rows for kubeadm, its etcd member and the timed parts of its joins (spans),
+    /// and graphs of its resource use. `pid` identifies this group of rows.
     fn add_node(&mut self, pid: usize, name: &str, node: &NodeState) {
-        self.add_process(pid, self.case.short_node_name(name));
-        let kubeadm_thread = self.add_thread(pid, KUBEADM_TID, "kubeadm");
-        let member_thread = self.add_thread(pid, MEMBER_TID, "etcd member");
-        let spans_thread = self.add_thread(pid, SPANS_TID, "spans");
+        self.add_row_group(pid, self.case.short_node_name(name));
+        let kubeadm_row = self.add_row(pid, KUBEADM_TID, "kubeadm");
+        let member_row = self.add_row(pid, MEMBER_TID, "etcd member");
+        let spans_row = self.add_row(pid, SPANS_TID, "spans");
 
-        self.add_node_start(kubeadm_thread, node);
+        self.add_node_start(kubeadm_row, node);
         for run in &node.kubeadm_runs {
-            self.add_kubeadm_run(kubeadm_thread, run);
+            self.add_kubeadm_run(kubeadm_row, run);
         }
         for (id, member) in &self.cluster.members {
             if member.is_on_node(name) {
-                self.add_member(member_thread, *id, member);
+                self.add_member(member_row, *id, member);
             }
         }
         for span in join_spans(node) {
-            self.add_plain_slice(spans_thread, span.kind.as_str(), span_range(span));
+            self.add_plain_bar(spans_row, span.kind.as_str(), span_range(span));
         }
         self.add_counters(pid, name);
     }
 
-    /// Adds bars (slices) to the trace for creating and booting the node's container.
-    fn add_node_start(&mut self, thread: Thread, node: &NodeState) {
+    /// Adds bars to the trace for creating and booting the node's container.
+    fn add_node_start(&mut self, row: Row, node: &NodeState) {
         for record in &node.operations {
             let name = match record.operation {
                 Operation::CreateNode => "create",
                 Operation::Boot => "boot",
-                // The other operations run kubeadm, which gets its own slices.
+                // The other operations run kubeadm, which gets its own bars.
                 _ => continue,
             };
             let range = TimeRange::new(record.began, record.began.after(record.duration));
-            self.add_plain_slice(thread, name, range);
+            self.add_plain_bar(row, name, range);
         }
     }
 
-    /// Adds a slice for one kubeadm command, and inside it a slice for each of its phases.
-    fn add_kubeadm_run(&mut self, thread: Thread, run: &KubeadmRun) {
+    /// Adds a bar for one kubeadm command, and inside it a bar for each of its phases.
+    fn add_kubeadm_run(&mut self, row: Row, run: &KubeadmRun) {
         // Times in a damaged record may run backwards, so the end is kept from preceding the start.
         let end = run.ended.unwrap_or(self.cluster.now).max(run.began);
         let args = json!({"passed": run.passed(), "error": run.failure()});
-        self.add_slice(
-            thread,
+        self.add_bar(
+            row,
             &format!("kubeadm {}", run.command),
             TimeRange::new(run.began, end),
             &args,
@@ -255,13 +256,13 @@ impl TraceBuilder<'_> {
                 range.start.clamp(run.began, end),
                 range.end.clamp(run.began, end),
             );
-            self.add_plain_slice(thread, phase.name, nested);
+            self.add_plain_bar(row, phase.name, nested);
         }
     }
 
-    /// Adds one slice for each state that an etcd member went through. A state lasts from the
-    /// milestone that begins it until the next milestone.
-    fn add_member(&mut self, thread: Thread, id: MemberId, member: &MemberHistory) {
+    /// Adds one bar for each state that an etcd member went through. A state lasts from the milestone that begins it
+    /// until the next milestone.
+    fn add_member(&mut self, row: Row, id: MemberId, member: &MemberHistory) {
         for MilestonePeriod { milestone, period } in milestone_periods(member) {
             let state = match milestone {
                 MemberMilestone::Announced => "announced",
@@ -270,20 +271,21 @@ impl TraceBuilder<'_> {
                 MemberMilestone::ConnectedToVoters => "peers connected",
                 MemberMilestone::CaughtUp => "caught up",
                 MemberMilestone::Promoted => "voter",
-                // etcd may refuse the next member until this one has been connected for 5s.
+                // "Long enough" is 5s. Until then, etcd may refuse the next member.
                 MemberMilestone::ConnectionsOldEnough => "connected for long enough",
                 MemberMilestone::Removed => continue,
             };
             let range = period.ending_by(self.cluster.now);
-            self.add_slice(thread, state, range, &json!({"member": id}));
+            self.add_bar(row, state, range, &json!({"member": id}));
         }
     }
 
-    /// Adds the node's resource use over time, with one counter for each component and metric.
+    /// Adds a graph of the node's resource use for each component and metric, to the group of rows `pid`.
     fn add_counters(&mut self, pid: usize, node: &str) {
         for series in self.cluster.measurements.over_time(node) {
             let name = format!("{} {}", series.component, name_with_unit(series.measure));
             for (time, value) in series.values {
+                // In Chrome's trace format, `ph` is the type of an event and `ts` is its time.
                 self.events.push(json!({
                     "ph": COUNTER_EVENT,
                     "pid": pid,
@@ -298,8 +300,8 @@ impl TraceBuilder<'_> {
 
 /// The events of the format.
 impl TraceBuilder<'_> {
-    /// Names a process of the trace, and makes viewers sort it by its `pid`.
-    fn add_process(&mut self, pid: usize, name: &str) {
+    /// Names a group of rows, which the format calls a process, and makes viewers sort it by its `pid`.
+    fn add_row_group(&mut self, pid: usize, name: &str) {
         self.add_process_metadata(pid, "process_name", &json!({"name": name}));
         self.add_process_metadata(pid, "process_sort_index", &json!({"sort_index": pid}));
     }
@@ -309,19 +311,19 @@ impl TraceBuilder<'_> {
             .push(json!({"ph": METADATA_EVENT, "pid": pid, "name": key, "args": args}));
     }
 
-    /// Names a thread of the trace, and makes viewers sort it by its `tid`.
-    fn add_thread(&mut self, pid: usize, tid: usize, name: &str) -> Thread {
-        let thread = Thread { pid, tid };
-        self.add_thread_metadata(thread, "thread_name", &json!({"name": name}));
-        self.add_thread_metadata(thread, "thread_sort_index", &json!({"sort_index": tid}));
-        thread
+    /// Names a row, which the format calls a thread, and makes viewers sort it by its `tid`.
+    fn add_row(&mut self, pid: usize, tid: usize, name: &str) -> Row {
+        let row = Row { pid, tid };
+        self.add_thread_metadata(row, "thread_name", &json!({"name": name}));
+        self.add_thread_metadata(row, "thread_sort_index", &json!({"sort_index": tid}));
+        row
     }
 
-    fn add_thread_metadata(&mut self, thread: Thread, key: &str, args: &Value) {
+    fn add_thread_metadata(&mut self, row: Row, key: &str, args: &Value) {
         self.events.push(json!({
             "ph": METADATA_EVENT,
-            "pid": thread.pid,
-            "tid": thread.tid,
+            "pid": row.pid,
+            "tid": row.tid,
             "name": key,
             "args": args,
         }));
@@ -329,13 +331,13 @@ impl TraceBuilder<'_> {
 
     /// Adds an event with a duration, which viewers draw as a bar. They show `args` when it is
     /// selected.
-    fn add_slice(&mut self, thread: Thread, name: &str, range: TimeRange, args: &Value) {
+    fn add_bar(&mut self, row: Row, name: &str, range: TimeRange, args: &Value) {
         let start = self.microseconds(range.start);
         let duration = self.microseconds(range.end).saturating_sub(start);
         self.events.push(json!({
             "ph": SLICE_EVENT,
-            "pid": thread.pid,
-            "tid": thread.tid,
+            "pid": row.pid,
+            "tid": row.tid,
             "name": name,
             "ts": start,
             "dur": duration,
@@ -343,18 +345,19 @@ impl TraceBuilder<'_> {
         }));
     }
 
-    fn add_plain_slice(&mut self, thread: Thread, name: &str, range: TimeRange) {
-        self.add_slice(thread, name, range, &json!({}));
+    fn add_plain_bar(&mut self, row: Row, name: &str, range: TimeRange) {
+        self.add_bar(row, name, range, &json!({}));
     }
 
-    /// Adds an event without a duration, which viewers draw as a mark. They show `args` when it is
+    /// Adds an event without a duration to the Chrome trace. Viewers draw it as a mark, and show `args` when it is
     /// selected.
-    fn add_instant(&mut self, thread: Thread, name: &str, time: Stamp, args: &Value) {
+    fn add_instant(&mut self, row: Row, name: &str, time: Stamp, args: &Value) {
+        // The format calls the type `ph`, the scope `s`, the row `pid` and `tid`, and the time `ts`.
         self.events.push(json!({
             "ph": INSTANT_EVENT,
             "s": THREAD_SCOPE,
-            "pid": thread.pid,
-            "tid": thread.tid,
+            "pid": row.pid,
+            "tid": row.tid,
             "name": name,
             "ts": self.microseconds(time),
             "args": args,

@@ -164,6 +164,7 @@ fn task_problems(task: &TaskRecord) -> Vec<Problem> {
     let task_name = numbered_name(task.plan.index, &task.plan.name);
     let mut problems = Vec::new();
 
+    // `failed()` is false if the error of the step is ignored.
     if task.failed()
         && let Some(message) = task.step_error()
     {
@@ -174,13 +175,14 @@ fn task_problems(task: &TaskRecord) -> Vec<Problem> {
         });
     }
 
-    for verdict in &task.verdicts {
-        let level = match verdict.judgement.verdict {
-            Verdict::Fail if !task.ignores_failures() => Level::Error,
+    for check in &task.verdicts {
+        let level = match check.judgement.verdict {
+            Verdict::Fail if task.ignores_failures() => continue,
+            Verdict::Fail => Level::Error,
             Verdict::Inconclusive => Level::Warning,
             _ => continue,
         };
-        problems.push(Problem::from_verdict(level, &task_name, verdict));
+        problems.push(Problem::from_verdict(level, &task_name, check));
     }
     problems
 }

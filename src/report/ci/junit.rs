@@ -193,7 +193,7 @@ fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase 
 /// The JUnit result of a task. Its message begins with why kubeadm has failed during the task, if
 /// it has.
 fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
-    let result = match step_result(task, case) {
+    let result = match result_before_tolerance(task, case) {
         TestResult::Failure(message) if task.ignores_failures() => {
             tolerated_failure_result(task, message)
         }
@@ -204,17 +204,16 @@ fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
     result.with_preface(&kubeadm_failures)
 }
 
-/// The JUnit result of a task whose step has failed with `message`, but does not fail the case. A known bug is reported
-/// as skipped, an interrupted step as failed, and an ignored error as passed with a note.
+/// The JUnit result of a task whose step has failed with `message` without failing the case.
 fn tolerated_failure_result(task: &TaskRecord, message: String) -> TestResult {
     let known_bug = task
         .verdicts
         .iter()
-        .find(|verdict| verdict.judgement.verdict == Verdict::KnownFailure);
-    if let Some(verdict) = known_bug {
-        known_failure(verdict)
+        .find(|check| check.judgement.verdict == Verdict::KnownFailure);
+    if let Some(check) = known_bug {
+        known_failure(check)
     } else if was_interrupted(task) {
-        // A task that a signal has stopped must not look like a pass.
+        // A signal has stopped the task. That does not fail the case, but must not look like a pass either.
         TestResult::Failure(message)
     } else {
         ignored_failure(&message)
@@ -222,7 +221,7 @@ fn tolerated_failure_result(task: &TaskRecord, message: String) -> TestResult {
 }
 
 /// The JUnit result of a task's step, regardless of whether its failure is known or ignored.
-fn step_result(task: &TaskRecord, case: &Case) -> TestResult {
+fn result_before_tolerance(task: &TaskRecord, case: &Case) -> TestResult {
     let outcome = match &task.state {
         TaskState::Waiting => return TestResult::Skipped(NOT_RUN.into()),
         TaskState::Running { .. } => return TestResult::Error(STILL_RUNNING.into()),
@@ -289,18 +288,18 @@ fn check_name(case: &Case, verdict: &ExplainedVerdict) -> String {
 }
 
 /// The JUnit result for the verdict on an expectation or invariant.
-fn verdict_result(verdict: &ExplainedVerdict) -> TestResult {
-    let judgement = &verdict.judgement;
+fn verdict_result(check: &ExplainedVerdict) -> TestResult {
+    let judgement = &check.judgement;
     match judgement.verdict {
         Verdict::Pass => TestResult::Passed,
         Verdict::NotApplicable => {
             TestResult::Skipped(format!("not applicable: {}", judgement.actual))
         }
-        Verdict::KnownFailure => known_failure(verdict),
+        Verdict::KnownFailure => known_failure(check),
         Verdict::Inconclusive => {
-            TestResult::Error(format!("inconclusive: {}", explain_with_samples(verdict)))
+            TestResult::Error(format!("inconclusive: {}", explain_with_samples(check)))
         }
-        Verdict::Fail => TestResult::Failure(explain_with_samples(verdict)),
+        Verdict::Fail => TestResult::Failure(explain_with_samples(check)),
     }
 }
 

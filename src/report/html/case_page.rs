@@ -17,7 +17,7 @@ use crate::event::{FAST_MODE_SUMMARY, Outcome, Verdict};
 use crate::report::case_queries::{
     has_step_passed, is_one_of_several_cases, is_problem, task_timeout,
 };
-use crate::report::causes::rows_by_failure;
+use crate::report::causes::explain_failure_causes;
 use crate::report::node_times::NodeTimes;
 use crate::state::{Case, ClusterState, Note, ProxiedCallStats, RunState, TaskRecord, TaskState};
 use crate::sys::clock::{Stamp, human_duration};
@@ -106,7 +106,7 @@ impl<'a> PageView<'a> {
             repeat: case.repeat_command(),
 
             // The verdicts, and what the clean-up could not remove.
-            causes: rows_by_failure(case),
+            causes: explain_failure_causes(case),
             problems: findings::problems(run, case, scale),
             leftovers: &case.leftovers,
             passed: findings::passed_expectations(case, scale),
@@ -335,9 +335,11 @@ fn describe_task_state(task: &TaskRecord) -> String {
     };
 
     match outcome {
+        // `outcome` is only that of the task's step. Its expectations are checked separately.
         Outcome::Passed if task.failed() => "an expectation failed".into(),
         Outcome::Passed => "passed".into(),
         Outcome::Failed { .. } => "failed".into(),
+        // Its turn came, but its step could not start.
         Outcome::NotStarted { .. } => "not started".into(),
         Outcome::TimedOut { .. } => "timed out".into(),
         Outcome::Stopped => "stopped".into(),

@@ -167,7 +167,7 @@ fn node_time_cells(recorded: &CaseWithRun) -> Vec<Cell> {
         .measurements()
         .iter()
         .map(|measurement| Cell {
-            row_name: format!("{}: {}", measurement.node, measurement.column),
+            row_name: format!("{}: {}", measurement.node, measurement.activity),
             badge: None,
             text: human_duration(measurement.time),
         })

@@ -101,11 +101,12 @@ fn step_problem(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) ->
     Some(Problem { severity, finding })
 }
 
+/// The page's entries for those expectations of a task that have failed or are inconclusive.
 fn expectation_problems(task: &TaskRecord, scale: Scale) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for check in &task.verdicts {
-        if let Some(severity) = expectation_severity(task, check) {
-            let finding = Finding::for_expectation(task, check, scale);
+    for expectation in &task.verdicts {
+        if let Some(severity) = problem_severity(task, expectation) {
+            let finding = Finding::for_expectation(task, expectation, scale);
             problems.push(Problem { severity, finding });
         }
     }
@@ -115,7 +116,7 @@ fn expectation_problems(task: &TaskRecord, scale: Scale) -> Vec<Problem> {
 /// The expectations that have passed or do not apply.
 pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<Finding> {
     task_verdicts(case)
-        .filter(|(task, check)| expectation_severity(task, check).is_none())
+        .filter(|(task, check)| problem_severity(task, check).is_none())
         .map(|(task, check)| Finding::for_expectation(task, check, scale))
         .collect()
 }
@@ -137,6 +138,7 @@ pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
             _ => Badge::for_verdict(verdict),
         };
         for check in case.invariants_with(verdict) {
+            // Invariants belong to no task, so a fixed text stands in for the name of one.
             findings.push(Finding::for_check(badge, INVARIANTS_TASK, check, scale));
         }
     }
@@ -149,7 +151,7 @@ pub(super) fn has_failed_subtask(case: &Case, group: &TaskRecord) -> bool {
 
 /// How bad the verdict on one of a task's expectations is; `None` if it has passed or does not
 /// apply.
-fn expectation_severity(task: &TaskRecord, check: &ExplainedVerdict) -> Option<Severity> {
+fn problem_severity(task: &TaskRecord, check: &ExplainedVerdict) -> Option<Severity> {
     match check.judgement.verdict {
         Verdict::Pass | Verdict::NotApplicable => None,
         Verdict::Fail if task.ignores_failures() => Some(Severity::Ignored),
@@ -169,8 +171,8 @@ impl Finding {
         Self::for_check(badge, &task.plan.name, check, scale)
     }
 
-    /// The page's entry for the verdict on one expectation or invariant, with the samples that it
-    /// is based on.
+    /// The page's entry for one check (an expectation or an invariant), with the events that are the evidence for its
+    /// result.
     fn for_check(badge: Badge, task_name: &str, check: &ExplainedVerdict, scale: Scale) -> Self {
         Self {
             badge,
@@ -183,6 +185,7 @@ impl Finding {
                 .iter()
                 .map(|line| Evidence::new(line, scale))
                 .collect(),
+            // A check has no last lines of output to show.
             tails: Vec::new(),
         }
     }
@@ -200,8 +203,8 @@ impl Evidence {
             seq: line.seq,
             time,
             text,
-            // A fallback is not cited by the verdict, but is only the last sample before it.
-            is_last_sample: line.is_fallback,
+            // A check of the members cites no events, so the last sampled member list is shown instead.
+            is_last_sample: line.is_last_seen_list,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::join_spans::describe_last_join;
 use super::time_axis::Scale;
-use super::write_gap::{describe_api_gap, describe_longest_gap};
+use super::write_gap::{describe_api_write_gap, describe_longest_gap};
 use crate::event::{SpanKind, Verdict};
 use crate::report::case_queries::all_verdicts;
 use crate::report::periods::{join_spans, learner_period, span_range};
@@ -41,7 +41,9 @@ fn has_failed_write_gap_check(case: &Case) -> bool {
 /// The sentences at the top of a case's page: one for each kind of delay that has occurred. `first`
 /// says which topic is the most important, and leads the list.
 fn sentences(cluster: &ClusterState, case: &Case, scale: Scale, first: FirstTopic) -> Vec<String> {
+    // A write gap is a time in which no write to etcd succeeded.
     let write_gap = describe_longest_gap(cluster, case, scale);
+    // Joins queue for the "learner slot", because etcd admits one learner (non-voting member) at a time.
     let learner_slot = describe_learner_slot(cluster, case, scale);
     let last_join = describe_last_join(cluster, case);
 
@@ -49,8 +51,8 @@ fn sentences(cluster: &ClusterState, case: &Case, scale: Scale, first: FirstTopi
         FirstTopic::WriteGap => vec![write_gap, learner_slot, last_join],
         FirstTopic::LearnerSlot => vec![learner_slot, last_join, write_gap],
     };
-    sentences.push(describe_api_gap(cluster, scale));
-    sentences.push(describe_publish_timeouts(cluster, case, scale));
+    sentences.push(describe_api_write_gap(cluster, scale));
+    sentences.push(describe_etcd_start_timeouts(cluster, case, scale));
 
     sentences
         .into_iter()
@@ -64,29 +66,29 @@ struct SlotWait<'a> {
     span: &'a JoinSpan,
 }
 
-struct SlotHolder<'a> {
+struct Learner<'a> {
     name: &'a str,
     range: TimeRange,
 }
 
-/// A sentence about the learner slot, etcd's limit of one learner at a time. It is about the longest
-/// wait for the slot or, if no wait was measured, about the member that held it longest.
+/// A sentence about the delay that etcd's limit of one learner at a time, the learner slot, has caused.
 fn describe_learner_slot(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
-    let holders = slot_holders(cluster, case, scale);
+    let learners = learners_by_start(cluster, case, scale);
     if let Some(wait) = longest_slot_wait(cluster, case) {
-        return Some(describe_slot_wait(&wait, &holders));
+        return Some(describe_slot_wait(&wait, &learners));
     }
 
-    let longest = holders
+    // No wait was measured, so name the member that was a learner for longest.
+    let longest = learners
         .iter()
-        .max_by_key(|holder| holder.range.duration())?;
+        .max_by_key(|learner| learner.range.duration())?;
     let sentence = format!(
         "{} held the learner slot for {}",
         longest.name,
         human_duration(longest.range.duration())
     );
 
-    // A wait is only measured when its join ends. For an unfinished join, etcd's refusals show it.
+    // A join that has not ended has no measured wait yet, but etcd's refusals show that it is waiting.
     match describe_most_refused_join(cluster, case, scale) {
         Some(refusals) => Some(format!("{sentence}; {refusals}")),
         None => Some(sentence),
@@ -94,8 +96,8 @@ fn describe_learner_slot(cluster: &ClusterState, case: &Case, scale: Scale) -> O
 }
 
 /// The members that were learners, each with the time during which it was one; the earliest first.
-fn slot_holders<'a>(cluster: &'a ClusterState, case: &Case, scale: Scale) -> Vec<SlotHolder<'a>> {
-    let mut holders = Vec::new();
+fn learners_by_start<'a>(cluster: &'a ClusterState, case: &Case, scale: Scale) -> Vec<Learner<'a>> {
+    let mut learners = Vec::new();
     for member in cluster.members.values() {
         let Some(period) = learner_period(member) else {
             continue;
@@ -104,14 +106,14 @@ fn slot_holders<'a>(cluster: &'a ClusterState, case: &Case, scale: Scale) -> Vec
             Some(node) => case.short_node_name(node),
             None => "a member without a name",
         };
-        holders.push(SlotHolder {
+        learners.push(Learner {
             name,
             range: period.ending_by(scale.end()),
         });
     }
 
-    holders.sort_by_key(|holder| holder.range.start);
-    holders
+    learners.sort_by_key(|learner| learner.range.start);
+    learners
 }
 
 /// The longest time that any node waited until etcd admitted it as a learner.
@@ -135,14 +137,15 @@ struct Blocker<'a> {
     held_time: Duration,
 }
 
-/// Those `holders` of the learner slot that held it during another node's `wait`.
-fn find_blockers<'a>(wait: &SlotWait<'_>, holders: &[SlotHolder<'a>]) -> Vec<Blocker<'a>> {
+/// The other nodes that were learners during a node's `wait`. They blocked it, since etcd admits one learner at a
+/// time.
+fn find_blockers<'a>(wait: &SlotWait<'_>, learners: &[Learner<'a>]) -> Vec<Blocker<'a>> {
     let mut blockers = Vec::new();
-    for holder in holders {
-        let held_time = overlap(holder.range, span_range(wait.span));
-        if holder.name != wait.node && !held_time.is_zero() {
+    for learner in learners {
+        let held_time = overlap(learner.range, span_range(wait.span));
+        if learner.name != wait.node && !held_time.is_zero() {
             blockers.push(Blocker {
-                name: holder.name,
+                name: learner.name,
                 held_time,
             });
         }
@@ -150,10 +153,10 @@ fn find_blockers<'a>(wait: &SlotWait<'_>, holders: &[SlotHolder<'a>]) -> Vec<Blo
     blockers
 }
 
-/// Explains why a node had to wait until etcd admitted it as a learner: how long each other learner
-/// held the slot during the wait, and how long the slot was free.
-fn describe_slot_wait(wait: &SlotWait<'_>, holders: &[SlotHolder<'_>]) -> String {
-    let blockers = find_blockers(wait, holders);
+/// Explains why a node had to wait for the learner slot, the one place that etcd has for a learner: which other nodes
+/// held the slot meanwhile, and how long it was free.
+fn describe_slot_wait(wait: &SlotWait<'_>, learners: &[Learner<'_>]) -> String {
+    let blockers = find_blockers(wait, learners);
     let mut reasons = Vec::new();
     for Blocker { name, held_time } in &blockers {
         reasons.push(format!("{name} held it for {}", human_duration(*held_time)));
@@ -205,7 +208,7 @@ struct RefusedJoin<'a> {
     first_refusal: Stamp,
 }
 
-/// The kubeadm commands, of all nodes, whose request to add a learner etcd has refused at least once.
+/// The kubeadm commands, of all nodes, that got at least one refusal when they asked etcd to add a learner.
 fn refused_joins(cluster: &ClusterState) -> Vec<RefusedJoin<'_>> {
     let mut joins = Vec::new();
     for (name, node) in &cluster.nodes {
@@ -224,7 +227,11 @@ fn refused_joins(cluster: &ClusterState) -> Vec<RefusedJoin<'_>> {
 ///
 /// A new member first publishes its name to the cluster. If that request times out, it tries again, and serves no
 /// clients until then.
-fn describe_publish_timeouts(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
+fn describe_etcd_start_timeouts(
+    cluster: &ClusterState,
+    case: &Case,
+    scale: Scale,
+) -> Option<String> {
     let mut timeouts = Vec::new();
     for (name, node) in &cluster.nodes {
         for delay in node.publish_delays(scale.end()) {

@@ -4,7 +4,7 @@ use std::io;
 
 use serde::Serialize;
 
-use super::PAGE_FILE;
+use super::CASE_PAGE_FILE;
 use super::case_outcome::CaseOutcome;
 use super::templates::render_template;
 use crate::event::Verdict;
@@ -64,7 +64,7 @@ impl<'a> CaseRow<'a> {
         Self {
             name: &case.name,
             // `./` makes any folder name a relative link
-            link: format!("./{}/{PAGE_FILE}", case.folder),
+            link: format!("./{}/{CASE_PAGE_FILE}", case.folder),
             outcome: CaseOutcome::new(case),
             passed: case.count_verdicts(Verdict::Pass),
             failed: case.count_verdicts(Verdict::Fail),

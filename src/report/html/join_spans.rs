@@ -12,7 +12,7 @@ use crate::sys::clock::human_duration;
 const MAX_NORMAL_PUBLISH_TIME: Duration = Duration::from_secs(5);
 const MAX_NAMED_SPANS: usize = 3;
 
-/// Explains a timed part of a join (a span), for its tooltip.
+/// The tooltip for one timed part of a join. In these texts, "its" means "the joining node's".
 pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
     match kind {
         SpanKind::Join => "from kubeadm's start to Ready",
@@ -21,11 +21,13 @@ pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
         SpanKind::Prepare => {
             "certificates, kubeconfigs, manifests, etcd health check, start of the kubelet"
         }
+        // etcd has room, a "slot", for one learner at a time.
         SpanKind::SlotWait => {
             "etcd refuses its MemberAdd: another learner holds the slot, or the last promotion was less than 5s ago"
         }
         SpanKind::EtcdStart => "from adding the member to the start of its etcd",
         SpanKind::Promotion => "its learner catches up and is promoted",
+        // A new member only serves clients after it has published its name to the cluster.
         SpanKind::EtcdPublish => {
             "from the promotion until the member serves clients; 7s if it hits etcd's publish timeout"
         }
@@ -33,6 +35,8 @@ pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
             "its kube-apiserver restarts while the kubelet waits for its certificate"
         }
         SpanKind::KubeletCertificate => "until its kubelet has a certificate and a Node object",
+        // A node is not Ready until its kubelet has created the CSINode object, which lists the node's storage
+        // drivers.
         SpanKind::CsiNodeBackoff => {
             "its Node object exists, but its kubelet pauses for up to 17s before it tries again to create the CSINode"
         }

@@ -31,5 +31,5 @@ pub(super) use comparison_page::{COMPARISON_FILE, CaseWithRun, render_comparison
 pub(super) use index_page::render_index;
 pub(crate) use search_page::{GridCell, GridRow, PageFinding, SearchPage};
 
-pub(super) const PAGE_FILE: &str = "report.html";
+pub(super) const CASE_PAGE_FILE: &str = "report.html";
 pub(super) const INDEX_FILE: &str = "index.html";

@@ -119,6 +119,7 @@ impl Timeline {
             marks,
             marks_y,
             ticks_by_zoom: ZOOM_LEVELS.map(|zoom| (zoom, scale.ticks(zoom))),
+            // `run.cluster` is the last of `run.clusters()`.
             not_recorded: list_not_recorded(&run.cluster),
             description: format!(
                 "{} nodes over {:.0} seconds; the tables below contain the same data",
@@ -174,18 +175,17 @@ fn started_tasks(case: &Case, scale: Scale) -> Vec<StartedTask<'_>> {
     started
 }
 
-/// Names the kinds of data that the record lacks, so that the page can say why their lanes are
-/// missing.
+/// Names the kinds of data that were not recorded, so that the page can say why they are not drawn.
 fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
-    let has_spans = cluster.nodes.values().any(|node| !node.spans.is_empty());
+    let has_join_timings = cluster.nodes.values().any(|node| !node.spans.is_empty());
     let has_run_kubeadm = cluster
         .nodes
         .values()
         .any(|node| !node.kubeadm_runs.is_empty());
 
     let mut missing = Vec::new();
-    // A cluster without kubeadm has no joins, so it lacks nothing if it has no spans.
-    if has_run_kubeadm && !has_spans {
+    // Timings of joins are only expected where kubeadm has run.
+    if has_run_kubeadm && !has_join_timings {
         missing.push("spans of the joins");
     }
     if cluster.clients.is_empty() {
@@ -235,11 +235,11 @@ struct EvidenceMark {
 }
 
 impl EvidenceMark {
-    /// Places the mark for a sample on the timeline. Its label is the sequence number of the sample's
-    /// event, which the page only shows if it is zoomed in far enough to fit before the next mark.
+    /// Places the mark for a sample on the timeline, labelled with the sequence number of its event.
     fn new(sample: &CitedSample<'_>, next_mark_time: Stamp, scale: Scale) -> Self {
         let seq = sample.seq;
         let label_with_margin = format!(" {seq}");
+        // The page hides the label until it is zoomed in so far that the label fits before the next mark.
         let room_for_label = TimeRange::new(sample.time, next_mark_time);
         let min_zoom = scale.zoom_to_fit(&label_with_margin, room_for_label);
 
@@ -292,11 +292,11 @@ fn cited_samples(case: &Case) -> Vec<CitedSample<'_>> {
     samples
 }
 
-/// The samples that one verdict is based on.
+/// The events that are the evidence for the result of one check, as far as their time is known.
 fn samples_cited_by(check: &ExplainedVerdict) -> Vec<CitedSample<'_>> {
     let mut samples = Vec::new();
     for evidence in &check.evidence {
-        // Without a description, the sample has no time at which it could be drawn.
+        // A description consists of the time of the event and a text about it.
         let Some((time, text)) = &evidence.description else {
             continue;
         };
@@ -317,7 +317,7 @@ struct ClusterPainter<'a> {
     case: &'a Case,
     scale: Scale,
     /// The end of observation: of the case, or of the cluster if a step deleted it.
-    end: Stamp,
+    cluster_end: Stamp,
 }
 
 /// A node waits for the learner slot.
@@ -343,7 +343,7 @@ impl<'a> ClusterPainter<'a> {
             cluster,
             case,
             scale,
-            end: deletion.unwrap_or(scale.end()),
+            cluster_end: deletion.unwrap_or(scale.end()),
         }
     }
 
@@ -369,7 +369,7 @@ impl<'a> ClusterPainter<'a> {
             self.lanes
                 .start_lane(&label, LabelStyle::Heading, LOW_LANE_HEIGHT);
 
-            let end = fault.ended.unwrap_or(self.end);
+            let end = fault.ended.unwrap_or(self.cluster_end);
             let waiting_end = fault.began.unwrap_or(end);
             let waiting = TimeRange::new(fault.armed, waiting_end);
             self.lanes
@@ -402,7 +402,7 @@ impl<'a> ClusterPainter<'a> {
 
         let mut colours = LeaderColours::default();
         for (term, period) in leader_terms(self.cluster) {
-            let range = period.ending_by(self.end);
+            let range = period.ending_by(self.cluster_end);
             let Some(leader_id) = term.leader else {
                 let tooltip = "no answering member knows a leader";
                 self.lanes
@@ -447,11 +447,12 @@ impl<'a> ClusterPainter<'a> {
             return;
         };
 
-        let range = period.ending_by(self.end);
+        let range = period.ending_by(self.cluster_end);
         let name = match &member.node {
             Some(node) => self.abbreviate(node),
             None => "?".to_owned(),
         };
+        // etcd admits one learner (non-voting member) at a time, so other joins have to wait meanwhile.
         let tooltip = format!("{name} holds the learner slot");
         self.lanes
             .add_bar(range, css_class::MEMBER_LEARNER, &name, &tooltip);
@@ -496,9 +497,9 @@ impl<'a> ClusterPainter<'a> {
         waits
     }
 
-    /// The times during which a node waited because etcd refused to add it as a learner, one for
-    /// each kubeadm command that was refused. A wait lasts from the first refusal until the node's
-    /// member is added, or else until kubeadm ends.
+    /// The times during which etcd, which admits one learner at a time, refused to add this node: one for each kubeadm
+    /// command that was refused. A wait lasts from the first refusal until the member is added, or else until kubeadm
+    /// ends.
     fn slot_waits(&self, name: &str, node: &NodeState) -> Vec<SlotWait> {
         let mut waits = Vec::new();
         for run in &node.kubeadm_runs {
@@ -506,7 +507,8 @@ impl<'a> ClusterPainter<'a> {
                 continue;
             };
 
-            let kubeadm_end = run.ended.unwrap_or(self.scale.end());
+            let timeline_end = self.scale.end();
+            let kubeadm_end = run.ended.unwrap_or(timeline_end);
             let end = self
                 .first_addition_since(name, refusals.first)
                 .unwrap_or(kubeadm_end);
@@ -541,6 +543,7 @@ impl<'a> ClusterPainter<'a> {
         self.lanes
             .start_lane(&label, LabelStyle::Indented, LOW_LANE_HEIGHT);
 
+        // If no call has succeeded, the bar is empty and the gap begins with the first call.
         let last_success = client.last_success.unwrap_or(first_call.began);
         self.lanes.add_unlabelled_bar(
             TimeRange::new(first_call.began, last_success),
@@ -549,6 +552,7 @@ impl<'a> ClusterPainter<'a> {
         );
 
         let reads_or_writes = describe_call_kind(client);
+        // `client.gaps` only has the gaps that a success has ended.
         if last_success < last_call_end {
             let final_gap = TimeRange::new(last_success, last_call_end);
             self.draw_gap(
@@ -591,8 +595,8 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
-    /// Draws a node's lanes: its start and kubeadm's phases, its etcd member, and the timed parts
-    /// of its joins.
+    /// Draws a node's lanes: one for its start and kubeadm's phases, then those for its calls, its etcd member, and
+    /// the timed parts (spans) of its joins.
     fn draw_node(&mut self, name: &str, node: &NodeState) {
         self.lanes.add_space(SPACE_ABOVE_NODE);
         self.lanes.start_lane(
@@ -629,7 +633,7 @@ impl<'a> ClusterPainter<'a> {
     /// its end if it failed.
     fn draw_kubeadm_run(&mut self, run: &KubeadmRun) {
         let command = format!("kubeadm {}", run.command);
-        let end = run.ended.unwrap_or(self.end);
+        let end = run.ended.unwrap_or(self.cluster_end);
         let phases = kubeadm_phases(run);
 
         let startup_end = match phases.first() {
@@ -710,8 +714,8 @@ impl<'a> ClusterPainter<'a> {
         self.lanes.add_bar(range, class, &call.method, &tooltip);
     }
 
-    /// Draws the lane of a node's etcd member: its waits to be added as a learner, its states, and
-    /// the times without an answer. A node without any of that gets no lane.
+    /// Draws the lane of a node's etcd member: its waits to be added as a learner, its states, its delays at the
+    /// start, and the times without an answer. A node that has neither a member nor a wait gets no lane.
     fn draw_member_lane(&mut self, name: &str, node: &NodeState) {
         let members = self.members_on(name);
         let waits = self.slot_waits(name, node);
@@ -722,6 +726,7 @@ impl<'a> ClusterPainter<'a> {
         self.lanes
             .start_lane("member", LabelStyle::Indented, LOW_LANE_HEIGHT);
         for wait in waits {
+            // The label is also the tooltip.
             self.lanes.add_bar(
                 wait.range,
                 css_class::WAITING_FOR_LEARNER_SLOT,
@@ -739,7 +744,8 @@ impl<'a> ClusterPainter<'a> {
     /// Draws one bar for each state of a member. A state lasts until the next one, and the last
     /// state until the member's removal or the end of the cluster.
     fn draw_member_states(&mut self, member: &MemberHistory) {
-        let member_end = milestone_time(member, MemberMilestone::Removed).unwrap_or(self.end);
+        let member_end =
+            milestone_time(member, MemberMilestone::Removed).unwrap_or(self.cluster_end);
         let changes = state_changes(member);
 
         for (index, change) in changes.iter().enumerate() {
@@ -760,7 +766,7 @@ impl<'a> ClusterPainter<'a> {
     fn draw_publish_timeouts(&mut self, node: &NodeState) {
         let class = css_class::with_publish_timeout(css_class::MEMBER_NOT_ANSWERING);
         let tooltip = "etcd serves no clients until it publishes its name again after 7s";
-        for delay in node.publish_delays(self.end) {
+        for delay in node.publish_delays(self.cluster_end) {
             self.lanes
                 .add_bar(delay, &class, "publish timeout", tooltip);
         }
@@ -769,12 +775,12 @@ impl<'a> ClusterPainter<'a> {
     /// Draws the times during which the node's etcd did not answer.
     fn draw_outages(&mut self, node: &NodeState) {
         for outage in &node.outages {
-            // Once the cluster is deleted, no answer is expected.
-            if outage.start >= self.end {
+            // Once the cluster has been deleted, no answer is expected.
+            if outage.start >= self.cluster_end {
                 continue;
             }
 
-            let end = outage.end.unwrap_or(self.end).max(outage.start);
+            let end = outage.end.unwrap_or(self.cluster_end).max(outage.start);
             let range = TimeRange::new(outage.start, end);
             let tooltip = "etcd does not answer";
             self.lanes
@@ -797,14 +803,15 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
-    /// Draws a bar for one timed part of a join. The bar stands out if a new etcd member has lost time because its
-    /// first attempt to publish its name to the cluster has timed out.
+    /// Draws a bar for one timed part of a join.
     fn draw_span(&mut self, span: &JoinSpan) {
         let name = span.kind.as_str();
         let tooltip = format!("span {name}: {}", describe_span_kind(span.kind));
         let range = span_range(span);
         let class = css_class::for_join_span(span.kind);
 
+        // A new etcd member must publish its name to the cluster before it serves clients. If the first attempt times
+        // out, the join takes seconds longer, so this bar stands out.
         if is_publish_timeout(span) {
             let class = css_class::with_publish_timeout(&class);
             self.lanes
@@ -876,8 +883,8 @@ struct StateChange {
     state: MemberState,
 }
 
-/// The states that a member went through, the earliest first. Usually it is announced, becomes a learner when it
-/// starts, and becomes a voter when it is promoted. Other milestones do not change its state.
+/// The states that a member went through, the earliest first. Usually it is announced (listed, but not yet running),
+/// becomes a learner when it starts, and becomes a voter when it is promoted.
 fn state_changes(member: &MemberHistory) -> Vec<StateChange> {
     let mut changes: Vec<StateChange> = Vec::new();
     for MilestonePeriod { milestone, period } in milestone_periods(member) {
@@ -887,7 +894,8 @@ fn state_changes(member: &MemberHistory) -> Vec<StateChange> {
         let state = match milestone {
             MemberMilestone::Announced => MemberState::Announced,
             // A member that was added as a voter does not become a learner by starting.
-            MemberMilestone::Started if !is_voter => MemberState::Learner,
+            MemberMilestone::Started if is_voter => continue,
+            MemberMilestone::Started => MemberState::Learner,
             // `Founded` means that it was a voter from the start.
             MemberMilestone::Founded | MemberMilestone::Promoted => MemberState::Voter,
             _ => continue,

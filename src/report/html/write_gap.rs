@@ -57,7 +57,7 @@ pub(super) fn describe_longest_gap(
 
 /// A sentence about the longest time in which no write through the API server succeeded; `None` if
 /// that was too short to mention.
-pub(super) fn describe_api_gap(cluster: &ClusterState, scale: Scale) -> Option<String> {
+pub(super) fn describe_api_write_gap(cluster: &ClusterState, scale: Scale) -> Option<String> {
     let gap = cluster.api_write_gap.longest?;
     if gap.duration() < MIN_API_GAP {
         return None;
@@ -88,10 +88,10 @@ fn longest_gap(cluster: &ClusterState) -> Option<Gap> {
     }
 }
 
-/// The write gap that was still going on at the end of the record, unless it is very short: when a
-/// cluster is shut down, the clients keep trying for a moment after etcd has stopped.
+/// The time without a successful write to etcd that had not ended when the recording stopped, if there is one.
 fn ongoing_gap(cluster: &ClusterState) -> Option<Gap> {
     let range = cluster.etcd_write_gap.ongoing()?;
+    // Every shutdown causes a short gap, because the clients keep trying for a moment after etcd has stopped.
     if range.duration() < MIN_ONGOING_GAP {
         return None;
     }
@@ -121,7 +121,7 @@ impl IncidentSearch<'_> {
     fn describe_first_incidents(&self) -> String {
         let mut incidents = self.membership_changes();
         incidents.extend(self.faults());
-        incidents.extend(self.unanswering_members());
+        incidents.extend(self.outages_during_gap());
         incidents.extend(self.times_without_leader());
         incidents.extend(self.quorum_loss());
 
@@ -158,9 +158,8 @@ impl IncidentSearch<'_> {
     ) -> Option<Incident> {
         let change = match milestone {
             MemberMilestone::Announced => "was added as a learner",
-            // `Founded` means that the member was a voter from the start. That is only a change if
-            // the cluster existed before.
-            MemberMilestone::Founded if self.did_cluster_exist_before(time) => {
+            // `Founded` means first seen as a voter. For the cluster's initial members, that is no change.
+            MemberMilestone::Founded if self.is_after_cluster_creation(time) => {
                 "was added as a voter"
             }
             MemberMilestone::Promoted => "was promoted",
@@ -176,9 +175,8 @@ impl IncidentSearch<'_> {
         Some(Incident { time, text })
     }
 
-    /// Whether the cluster was founded before `time`. The founding voters are not all seen at the same moment, so a
-    /// time within [`FOUNDING_WINDOW`] of the first one still belongs to the founding.
-    fn did_cluster_exist_before(&self, time: Stamp) -> bool {
+    /// Whether `time` is clearly later than the moment at which the cluster got its first voter.
+    fn is_after_cluster_creation(&self, time: Stamp) -> bool {
         let first_voter_time = self
             .cluster
             .members
@@ -186,7 +184,8 @@ impl IncidentSearch<'_> {
             .filter_map(|member| milestone_time(member, MemberMilestone::Founded))
             .min();
         match first_voter_time {
-            Some(founding) => time.since(founding) > FOUNDING_WINDOW,
+            // A cluster's initial members are not all seen at the same moment, so allow some time for the others.
+            Some(creation) => time.since(creation) > FOUNDING_WINDOW,
             None => false,
         }
     }
@@ -209,8 +208,8 @@ impl IncidentSearch<'_> {
         incidents
     }
 
-    /// The times during the write gap in which a node's etcd gave no answer.
-    fn unanswering_members(&self) -> Vec<Incident> {
+    /// An incident for each time that a node's etcd gave no answer while no write succeeded.
+    fn outages_during_gap(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
         for (name, node) in &self.cluster.nodes {
             let condition = format!("etcd on {} gave no answer", self.case.short_node_name(name));

@@ -56,7 +56,7 @@ impl MergedOutput {
 
     /// The text to print now for an event, which must already be applied to `run`. The lines of a
     /// case are held back until it ends.
-    pub(in crate::report) fn render_event(
+    pub(in crate::report) fn render_or_hold_back(
         &mut self,
         entry: &EventRecord,
         run: &RunState,
@@ -83,15 +83,14 @@ impl MergedOutput {
         self.lines_of_case += text;
     }
 
-    /// Takes the lines that were held back for a case that has ended. Of a case that has passed, only the warnings are
-    /// returned, unless the output is verbose or a CI system folds it.
+    /// Takes the lines that were held back for a case that has ended, and returns those that are to be printed.
     fn take_held_lines(&mut self, case: &Case, mode: OutputMode) -> String {
         let all_lines = std::mem::take(&mut self.lines_of_case);
         let warnings = std::mem::take(&mut self.warnings_of_case);
 
-        let is_folded_by_ci = mode.reader != LogReader::Person;
-        let shows_everything = mode.view == View::Verbose || is_folded_by_ci;
-        if case.status() == CaseStatus::Passed && !shows_everything {
+        // A CI system folds the lines of a case, but a person would have to scroll past them.
+        let wants_short_output = mode.reader == LogReader::Person && mode.view != View::Verbose;
+        if wants_short_output && case.status() == CaseStatus::Passed {
             warnings
         } else {
             all_lines

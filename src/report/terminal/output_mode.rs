@@ -62,11 +62,11 @@ impl OutputMode {
     fn choose(environment: &Environment, verbose: bool) -> Self {
         let is_capable_terminal =
             environment.is_stderr_terminal && environment.terminal_type.as_deref() != Some("dumb");
-        let is_in_ci = environment.is_in_ci || environment.reader != LogReader::Person;
+        let is_watched_by_person = environment.reader == LogReader::Person && !environment.is_in_ci;
 
         let view = if verbose {
             View::Verbose
-        } else if is_capable_terminal && !is_in_ci {
+        } else if is_capable_terminal && is_watched_by_person {
             View::Live
         } else {
             View::Plain

@@ -11,7 +11,7 @@ use crate::report::case_queries::{
     describe_case_counts, expected_and_actual, invariant_names, is_ignored_failure,
     is_one_of_several_cases, task_verdicts,
 };
-use crate::report::causes::rows_by_failure;
+use crate::report::causes::explain_failure_causes;
 use crate::report::node_times::NodeTimes;
 use crate::state::{
     Case, CaseStatus, ClusterState, ExplainedVerdict, RunEnd, RunState, TaskRecord, TaskState,
@@ -92,7 +92,7 @@ impl Summary<'_> {
 
     /// Explains each of kubeadm's failures in a case, with a blank line after it.
     fn add_causes(&mut self, case: &Case) {
-        for rows in rows_by_failure(case) {
+        for rows in explain_failure_causes(case) {
             for row in &rows {
                 self.add_cause_row(row);
             }
@@ -118,6 +118,7 @@ impl Summary<'_> {
             return;
         }
 
+        // There is one finished case, or none if the run was cut short.
         for case in &self.run.finished_cases {
             let table = NodeTimes::new(&self.run.cluster, case).to_cells();
             if table.is_empty() {
@@ -230,19 +231,18 @@ impl Summary<'_> {
         }
     }
 
-    /// Adds the line for one expectation. Unless it has passed, the samples that its verdict is based
-    /// on follow.
-    fn add_expectation(&mut self, task: &TaskRecord, check: &ExplainedVerdict) {
-        let verdict = check.judgement.verdict;
-        let text = format!("{} / {}", task.plan.name, describe_check(check));
-        if is_ignored_failure(task, check) {
+    /// Adds the line for one of a task's expectations and, unless it has passed, the events that are the evidence.
+    fn add_expectation(&mut self, task: &TaskRecord, expectation: &ExplainedVerdict) {
+        let verdict = expectation.judgement.verdict;
+        let text = format!("{} / {}", task.plan.name, describe_check(expectation));
+        if is_ignored_failure(task, expectation) {
             self.add_line(Tone::Warning, "IGNORED", &text);
         } else {
             self.add_line(Tone::for_verdict(verdict), verdict_label(verdict), &text);
         }
 
         if verdict != Verdict::Pass {
-            self.add_samples(check);
+            self.add_evidence(expectation);
         }
     }
 
@@ -255,11 +255,11 @@ impl Summary<'_> {
                 verdict_label(verdict),
                 &describe_check(check),
             );
-            self.add_samples(check);
+            self.add_evidence(check);
         }
     }
 
-    fn add_samples(&mut self, check: &ExplainedVerdict) {
+    fn add_evidence(&mut self, check: &ExplainedVerdict) {
         for sample in check.evidence_lines() {
             self.add_line(Tone::Faint, "", &sample);
         }
@@ -327,11 +327,11 @@ impl Summary<'_> {
         );
     }
 
-    /// Names the run's exit code, and explains it where it may surprise. `is_record_incomplete` says that
-    /// the run's files could not all be written.
+    /// Names the `exit_code` that results from the cases, and explains it where it may surprise.
+    /// `is_record_incomplete` says that the run's files could not all be written.
     fn describe_exit(&self, exit_code: u8, is_record_incomplete: bool) -> String {
         match exit_code {
-            // Without a complete record a pass cannot be verified, so joinder will not exit with this 0.
+            // The cases have passed, but that cannot be verified, so joinder will exit with an error instead.
             0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
             0 if count_verdicts(self.run, Verdict::KnownFailure) > 0 => {
                 "exit code 0: only known failures".into()
@@ -343,8 +343,7 @@ impl Summary<'_> {
     }
 }
 
-/// A check's name with what it expected and saw. If it has passed, the sequence numbers of the
-/// events that show it are appended, because its samples are not printed.
+/// A check's name with what it expected and saw.
 fn describe_check(check: &ExplainedVerdict) -> String {
     let judgement = &check.judgement;
     let text = format!("{}: {}", judgement.name, expected_and_actual(check));
@@ -352,6 +351,7 @@ fn describe_check(check: &ExplainedVerdict) -> String {
         return text;
     }
 
+    // The evidence for a pass is not printed, so name the events in which it can be found.
     let numbers: Vec<String> = judgement.evidence.iter().map(u64::to_string).collect();
     format!("{text} (events {})", numbers.join(", "))
 }
@@ -397,7 +397,7 @@ impl TaskCounts {
             Outcome::Passed => self.passed += 1,
             Outcome::Skipped { .. } => self.skipped += 1,
             Outcome::Stopped => self.stopped += 1,
-            // The step has failed, but `task.failed()` is false, so its error is ignored.
+            // Errors that fail the case were counted above, so this one is ignored.
             Outcome::Failed { .. } | Outcome::NotStarted { .. } | Outcome::TimedOut { .. } => {
                 self.ignored += 1;
             }

@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal, Write};
 use std::os::fd::AsFd;
 
 use tokio::io::{Interest, Ready};
-use tokio::net::unix::pipe::Sender;
+use tokio::net::unix::pipe;
 
 use super::cluster_snapshot::ClusterSnapshot;
 use super::live_view::{LiveView, TerminalSize};
@@ -14,7 +14,7 @@ use super::watch_table::render_table;
 use crate::text::style::paint_lines;
 
 /// Wide enough for all columns of the table.
-const BLOCK_SIZE: TerminalSize = TerminalSize {
+const ASSUMED_TERMINAL_SIZE: TerminalSize = TerminalSize {
     columns: 140,
     rows: 200,
 };
@@ -26,17 +26,17 @@ pub(crate) struct WatchDisplay {
 
 enum Format {
     Live(LiveView),
-    Blocks(BlockPrinter),
+    TableAfterTable(TablePrinter),
     Json,
 }
 
 /// Prints one table after another.
 #[derive(Default)]
-struct BlockPrinter {
+struct TablePrinter {
     last_printed: Option<Box<ClusterSnapshot>>,
 }
 
-impl BlockPrinter {
+impl TablePrinter {
     /// Prints a snapshot as a table, unless the cluster's status is the same as in the last table.
     fn print_if_changed(&mut self, snapshot: &ClusterSnapshot, use_colour: bool) -> io::Result<()> {
         if let Some(last) = &self.last_printed
@@ -50,7 +50,8 @@ impl BlockPrinter {
         } else {
             ""
         };
-        let table = paint_lines(&render_table(snapshot, BLOCK_SIZE), use_colour);
+        let table = paint_lines(&render_table(snapshot, ASSUMED_TERMINAL_SIZE), use_colour);
+        // A CI system must not take a text from the cluster for one of its log commands.
         write_stdout(&format!("{separator}{}\n", escape_ci_commands(&table)))?;
         self.last_printed = Some(Box::new(snapshot.clone()));
         Ok(())
@@ -67,12 +68,15 @@ impl WatchDisplay {
         let mode = OutputMode::detect(verbose);
         let is_stdout_terminal = io::stdout().is_terminal();
 
+        // `mode` only describes standard error, but the snapshots go to standard output.
+        let can_update_in_place = mode.view == View::Live && is_stdout_terminal;
+
         let format = if json {
             Format::Json
-        } else if mode.view == View::Live && is_stdout_terminal && !once {
+        } else if can_update_in_place && !once {
             Format::Live(LiveView::new())
         } else {
-            Format::Blocks(BlockPrinter::default())
+            Format::TableAfterTable(TablePrinter::default())
         };
         Self {
             format,
@@ -80,8 +84,7 @@ impl WatchDisplay {
         }
     }
 
-    /// Shows a snapshot. Where tables are printed one after another, it is skipped unless the
-    /// cluster's status has changed.
+    /// Shows a snapshot in the chosen format.
     ///
     /// # Errors
     /// If standard output fails, for example because its reader is gone.
@@ -93,9 +96,12 @@ impl WatchDisplay {
             }
             Format::Json => {
                 let line = serde_json::to_string(snapshot)?;
+                // GitHub Actions would take `##[` in a value for the start of a log command.
                 write_stdout(&format!("{}\n", escape_ci_commands_in_json(&line)))?;
             }
-            Format::Blocks(printer) => printer.print_if_changed(snapshot, self.use_colour)?,
+            Format::TableAfterTable(printer) => {
+                printer.print_if_changed(snapshot, self.use_colour)?;
+            }
         }
         Ok(())
     }
@@ -116,12 +122,13 @@ pub(crate) async fn wait_for_closed_stdout() {
 /// Returns when the reader of the pipe that `writer` writes to has closed it. Never returns if
 /// `writer` is something else, such as a file.
 async fn wait_for_closed_pipe(writer: impl AsFd) {
-    // This copy of the descriptor is only polled for errors, so it need not be non-blocking.
+    // The checked constructor would make the descriptor non-blocking, also for `writer`. Polling does not need that.
     let pipe = writer
         .as_fd()
         .try_clone_to_owned()
-        .and_then(Sender::from_owned_fd_unchecked);
+        .and_then(pipe::Sender::from_owned_fd_unchecked);
     let Ok(pipe) = pipe else {
+        // A regular file, for example, cannot be polled.
         return pending().await;
     };
 
