@@ -210,8 +210,9 @@ impl ManagerBuild<'_> {
         &self,
         source_dir: &Path,
     ) -> Result<Vec<CopiedPath>, ImageError> {
+        // A release's `go.mod` refers to a subfolder that its download lacks. A checkout has that folder.
         if let ManagerSource::Release(version) = &self.source {
-            self.write_module_files(source_dir, version)?;
+            self.write_adapted_go_mod(source_dir, version)?;
         }
 
         let mut paths = Vec::new();
@@ -221,11 +222,11 @@ impl ManagerBuild<'_> {
                 .compile_manager(manager.name, source_dir, &package_dir)
                 .await?;
             let manifests_dir = package_dir.join("config");
-            paths.push(copy_to_cluster_api_home(
+            paths.push(path_in_cluster_api_home(
                 program,
                 &format!("bin/{}", manager.name),
             ));
-            paths.push(copy_to_cluster_api_home(manifests_dir, manager.name));
+            paths.push(path_in_cluster_api_home(manifests_dir, manager.name));
         }
 
         paths.extend(self.write_embedded_files()?);
@@ -238,7 +239,7 @@ impl ManagerBuild<'_> {
         for (name, text) in EMBEDDED_FILES {
             let path = self.work_dir.join(name);
             write_text(&path, text)?;
-            paths.push(copy_to_cluster_api_home(path, name));
+            paths.push(path_in_cluster_api_home(path, name));
         }
         Ok(paths)
     }
@@ -248,7 +249,7 @@ impl ManagerBuild<'_> {
     ///
     /// The original `go.mod` takes the module `api` from the subfolder `./api`, which a download does not contain.
     /// The copy uses the released version of that module instead.
-    fn write_module_files(&self, source_dir: &Path, version: &Version) -> Result<(), ImageError> {
+    fn write_adapted_go_mod(&self, source_dir: &Path, version: &Version) -> Result<(), ImageError> {
         let original =
             fs::read_to_string(source_dir.join("go.mod")).path_context("read", source_dir)?;
         let local_api = format!("{MODULE}/api => ./api");
@@ -264,8 +265,8 @@ impl ManagerBuild<'_> {
             .path_context("write", &go_sum)
     }
 
-    /// Runs `go build` for the package of one manager, and returns the path of the program, which is in the work
-    /// folder.
+    /// Compiles one of Cluster API's managers (its controller programs), and returns the path of the program, which is
+    /// in the work folder.
     async fn compile_manager(
         &self,
         manager: &str,
@@ -275,8 +276,9 @@ impl ManagerBuild<'_> {
         let action = format!("build Cluster API's manager {manager}");
         let go_build = match &self.source {
             ManagerSource::Release(version) => {
-                // Use the adapted `go.mod` from `write_module_files` instead of the release's own.
+                // Use the adapted `go.mod` from `write_adapted_go_mod` instead of the release's own.
                 let modfile = format!("-modfile={}", self.work_dir.join("go.mod").display());
+                // `-X` sets the variable from which the program reports its version. A checkout has no version to set.
                 let linker_flags = format!(
                     "{STRIP_SYMBOLS} -X {MODULE}/version.gitVersion={}",
                     version.tagged()
@@ -319,7 +321,7 @@ fn find_manager_package(source_dir: &Path, subfolder: &str) -> Result<PathBuf, I
 
 /// Returns a request to copy a local file or folder into the image, to `relative_destination` below
 /// [`CLUSTER_API_HOME`].
-fn copy_to_cluster_api_home(source: PathBuf, relative_destination: &str) -> CopiedPath {
+fn path_in_cluster_api_home(source: PathBuf, relative_destination: &str) -> CopiedPath {
     CopiedPath {
         source,
         destination: format!("{CLUSTER_API_HOME}/{relative_destination}"),

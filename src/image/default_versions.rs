@@ -21,7 +21,7 @@ pub const CRICTL: &str = "v1.37.0";
 pub const CONTAINERD: &str = "v2.3.7";
 pub const CLUSTER_API: &str = "v1.14.2";
 /// The Debian release of the root file system.
-pub const DEBIAN: &str = "trixie";
+pub const DEBIAN_RELEASE: &str = "trixie";
 
 pub(super) const NODE_REPOSITORY: &str = "joinder/node";
 /// For images of etcd without Kubernetes.

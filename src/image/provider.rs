@@ -115,6 +115,8 @@ impl<'a> ImageProvider<'a> {
 
         let minor = VersionRequest::same_minor_as(&version).to_string();
         let Ok(image) = self.node_image(Some(&minor), etcd).await else {
+            // No patch version is available either. Tell the user where the version comes from, and how to override
+            // it.
             self.report(
                 "the version is that of the configuration file; `--image` runs it with another one",
             );
@@ -163,6 +165,7 @@ impl<'a> ImageProvider<'a> {
             result => result?,
         };
 
+        // The probe asks the image's kubeadm, so it finds the default etcd and not the one in the image.
         let probed = probe_versions(self.engine, &image_with_any_etcd).await?;
         let Some(default_etcd) = probed.etcd else {
             return Err(no_default_etcd_error(version));
@@ -185,7 +188,9 @@ impl<'a> ImageProvider<'a> {
     /// is taken from the default node image.
     pub(crate) async fn etcd_image(&self, version: Option<&str>) -> Result<Image, ImageError> {
         if let Some(version) = version {
-            return self.exact_etcd_image(&Version::parse_etcd(version)?).await;
+            return self
+                .etcd_image_from_any_source(&Version::parse_etcd(version)?)
+                .await;
         }
 
         let default_version = Version::parse_etcd(default_versions::ETCD)?;
@@ -205,18 +210,18 @@ impl<'a> ImageProvider<'a> {
         node_image: Image,
     ) -> Result<Image, ImageError> {
         let versions = node_versions(self.engine, &node_image).await?;
-        let etcd = versions
+        let etcd_version = versions
             .etcd
             .ok_or_else(|| no_default_etcd_error(&versions.kubernetes))?;
-        if let Some(image) = self.find_etcd_image(&etcd).await? {
+        if let Some(image) = self.find_present_etcd_image(&etcd_version).await? {
             return Ok(image);
         }
 
         let source = EtcdSource::NodeImage(node_image);
-        match self.derive_etcd_image(&etcd, &source).await {
+        match self.derive_etcd_image(&etcd_version, &source).await {
             // Some node images do not contain etcd, because their nodes pull it. The build fails for them, so get
             // etcd from another source.
-            Err(ImageError::Engine { .. }) => self.exact_etcd_image(&etcd).await,
+            Err(ImageError::Engine { .. }) => self.etcd_image_from_any_source(&etcd_version).await,
             result => result,
         }
     }
@@ -306,6 +311,7 @@ impl<'a> ImageProvider<'a> {
     ) -> Result<Image, ImageError> {
         match choice {
             NodeImageChoice::Present(image) => Ok(image),
+            // The image has the right name but not the published digest, so tell the user.
             NodeImageChoice::PresentByName(image) => {
                 let name = image_reference(&image);
                 self.report(&format!("using {name}, which the engine has by that name"));
@@ -313,7 +319,9 @@ impl<'a> ImageProvider<'a> {
             }
             NodeImageChoice::ToPull(name) => {
                 let description = describe_node_image(request);
-                self.pull_published_image(&name, description, &node_build_command(request))
+                // If the pull fails, the error suggests this command.
+                let build_command = node_build_command(request);
+                self.pull_published_image(&name, description, &build_command)
                     .await
             }
         }
@@ -375,7 +383,7 @@ impl<'a> ImageProvider<'a> {
             stop: self.stop,
             on_progress: self.on_progress,
         };
-        VariantFiles::fetch_init_release(&ReleaseSource::for_version(kubernetes), &fetcher).await
+        VariantFiles::fetch_main_release(&ReleaseSource::for_version(kubernetes), &fetcher).await
     }
 
     /// Builds the image `name`: a node image of a similar version, plus the files of the `release`, plus the etcd that
@@ -386,7 +394,7 @@ impl<'a> ImageProvider<'a> {
         kubernetes: &Version,
         release: &VariantFiles,
     ) -> Result<(), ImageError> {
-        let Some(etcd) = release.default_etcd_version(self.stop).await? else {
+        let Some(etcd) = release.ask_kubeadm_for_etcd(self.stop).await? else {
             return Err(no_default_etcd_error(&kubernetes.tagged()));
         };
 
@@ -395,7 +403,7 @@ impl<'a> ImageProvider<'a> {
         let etcd_image = if base_versions.etcd.as_ref() == Some(&etcd) {
             None
         } else {
-            Some(self.exact_etcd_image(&etcd).await?)
+            Some(self.etcd_image_from_any_source(&etcd).await?)
         };
 
         self.report(&format!(
@@ -422,10 +430,12 @@ impl<'a> ImageProvider<'a> {
             return self.nearest_present_or_default_image(kubernetes).await;
         };
 
-        let pull_error = match self.get_chosen_image(choice, &same_minor).await {
-            Err(error @ ImageError::Missing { .. }) => error,
-            result => return result,
+        let result = self.get_chosen_image(choice, &same_minor).await;
+        let Err(pull_error @ ImageError::Missing { .. }) = result else {
+            return result;
         };
+
+        // A pull has just failed, so do not try to pull the default image.
         match self.name_of_nearest_present_image(kubernetes).await {
             Ok(Some(fallback_name)) => self.named_image(&fallback_name).await,
             Ok(None) | Err(_) => Err(pull_error),
@@ -470,7 +480,7 @@ impl<'a> ImageProvider<'a> {
         let name = name_with_replaced_etcd(&base, &kubernetes, etcd);
 
         self.find_or_build_image(&name, async |_work_dir| {
-            let etcd_image = self.exact_etcd_image(etcd).await?;
+            let etcd_image = self.etcd_image_from_any_source(etcd).await?;
 
             self.report(&format!(
                 "{name}: building it from {} and etcd {etcd}",
@@ -490,8 +500,8 @@ impl<'a> ImageProvider<'a> {
 
     /// Returns an image that contains only etcd, in exactly this version. If the engine has no such image yet, it is
     /// derived from another image.
-    async fn exact_etcd_image(&self, version: &Version) -> Result<Image, ImageError> {
-        if let Some(image) = self.find_etcd_image(version).await? {
+    async fn etcd_image_from_any_source(&self, version: &Version) -> Result<Image, ImageError> {
+        if let Some(image) = self.find_present_etcd_image(version).await? {
             return Ok(image);
         }
         let source = self.get_etcd_source(version).await?;
@@ -499,7 +509,10 @@ impl<'a> ImageProvider<'a> {
     }
 
     /// Looks in the engine for an image of this version of etcd that joinder has built or derived earlier.
-    async fn find_etcd_image(&self, version: &Version) -> Result<Option<Image>, ImageError> {
+    async fn find_present_etcd_image(
+        &self,
+        version: &Version,
+    ) -> Result<Option<Image>, ImageError> {
         match local_images::find_built_etcd_image(self.engine, version).await? {
             Some(image) => Ok(Some(image)),
             None => find_image(self.engine, &derived_etcd_image_name(version)).await,
@@ -580,10 +593,11 @@ impl<'a> ImageProvider<'a> {
             Err(error) => Err(error),
         };
 
+        // Remove the folder and release its lock, before an error of the build is returned.
         let leftovers = work_dir.remove();
-        // This releases the lock.
         drop(work_dir);
-        self.session().report_leftovers_with(result, &leftovers)?;
+        self.session()
+            .pass_on_and_report_leftovers(result, &leftovers)?;
 
         self.named_image(name).await
     }
@@ -597,15 +611,16 @@ impl<'a> ImageProvider<'a> {
 
     /// Compiles a node image with the version of etcd that its own kubeadm installs by default.
     async fn compile_with_default_etcd(&self, kubernetes: &str) -> Result<Image, ImageError> {
-        let etcd = from_plan::compile_and_ask_for_etcd(
+        // Compile Kubernetes first, to ask its kubeadm. The node image then takes those programs from the cache.
+        let etcd_version = from_plan::compile_and_ask_for_etcd(
             kubernetes,
             &self.cache_dir,
             self.stop,
             self.on_progress,
         )
         .await?;
-        match etcd {
-            Some(etcd) => self.compile_node_image(kubernetes, &etcd).await,
+        match etcd_version {
+            Some(etcd_version) => self.compile_node_image(kubernetes, &etcd_version).await,
             None => Err(no_default_etcd_error(kubernetes)),
         }
     }

@@ -22,7 +22,7 @@ impl Session<'_> {
 
     /// Passes on the `result` of some work, and makes sure that the user learns what could not be removed afterwards:
     /// as a part of the error if the work has failed, and as warnings otherwise.
-    pub(crate) fn report_leftovers_with<T>(
+    pub(crate) fn pass_on_and_report_leftovers<T>(
         &self,
         result: Result<T, ImageError>,
         leftovers: &[String],

@@ -59,6 +59,10 @@ impl Version {
         }
     }
 
+    pub(super) fn major(&self) -> u64 {
+        self.0.major
+    }
+
     /// The number of minor versions between two versions.
     pub(super) fn minor_distance(&self, other: &Self) -> u64 {
         self.0.minor.abs_diff(other.0.minor)

@@ -180,6 +180,7 @@ async fn wait_for_file_lock(
         stop: stop.soft.clone(),
     };
     let mut has_told_user = false;
+    // `wait` calls the closure at each interval, until the attempt is something other than `NotYet`.
     let wait_result = wait(format!("another build of {name}"), &options, || {
         let attempt = try_lock(file, path);
         let is_held_by_other = matches!(attempt, Attempt::NotYet(_));

@@ -122,13 +122,13 @@ fn binary_name(package: &str) -> &str {
 /// The linker's flags that set the variables from which Kubernetes' programs report their version, as its own build
 /// scripts do.
 fn kubernetes_version_flags(version: &Version, date: &str) -> Vec<String> {
-    let minor_version = version.minor_version();
+    let release_series = version.minor_version();
     let variables = [
         ("gitVersion", version.tagged()),
-        ("gitMajor", minor_version.major.to_string()),
-        ("gitMinor", minor_version.minor.to_string()),
+        ("gitMajor", release_series.major.to_string()),
+        ("gitMinor", release_series.minor.to_string()),
         ("gitTreeState", "clean".to_owned()),
-        // a module archive does not contain its commit
+        // The sources are downloaded as a Go module, without Git's data, so the commit is not known.
         ("gitCommit", "unknown".to_owned()),
         ("buildDate", date.to_owned()),
     ];

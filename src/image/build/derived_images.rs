@@ -39,20 +39,20 @@ impl NodeRecipe<'_> {
         build.run(name, &dockerfile, files).await
     }
 
-    /// Packs the files from which the engine builds the image: those of the Kubernetes release, if it is replaced, and a
-    /// file with the version of etcd, which the image keeps as `/kind/etcd-version`.
+    /// Packs the files from which the engine builds the image: those of the Kubernetes release, if it is replaced, and
+    /// a file with the version of etcd.
     fn pack_files(&self) -> io::Result<TarBuilder> {
-        // The files are packed like those of a variant. Its only option here is to pull the images that kubeadm needs
-        // besides those of the release, such as CoreDNS.
-        let variant_options = VariantRequest {
+        // Have the build also pull the images that kubeadm needs besides those of the release, such as CoreDNS.
+        let pack_options = VariantRequest {
             pulls_additional_images: true,
             ..VariantRequest::default()
         };
         let no_files = VariantFiles::default();
         let release_files = self.release.unwrap_or(&no_files);
-        let mut archive = release_files.pack(&variant_options)?;
+        let mut archive = release_files.pack(&pack_options)?;
 
         let etcd_version = self.etcd.to_string();
+        // The build's script reads this file, and installs it in the image as `/kind/etcd-version`.
         archive.add_file("/work/etcd-version", 0o644, etcd_version.as_bytes())?;
         Ok(archive)
     }
@@ -61,26 +61,26 @@ impl NodeRecipe<'_> {
     /// `build_label` is the `KEY="VALUE"` by which the clean-up finds the images of this build.
     fn dockerfile(&self, build_label: &str) -> String {
         const ETCD_STAGE: &str = "etcd";
-        const PROGRAMS_STAGE: &str = "files";
-        const SCRIPT_STAGE: &str = "work";
+        const FILES_STAGE: &str = "files";
+        const WORK_STAGE: &str = "work";
 
         let mut dockerfile = DockerfileWriter::default();
         if let Some(image) = self.etcd_image {
             // This stage has no steps. It only lets a later stage copy etcd's files.
-            dockerfile.begin_stage(ETCD_STAGE, image_reference(image));
+            dockerfile.begin_stage_from(ETCD_STAGE, image_reference(image));
         }
 
         // Add the programs of the release to the base image.
         let kubernetes_label = format_label(label::KUBERNETES, &self.kubernetes.tagged());
         let etcd_label = format_label(label::ETCD, &self.etcd.to_string());
-        dockerfile.begin_stage(PROGRAMS_STAGE, image_reference(self.base));
+        dockerfile.begin_stage_from(FILES_STAGE, image_reference(self.base));
         dockerfile.set_labels(&[build_label, &kubernetes_label, &etcd_label]);
         if self.release.is_some() {
             dockerfile.copy_context_files_to_root();
         }
 
         // Let a script import etcd and the release's images into containerd's store.
-        dockerfile.begin_stage(SCRIPT_STAGE, PROGRAMS_STAGE);
+        dockerfile.begin_stage_from(WORK_STAGE, FILES_STAGE);
         dockerfile.copy_helper_script();
         if self.etcd_image.is_some() {
             dockerfile.copy_from_stage(ETCD_STAGE, "/", &format!("{SCRIPT_DIR}/etcd"));
@@ -88,8 +88,8 @@ impl NodeRecipe<'_> {
         dockerfile.run_helper_script(ScriptCommand::ApplyChanges);
 
         // Keep the files that the script has changed, but not the script and its input.
-        dockerfile.begin_final_stage(PROGRAMS_STAGE);
-        dockerfile.copy_from_stage(SCRIPT_STAGE, CHANGED_FILES_DIR, "/");
+        dockerfile.begin_final_stage_from(FILES_STAGE);
+        dockerfile.copy_from_stage(WORK_STAGE, CHANGED_FILES_DIR, "/");
         dockerfile.finish()
     }
 }
@@ -128,11 +128,12 @@ impl EtcdSource {
         const SOURCE_STAGE: &str = "source";
 
         let mut dockerfile = DockerfileWriter::default();
-        dockerfile.begin_stage(SOURCE_STAGE, image_reference(self.image()));
+        dockerfile.begin_stage_from(SOURCE_STAGE, image_reference(self.image()));
         let programs_dir = match self {
             Self::OfficialImage(_) => "/usr/local/bin",
             // A node image has etcd only inside containerd's store, from which a script has to export it first.
             Self::NodeImage(_) => {
+                // Only this source adds steps to the stage, and so creates images that the clean-up has to find.
                 dockerfile.set_labels(&[build_label]);
                 dockerfile.copy_helper_script();
                 dockerfile.run_helper_script(ScriptCommand::ExportEtcd(version));
@@ -141,7 +142,7 @@ impl EtcdSource {
         };
 
         let etcd_label = format_label(label::ETCD, &version.to_string());
-        dockerfile.begin_final_stage("scratch");
+        dockerfile.begin_final_stage_from("scratch");
         dockerfile.set_labels(&[build_label, &etcd_label]);
         dockerfile.copy_context_files_to_root();
         dockerfile.copy_from_stage(SOURCE_STAGE, &format!("{programs_dir}/"), "/usr/local/bin/");

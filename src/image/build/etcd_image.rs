@@ -28,6 +28,7 @@ pub(super) async fn assemble_etcd_image(
     bin_dir: PathBuf,
     work_dir: &Path,
 ) -> Result<(), ImageError> {
+    // An error reads "cannot write etcd's programs in PATH".
     let layer = write_layer_in_thread(
         "write etcd's programs in",
         work_dir.join("etcd.tar"),

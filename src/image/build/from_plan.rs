@@ -9,7 +9,7 @@ use super::etcd_image::assemble_etcd_image;
 use super::node_image::assemble_node_image;
 use super::plan::{EtcdImagePlan, NodeImagePlan};
 use super::stage::{BinarySource, Recipe, VersionedStage};
-use super::stage_builder::{StageBuilder, pending_recipe};
+use super::stage_builder::{StageBuilder, recipe_if_unbuilt};
 use crate::engine::{ContainerEngine, Image, label};
 use crate::image::container::temporary::{TemporaryObjects, remove_orphans};
 use crate::image::default_versions::{ETCD_IMAGE_KIND, NODE_IMAGE_KIND};
@@ -25,7 +25,7 @@ use crate::sys::stop::Stop;
 // The disk space that each part of a build needs in the cache folder.
 const ROOTFS_STAGE_BYTES: u64 = 1500 << 20;
 const KUBERNETES_STAGE_BYTES: u64 = 800 << 20;
-const OTHER_STAGE_BYTES: u64 = 120 << 20;
+const SMALL_STAGE_BYTES: u64 = 120 << 20;
 const NODE_ASSEMBLY_BYTES: u64 = 3500 << 20;
 /// An archive of the binaries and one of the image.
 const ETCD_ASSEMBLY_BYTES: u64 = 200 << 20;
@@ -49,7 +49,7 @@ pub(crate) async fn build_node_image(
         on_progress,
     };
     let image = PlannedImage::node(plan);
-    if image.exists(engine).await? {
+    if image.is_up_to_date(engine).await? {
         return Ok(BuiltImage::existing(plan.name.clone()));
     }
 
@@ -66,7 +66,7 @@ pub(crate) async fn build_node_image(
     let stage_dirs = builder.build_node_stages(&plan.stages).await?;
 
     image
-        .assemble_once(session, &cache, async |work_dir, objects_to_remove| {
+        .assemble_under_lock(session, &cache, async |work_dir, objects_to_remove| {
             assemble_node_image(session, plan, &stage_dirs, work_dir, objects_to_remove).await
         })
         .await
@@ -82,7 +82,7 @@ fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements
     };
 
     for stage in plan.stages.in_order() {
-        match pending_recipe(stage, cache) {
+        match recipe_if_unbuilt(stage, cache) {
             // This stage need not be built.
             None => {}
             Some(Recipe::Debootstrap { .. }) => {
@@ -96,7 +96,7 @@ fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements
             // All other stages compile smaller Go programs.
             Some(_) => {
                 requirements.compiles_go = true;
-                requirements.disk_bytes += OTHER_STAGE_BYTES;
+                requirements.disk_bytes += SMALL_STAGE_BYTES;
             }
         }
     }
@@ -118,7 +118,7 @@ pub(crate) async fn build_etcd_image(
         on_progress,
     };
     let image = PlannedImage::etcd(plan);
-    if image.exists(engine).await? {
+    if image.is_up_to_date(engine).await? {
         return Ok(BuiltImage::existing(plan.name.clone()));
     }
 
@@ -133,7 +133,7 @@ pub(crate) async fn build_etcd_image(
     let bin_dir = builder.build(&plan.stage).await?;
 
     image
-        .assemble_once(session, &cache, async |work_dir, _objects_to_remove| {
+        .assemble_under_lock(session, &cache, async |work_dir, _temporary_containers| {
             assemble_etcd_image(session, plan, bin_dir, work_dir).await
         })
         .await
@@ -145,9 +145,9 @@ fn etcd_requirements(plan: &EtcdImagePlan, cache: &Cache) -> Requirements<'stati
         disk_bytes: ETCD_ASSEMBLY_BYTES,
         ..Requirements::default()
     };
-    if let Some(Recipe::GoModules(..)) = pending_recipe(&plan.stage, cache) {
+    if let Some(Recipe::GoModules(..)) = recipe_if_unbuilt(&plan.stage, cache) {
         requirements.compiles_go = true;
-        requirements.disk_bytes += OTHER_STAGE_BYTES;
+        requirements.disk_bytes += SMALL_STAGE_BYTES;
     }
     requirements
 }
@@ -168,7 +168,7 @@ pub(crate) async fn compile_and_ask_for_etcd(
 
     let debian_mirror = find_debian_mirror();
     let requirements = Requirements {
-        compiles_go: pending_recipe(&stage, &cache).is_some(),
+        compiles_go: recipe_if_unbuilt(&stage, &cache).is_some(),
         // Only the node image needs a root file system, but check for that now, before the compiler has run for minutes.
         builds_rootfs: true,
         debian_mirror: debian_mirror.as_deref(),
@@ -216,7 +216,7 @@ impl<'a> PlannedImage<'a> {
 
     /// Whether the engine has an image with this name that was built from the same inputs. A built image has the digest
     /// of its inputs in the label [`label::PLAN`].
-    async fn exists(&self, engine: &dyn ContainerEngine) -> Result<bool, ImageError> {
+    async fn is_up_to_date(&self, engine: &dyn ContainerEngine) -> Result<bool, ImageError> {
         let filters = [
             kind_filter(self.kind),
             format!("{}={}", label::PLAN, self.digest),
@@ -226,8 +226,8 @@ impl<'a> PlannedImage<'a> {
             return Ok(false);
         }
 
-        // `has_name` also accepts `localhost/NAME`, which is how Podman lists `NAME`. For Docker that is another name, so
-        // check that the engine really finds the image.
+        // Podman lists `NAME` as `localhost/NAME`, so `has_name` accepts both. Docker treats them as different names,
+        // so also check that the engine finds the image as `NAME`.
         Ok(self.find_by_name(engine).await?.is_some())
     }
 
@@ -246,7 +246,7 @@ impl<'a> PlannedImage<'a> {
     ///
     /// `assemble` gets an empty folder for its files, and a list to which it adds the temporary containers and images
     /// that it creates.
-    async fn assemble_once(
+    async fn assemble_under_lock(
         &self,
         session: Session<'_>,
         cache: &Cache,
@@ -257,23 +257,23 @@ impl<'a> PlannedImage<'a> {
             .lock(self.cache_entry(), session.stop, session.on_progress)
             .await?;
         // Another process may have made the image while this one waited for the lock.
-        if self.exists(engine).await? {
+        if self.is_up_to_date(engine).await? {
             return Ok(BuiltImage::existing(self.name.to_owned()));
         }
 
         let work_dir = lock.create_work_dir()?;
-        let older_image_with_name = self.find_by_name(engine).await?;
+        let outdated_image = self.find_by_name(engine).await?;
 
         let mut temporary = TemporaryObjects::default();
         let assembly = assemble(work_dir.path(), &mut temporary);
-        let result = self.await_assembly(session, assembly).await;
+        let result = self.assemble_until_hard_stop(session, assembly).await;
 
         // Clean up, whether or not the assembly has succeeded.
         let mut leftovers = temporary.remove_all(engine, session.stop).await;
         leftovers.extend(work_dir.remove());
         result.map_err(|error| error.with_leftovers(&leftovers))?;
 
-        if let Some(replaced) = older_image_with_name {
+        if let Some(replaced) = outdated_image {
             remove_replaced_image(engine, &replaced).await;
         }
         Ok(BuiltImage::newly_built(self.name.to_owned(), leftovers))
@@ -288,9 +288,9 @@ impl<'a> PlannedImage<'a> {
 
     /// Waits until the image is assembled, and tells the user how long that took.
     ///
-    /// Only a hard stop (the second Ctrl-C) cancels `assembly`, because the engine may still execute a call that was
-    /// cancelled. After the first Ctrl-C, `assembly` stops by itself between two calls to the engine.
-    async fn await_assembly(
+    /// Cancelling is a last resort: the engine may still execute a cancelled call, and create something after the
+    /// clean-up. So the first Ctrl-C lets `assembly` stop by itself, and only the second one (a hard stop) cancels it.
+    async fn assemble_until_hard_stop(
         &self,
         session: Session<'_>,
         assembly: impl Future<Output = Result<(), ImageError>>,
@@ -347,10 +347,16 @@ mod tests {
         let engine = FakeEngine::new(Arc::new(()));
 
         engine.add_image("localhost/my/node:1", labels, []);
-        assert!(!planned.exists(&engine).await.unwrap(), "as in Docker");
+        assert!(
+            !planned.is_up_to_date(&engine).await.unwrap(),
+            "as in Docker"
+        );
 
         // Without labels, this name is not in the list of built images, but can be inspected.
         engine.add_image("my/node:1", Labels::new(), []);
-        assert!(planned.exists(&engine).await.unwrap(), "as in Podman");
+        assert!(
+            planned.is_up_to_date(&engine).await.unwrap(),
+            "as in Podman"
+        );
     }
 }

@@ -120,7 +120,8 @@ pub(super) async fn build_component(
     Ok(())
 }
 
-/// Builds the program of the pause image into `dir/bin`. It needs no other modules.
+/// Compiles `pause`, the idle program that keeps a pod's namespaces alive, into `dir/bin`. It has no dependencies, so
+/// the machine's own Go toolchain is used.
 pub(super) async fn build_pause(dir: &Path, stop: &Stop) -> Result<(), ImageError> {
     for (name, text) in PAUSE_SOURCES {
         write_text(&dir.join(name), text)?;
@@ -131,8 +132,9 @@ pub(super) async fn build_pause(dir: &Path, stop: &Stop) -> Result<(), ImageErro
         toolchain: None,
         stop,
     };
+    let packages = ["."];
     module
-        .compile("build pause".into(), STRIP_SYMBOLS, &["."])
+        .compile("build pause".into(), STRIP_SYMBOLS, &packages)
         .await
 }
 
@@ -309,6 +311,7 @@ async fn run_go_mod_download(
 ) -> Result<DownloadedModule, ImageError> {
     // Go's exit code is ignored, because its JSON output is needed after a failure too.
     let script = r#"go mod download -json "$1" || true"#;
+    // The second `sh` becomes the script's `$0`, and `query` its `$1`.
     let argv = ["sh", "-c", script, "sh", query];
     let command = go_command(format!("download {query}"), dir, GoModAccess::Update, &argv);
     let output = command.run(stop).await?;

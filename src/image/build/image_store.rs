@@ -48,13 +48,12 @@ pub(super) struct StoreContainer<'a> {
 }
 
 impl StoreContainer<'_> {
-    /// Makes the layer with which a node's containerd already has these `images`. A containerd in the temporary
-    /// container imports them, and the files that it writes become the layer. `created` is the creation time that the
-    /// images get.
+    /// Makes an image layer that preloads `images` into a node's containerd. A containerd in the temporary container
+    /// imports them, and the files that it writes become the layer.
     pub(super) async fn build_store_layer(
         &self,
         images: Vec<PodImage>,
-        created: &str,
+        creation_time: &str,
     ) -> Result<Layer, ImageError> {
         self.start_containerd().await?;
 
@@ -62,7 +61,8 @@ impl StoreContainer<'_> {
             check_not_stopped(self.session.stop, UNPACK_ACTION)?;
             let image_name = image.name.clone();
             let archive_path = self.work_dir.join(format!("{index}.tar"));
-            self.upload_image(image, created, archive_path).await?;
+            self.upload_image(image, creation_time, archive_path)
+                .await?;
             self.import_uploaded_image(&image_name).await?;
         }
 
@@ -146,14 +146,15 @@ impl StoreContainer<'_> {
     async fn upload_image(
         &self,
         image: PodImage,
-        created: &str,
+        creation_time: &str,
         archive_path: PathBuf,
     ) -> Result<(), ImageError> {
-        let created = created.to_owned();
+        let creation_time = creation_time.to_owned();
         let upload = run_blocking(move || {
             image
-                .write_archive(&created, &archive_path)
+                .write_archive(&creation_time, &archive_path)
                 .path_context("write the component image", &archive_path)?;
+            // The engine extracts whatever is uploaded, so the image's archive is wrapped in a second one.
             pack_for_upload(&archive_path).path_context("read", &archive_path)
         })
         .await?;
@@ -191,8 +192,8 @@ impl StoreContainer<'_> {
         })
     }
 
-    /// Stops containerd, and fails if it exits with an error. Its databases are only complete after a graceful
-    /// shutdown.
+    /// Stops the container, whose main process is containerd, and fails if that reports an error. containerd's
+    /// databases are only complete after a graceful shutdown.
     async fn stop_containerd(&self) -> Result<(), ImageError> {
         let action = "end containerd in the build container";
         let engine = self.session.engine;
@@ -243,6 +244,7 @@ pub(super) fn container_that_may_mount(name: &str, image: &str) -> ContainerSpec
         capabilities: vec!["SYS_ADMIN".into()],
         unconfined: true,
         tmpfs: vec!["/run".into(), "/tmp".into()],
+        // containerd's overlay mounts below `/var` do not work on top of the container's own overlay file system.
         volumes: vec!["/var".into()],
         stop_signal: Some("SIGTERM".into()),
         ..ContainerSpec::default()
@@ -266,7 +268,8 @@ fn pack_for_upload(image_archive: &Path) -> io::Result<Tar> {
     upload.finish()
 }
 
-/// Makes a layer of the [`STORE_PARTS`] in an archive of containerd's folder, and removes that archive.
+/// Copies the [`STORE_PARTS`], the files in which containerd keeps its images, from `containerd_archive` into a new
+/// layer. Then removes the archive.
 fn repack_store(containerd_archive: &Path, layer_path: &Path) -> io::Result<Layer> {
     let mut layer = LayerWriter::create(layer_path, Packing::Plain)?;
     for part in STORE_PARTS {

@@ -46,11 +46,10 @@ const KIND_AND_KINDER_DIRS: [&str; 6] = [
     "kinder/upgrade",
 ];
 
-/// Writes the four layers of a node image, and loads the image into the engine. `dirs` has the folders with the root file
-/// system and the programs, which are already built.
+/// Writes the four layers of a node image, and loads the image into the engine. `dirs` has the folders with the root
+/// file system and the programs, which are already built.
 ///
-/// One layer is containerd's image store with the images of the control plane. Only containerd can write it, so it runs
-/// in a temporary container. That container and its image are added to `temporary`, for the caller to remove.
+/// The container and the image that are only needed meanwhile are added to `temporary`, for the caller to remove.
 pub(super) async fn assemble_node_image(
     session: Session<'_>,
     plan: &NodeImagePlan,
@@ -65,18 +64,17 @@ pub(super) async fn assemble_node_image(
     let rootfs_layer = rootfs::finished_layer(&dirs.rootfs)?;
     let files_layer = write_common_files_layer(dirs, work_dir).await?;
 
-    // Make the image of the temporary container. The first two layers are enough to run containerd.
-    let store_container = new_store_container(session, &plan.digest, work_dir);
-    let containerd_layers = vec![rootfs_layer.clone(), files_layer.clone()];
-    temporary.images.push(store_container.image.clone());
-    load_container_image(&store_container, containerd_layers, &created).await?;
+    // One layer preloads the images of the pods. Only containerd can write it, so prepare a temporary container that
+    // runs containerd from the first two layers.
+    let containerd = new_store_container(session, &plan.digest, work_dir);
+    let base_layers = vec![rootfs_layer.clone(), files_layer.clone()];
+    temporary.images.push(containerd.image.clone());
+    create_temporary_image(&containerd, base_layers, &created).await?;
 
-    // Let containerd unpack the images of the control plane.
+    // Let it unpack the images of the pods.
     let pod_images = plan_pod_images(dirs, &image_names);
-    temporary.containers.push(store_container.name.clone());
-    let pod_images_layer = store_container
-        .build_store_layer(pod_images, &created)
-        .await?;
+    temporary.containers.push(containerd.name.clone());
+    let pod_images_layer = containerd.build_store_layer(pod_images, &created).await?;
 
     check_not_stopped(session.stop, "put the node image together")?;
     let binaries_layer = write_binaries_layer(plan, dirs, &image_names, work_dir).await?;
@@ -117,17 +115,17 @@ fn new_store_container<'a>(
     }
 }
 
-/// Makes the temporary image that `container` will run from these layers, and loads it into the engine. `created` is
-/// the creation time that the image gets.
-async fn load_container_image(
+/// Makes an image of these `layers` and loads it into the engine, so that the temporary `container` can be started
+/// from it.
+async fn create_temporary_image(
     container: &StoreContainer<'_>,
     layers: Vec<Layer>,
-    created: &str,
+    creation_time: &str,
 ) -> Result<(), ImageError> {
     let image = ImageArchive {
         name: container.image.clone(),
         config: ImageConfig {
-            created: created.to_owned(),
+            created: creation_time.to_owned(),
             labels: temporary_labels(),
             ..ImageConfig::default()
         },
@@ -200,7 +198,7 @@ fn add_container_runtime(layer: &mut LayerWriter, dirs: &StageDirs) -> io::Resul
 }
 
 /// Writes the layer with the files that depend on the versions of Kubernetes and etcd: their tools, the version file,
-/// and containerd's configuration, which names the pause image.
+/// and containerd's configuration.
 async fn write_binaries_layer(
     plan: &NodeImagePlan,
     dirs: &StageDirs,
@@ -209,9 +207,11 @@ async fn write_binaries_layer(
 ) -> Result<Layer, ImageError> {
     let dirs = dirs.clone();
     let version_file = format!("{}\n", plan.kubernetes.tagged());
+    // containerd starts each pod with the image `pause`, whose tag depends on the version of Kubernetes.
     let containerd_config = CONTAINERD_CONFIG.replace("@PAUSE@", image_names.get("pause"));
 
     let path = work_dir.join("binaries.tar");
+    // An error reads "cannot write the node's binaries in PATH".
     let action_in_error = "write the node's binaries in";
     write_layer_in_thread(action_in_error, path, move |layer| {
         layer.add_file("kind/version", 0o644, version_file.as_bytes())?;

@@ -170,11 +170,13 @@ impl fmt::Display for NodeImagePlan {
         }
         // kubeadm's tags for etcd end with the revision `-0`.
         write_component(f, "etcd", &format!("{}-0", self.etcd))?;
+        // These two get whichever tag kubeadm asks for, whatever their own version is.
         write_component(
             f,
             "coredns",
             &format!("{} under kubeadm's tag", self.coredns.tagged()),
         )?;
+        // joinder has its own program for this image, which runs the minimal init process catatonit.
         write_component(
             f,
             "pause",

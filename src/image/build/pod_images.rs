@@ -28,10 +28,7 @@ pub(super) struct PodImageNames(BTreeMap<&'static str, String>);
 
 impl PodImageNames {
     /// Finds the name of each component's image in `list`, the output of `kubeadm config images list`.
-    ///
-    /// For etcd, kubeadm's tag is replaced by the version `etcd`, which is the one that goes into the image. The
-    /// suffix `-0` is the image revision that kubeadm's tags for etcd end with.
-    pub(super) fn parse(list: &str, etcd: &Version) -> Result<Self, ImageError> {
+    pub(super) fn parse(list: &str, etcd_version: &Version) -> Result<Self, ImageError> {
         let mut names = BTreeMap::new();
         for component in KUBERNETES_COMPONENTS.into_iter().chain(OTHER_COMPONENTS) {
             let Some((repository, tag)) = find_repository_and_tag(list, component) else {
@@ -42,7 +39,8 @@ impl PodImageNames {
             };
 
             let name = match component {
-                "etcd" => format!("{repository}:{}-0", etcd.in_image_tag()),
+                // The node may get another etcd than kubeadm's default. kubeadm's tags for etcd end with `-0`.
+                "etcd" => format!("{repository}:{}-0", etcd_version.in_image_tag()),
                 _ => format!("{repository}:{tag}"),
             };
             names.insert(component, name);
@@ -158,8 +156,9 @@ impl PodImage {
         }
     }
 
-    /// The sandbox image of pods. Debian's `catatonit`, a minimal init process, does its work. joinder's small program
-    /// `pause` starts `catatonit`, and adds the option `-v`, which kubeadm uses before an upgrade.
+    /// The image that keeps each pod's namespaces alive. `catatonit`, a minimal init process, does that. A small
+    /// program of joinder starts it, and translates the option `-v`, which kubeadm passes before an upgrade, to
+    /// `--version`.
     fn pause(dirs: &StageDirs, names: &PodImageNames) -> Self {
         Self {
             name: names.get("pause").to_owned(),

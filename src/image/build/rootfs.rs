@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use super::layer::{Layer, LayerWriter, Packing};
 use super::libraries::{copy_between_roots, libraries_in_ldd_output};
-use crate::image::default_versions::DEBIAN;
+use crate::image::default_versions::DEBIAN_RELEASE;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host;
 use crate::image::host::command::HostCommand;
@@ -136,13 +136,13 @@ pub(super) fn finished_layer(stage_dir: &Path) -> Result<Layer, ImageError> {
 
 /// Installs a minimal Debian with the [`PACKAGES`] into the folder `root`.
 async fn run_debootstrap(mirror: &str, root: &Path, stop: &Stop) -> Result<(), ImageError> {
-    let action = format!("make a root file system of Debian {DEBIAN} from {mirror}");
+    let action = format!("make a root file system of Debian {DEBIAN_RELEASE} from {mirror}");
     let argv = [
         "debootstrap",
         "--variant=minbase",
         &format!("--arch={}", host::host_arch()),
         &format!("--include={}", PACKAGES.join(",")),
-        DEBIAN,
+        DEBIAN_RELEASE,
         &root.display().to_string(),
         mirror,
     ];

@@ -10,7 +10,7 @@ use super::cache::{CacheEntry, cache_key};
 use super::component::Component;
 use super::embedded::{GO_MOD_TEMPLATE, ModuleFiles, PAUSE_SOURCES, pinned_module};
 use super::rootfs;
-use crate::image::default_versions::DEBIAN;
+use crate::image::default_versions::DEBIAN_RELEASE;
 use crate::image::error::ImageError;
 use crate::image::host;
 use crate::image::host::binaries::{BinarySet, ETCD_BINARIES, HashedBinary, KUBERNETES_BINARIES};
@@ -138,7 +138,7 @@ impl VersionedStage {
         } else {
             folder
         };
-        let checked = binaries.check_folder(folder)?;
+        let checked = binaries.run_and_check_binaries(folder)?;
 
         let name = component.name();
         let stage = Stage {
@@ -176,23 +176,28 @@ fn parent_if_file(path: &Path) -> &Path {
 }
 
 impl Stage {
-    /// Describes the build step that makes a node's root file system with debootstrap, from this Debian mirror. Its
-    /// result is cached under `key`, a hash of all that affects it.
+    /// Describes the build step that makes a node's root file system with debootstrap, from this Debian mirror.
     pub(super) fn rootfs(mirror: String) -> Self {
         let name = "rootfs";
         let package_count = rootfs::PACKAGES.len();
         Self {
             name,
-            key: cache_key(&[name, &rootfs::key_input(), DEBIAN, host::host_arch()]),
+            // The result is cached under this key. The mirror is left out, since all mirrors have the same packages.
+            key: cache_key(&[
+                name,
+                &rootfs::key_input(),
+                DEBIAN_RELEASE,
+                host::host_arch(),
+            ]),
             description: format!(
-                "Debian {DEBIAN} by debootstrap with {package_count} packages beyond the minimum"
+                "Debian {DEBIAN_RELEASE} by debootstrap with {package_count} packages beyond the minimum"
             ),
             output: StageOutput::Cached(Recipe::Debootstrap { mirror }),
         }
     }
 
-    /// Describes the build step that compiles the program of Kubernetes' pause image from Go sources that are embedded
-    /// in joinder. Its result is cached under `key`, a hash of those sources.
+    /// Describes the build step that compiles `pause`, the idle program of each pod, from Go sources that are embedded
+    /// in joinder. Its result is cached under `key`, a hash of those sources and the architecture.
     pub(super) fn pause() -> Self {
         let name = "pause";
         let mut key_parts = vec![name, host::host_arch()];
@@ -203,6 +208,7 @@ impl Stage {
         Self {
             name,
             key: cache_key(&key_parts),
+            // catatonit is a minimal init process.
             description: "joinder's own program, which runs Debian's catatonit".into(),
             output: StageOutput::Cached(Recipe::Pause),
         }
@@ -280,6 +286,8 @@ fn go_modules_key(component: Component, version: &Version, pinned: Option<&Modul
     let linker_flags = component.linker_flags(version, PLACEHOLDER_DATE);
     let module_files_key = match pinned {
         Some(files) => cache_key(&[&files.go_mod, &files.go_sum]),
+        // joinder generates `go.mod` from a template then. The content of the Go version file follows from `version`,
+        // so its name is enough.
         None => cache_key(&[GO_MOD_TEMPLATE, GO_VERSION_FILE]),
     };
 

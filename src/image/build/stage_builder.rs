@@ -13,7 +13,7 @@ use crate::sys::stop::Stop;
 
 /// Returns the recipe for a stage if the stage still has to be built. Returns `None` if its result is already in the
 /// cache, or comes from a user's folder.
-pub(super) fn pending_recipe<'a>(stage: &'a Stage, cache: &Cache) -> Option<&'a Recipe> {
+pub(super) fn recipe_if_unbuilt<'a>(stage: &'a Stage, cache: &Cache) -> Option<&'a Recipe> {
     match &stage.output {
         StageOutput::Cached(recipe) if !cache.contains(stage.cache_entry()) => Some(recipe),
         _ => None,
@@ -42,7 +42,7 @@ impl StageBuilder<'_> {
     /// If Kubernetes would have to be compiled but the release server has that version, changes the stage so that it
     /// downloads the programs instead.
     async fn prefer_released_programs(self, kubernetes: &mut Stage) {
-        if let Some(Recipe::GoModules(_, version)) = pending_recipe(kubernetes, self.cache)
+        if let Some(Recipe::GoModules(_, version)) = recipe_if_unbuilt(kubernetes, self.cache)
             && is_released(version).await
         {
             kubernetes.output = StageOutput::Cached(Recipe::Release(version.clone()));
@@ -53,7 +53,9 @@ impl StageBuilder<'_> {
     /// before anything is built.
     async fn download_modules(self, stages: &NodeStages<Stage>) -> Result<(), ImageError> {
         for stage in stages.in_order() {
-            if let Some(Recipe::GoModules(component, version)) = pending_recipe(stage, self.cache) {
+            if let Some(Recipe::GoModules(component, version)) =
+                recipe_if_unbuilt(stage, self.cache)
+            {
                 go_modules::download_module(
                     component.main_module(),
                     version,
@@ -80,14 +82,12 @@ impl StageBuilder<'_> {
             stop_on_error(&shared_stop, builder.build_programs(stages)),
         );
 
-        // If the build of the root file system was only stopped, the error of the programs says why.
-        let was_rootfs_stopped = rootfs.as_ref().is_err_and(ImageError::is_stop);
-        if was_rootfs_stopped && let Err(error) = programs {
-            return Err(error);
+        match (rootfs, programs) {
+            (Ok(rootfs), Ok(programs)) => Ok(programs.with_rootfs(rootfs)),
+            // The build of the root file system was only stopped, and the other error says why.
+            (Err(rootfs_error), Err(cause)) if rootfs_error.is_stop() => Err(cause),
+            (Err(error), _) | (_, Err(error)) => Err(error),
         }
-
-        let rootfs = rootfs?;
-        Ok(programs?.with_rootfs(rootfs))
     }
 
     /// Builds each group of programs of a node image, one after the other, unless the cache has it. Returns the folder

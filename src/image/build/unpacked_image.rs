@@ -21,7 +21,7 @@ use crate::image::lookup::local_images::image_reference;
 use crate::image::session::Session;
 use crate::sys::wait::timeout;
 
-const SCRIPT: &str = include_str!("../../../images/unpack");
+const UNPACK_SCRIPT: &str = include_str!("../../../images/unpack");
 const SCRIPT_PATH: &str = "/kind/unpack";
 /// Where the script leaves its result in the container.
 const RESULT_DIR: &str = "/var/unpacked";
@@ -44,7 +44,7 @@ pub(crate) fn has_packed_images(image: &Image) -> bool {
 /// Returns the name for the unpacked copy of the node image `base`. The tag is a hash of the id of `base` and of the
 /// unpacking script, so the same contents get the same name on every machine.
 pub(crate) fn unpacked_image_name(base: &Image) -> String {
-    let key = cache_key(&[&base.id, SCRIPT]);
+    let key = cache_key(&[&base.id, UNPACK_SCRIPT]);
     format!("{UNPACKED_REPOSITORY}:{}", &key[..TAG_LENGTH])
 }
 
@@ -80,7 +80,7 @@ async fn unpack_in_container(
 ) -> Result<(), ImageError> {
     let container_name = format!("joinder-unpack-{}", random_id(CONTAINER_ID_LENGTH)?);
     let container = ContainerSpec {
-        // This only keeps the container running. The script is started separately.
+        // This only keeps the container running, so that `run_and_download` can execute the unpacking script in it.
         entrypoint: vec!["sleep".into(), "infinity".into()],
         ..container_that_may_mount(&container_name, image_reference(base))
     };
@@ -92,7 +92,7 @@ async fn unpack_in_container(
         ..TemporaryObjects::default()
     };
     let leftovers = temporary.remove_all(session.engine, session.stop).await;
-    session.report_leftovers_with(result, &leftovers)
+    session.pass_on_and_report_leftovers(result, &leftovers)
 }
 
 /// Starts the container, runs the unpacking script in it, and downloads the result to `archive_path`.
@@ -128,7 +128,7 @@ async fn start_with_script(
 /// Packs the unpacking script together with the configuration for the containerd that it starts.
 fn pack_script() -> io::Result<Tar> {
     let mut files = TarBuilder::default();
-    files.add_file(SCRIPT_PATH, 0o755, SCRIPT.as_bytes())?;
+    files.add_file(SCRIPT_PATH, 0o755, UNPACK_SCRIPT.as_bytes())?;
     files.add_file(
         IMPORT_CONFIG_PATH,
         0o644,
@@ -190,7 +190,7 @@ async fn download_result(
 /// `KEY="VALUE"` by which the clean-up finds the images of this build.
 fn unpacked_dockerfile(base: &Image, build_label: &str) -> String {
     let mut dockerfile = DockerfileWriter::default();
-    dockerfile.begin_final_stage(image_reference(base));
+    dockerfile.begin_final_stage_from(image_reference(base));
     dockerfile.set_labels(&[build_label, &format_label(label::UNPACKED_FROM, &base.id)]);
     dockerfile.extract_archive(ARCHIVE_NAME, "/kind/");
     // The archive includes a copy of the script. Its command `link` fills containerd's folder with links to the layers.

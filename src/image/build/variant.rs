@@ -44,11 +44,8 @@ pub(crate) async fn build_variant(
         on_progress,
     };
     let name = full_name(&request.name)?;
-    // The closure is called if another process is building an image of this name.
-    let work_dir = prepare_work_dir(session, cache_dir, &name, &|_default_message| {
-        session.report("another build makes this image, waiting");
-    })
-    .await?;
+    let on_wait: &OnProgress<'_> = &|_| session.report("another build makes this image, waiting");
+    let work_dir = prepare_work_dir(session, cache_dir, &name, on_wait).await?;
 
     let result = fetch_and_build(session, request, &name, work_dir.path()).await;
 
@@ -57,7 +54,8 @@ pub(crate) async fn build_variant(
     Ok(BuiltImage::newly_built(name, leftovers))
 }
 
-/// Checks the free disk space, and returns an empty folder for building the image `image_name`.
+/// Checks the free disk space, removes what killed builds have left in the engine, and returns an empty folder for
+/// building the image `image_name`.
 ///
 /// The folder comes with a lock for that name. If another process holds the lock, this calls `on_wait` and waits.
 pub(crate) async fn prepare_work_dir(
@@ -72,10 +70,9 @@ pub(crate) async fn prepare_work_dir(
         ..Requirements::default()
     };
     requirements.check(cache.root())?;
-    // Builds that were killed may have left containers and images.
     remove_orphans(session.engine).await?;
 
-    // Nothing is cached under this entry. It only gives the lock and the folder a name that is unique to the image.
+    // Borrow the cache's locking: this entry is never stored, and only names the lock and the folder.
     let entry = CacheEntry {
         name: LOCK_NAME_PREFIX,
         key: &cache_key(&[LOCK_NAME_PREFIX, image_name]),
@@ -116,13 +113,13 @@ async fn fetch_and_build(
 /// Writes the Dockerfile of a variant, which is the node image `base` with `files` added or replaced. `build_label` is
 /// the `KEY="VALUE"` by which the clean-up finds the images of this build.
 fn variant_dockerfile(base: &str, build_label: &str, files: &VariantFiles) -> String {
-    const PROGRAMS_STAGE: &str = "files";
-    const SCRIPT_STAGE: &str = "work";
+    const FILES_STAGE: &str = "files";
+    const WORK_STAGE: &str = "work";
 
     // Add the new programs to the base image.
     let mut dockerfile = DockerfileWriter::default();
-    dockerfile.begin_stage(PROGRAMS_STAGE, base);
-    match &files.init_version {
+    dockerfile.begin_stage_from(FILES_STAGE, base);
+    match &files.kubernetes_version {
         Some(version) => {
             let kubernetes_label = format_label(label::KUBERNETES, version);
             dockerfile.set_labels(&[build_label, &kubernetes_label]);
@@ -134,13 +131,13 @@ fn variant_dockerfile(base: &str, build_label: &str, files: &VariantFiles) -> St
     }
 
     // Let a script import the image archives into containerd's store, and copy the user's files to their places.
-    dockerfile.begin_stage(SCRIPT_STAGE, PROGRAMS_STAGE);
+    dockerfile.begin_stage_from(WORK_STAGE, FILES_STAGE);
     dockerfile.copy_helper_script();
     dockerfile.run_helper_script(ScriptCommand::ApplyChanges);
 
     // Keep the files that the script has changed, but not the script and its input.
-    dockerfile.begin_final_stage(PROGRAMS_STAGE);
-    dockerfile.copy_from_stage(SCRIPT_STAGE, CHANGED_FILES_DIR, "/");
+    dockerfile.begin_final_stage_from(FILES_STAGE);
+    dockerfile.copy_from_stage(WORK_STAGE, CHANGED_FILES_DIR, "/");
     dockerfile.finish()
 }
 

@@ -15,6 +15,9 @@ use crate::image::release::source::{FilePaths, ReleaseSource, RequestedFiles, is
 use crate::image::version::Version;
 use crate::sys::stop::Stop;
 
+/// The folder of the build context whose contents are copied to `/` in the image.
+const IMAGE_ROOT: &str = "/files";
+
 /// Files of this size or more are read from disk while they are sent.
 const LARGE_FILE_BYTES: u64 = 1 << 20;
 
@@ -22,7 +25,7 @@ const LARGE_FILE_BYTES: u64 = 1 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct VariantFiles {
     /// Of the release that nodes start with, `v1.36.3`.
-    pub(super) init_version: Option<String>,
+    pub(super) kubernetes_version: Option<String>,
     programs: FilePaths,
     image_archives: Vec<PathBuf>,
     upgrade: Option<FetchedRelease>,
@@ -31,7 +34,7 @@ pub(crate) struct VariantFiles {
 impl VariantFiles {
     /// Gets the programs and image archives of the Kubernetes release that `kubeadm init` will install, as opposed to
     /// one for a later upgrade. The result has no other files.
-    pub(crate) async fn fetch_init_release(
+    pub(crate) async fn fetch_main_release(
         source: &ReleaseSource,
         fetcher: &Fetcher<'_>,
     ) -> Result<Self, ImageError> {
@@ -39,7 +42,7 @@ impl VariantFiles {
         let release = fetcher.fetch_release(source, subfolder).await?;
 
         let mut files = Self {
-            init_version: Some(release.version),
+            kubernetes_version: Some(release.version),
             ..Self::default()
         };
         for (name, path) in release.paths {
@@ -62,7 +65,7 @@ impl VariantFiles {
         check_sources_exist(&request.copied_paths)?;
 
         let mut files = match &request.init_release {
-            Some(source) => Self::fetch_init_release(source, fetcher).await?,
+            Some(source) => Self::fetch_main_release(source, fetcher).await?,
             None => Self::default(),
         };
 
@@ -80,17 +83,17 @@ impl VariantFiles {
 
     /// Asks the release's kubeadm which version of etcd it installs. Returns `None` if these files include no
     /// release, or if kubeadm's answer includes no version of etcd.
-    pub(crate) async fn default_etcd_version(
+    pub(crate) async fn ask_kubeadm_for_etcd(
         &self,
         stop: &Stop,
     ) -> Result<Option<Version>, ImageError> {
-        let Some(kubernetes) = &self.init_version else {
+        let Some(kubernetes_version) = &self.kubernetes_version else {
             return Ok(None);
         };
         let Some(kubeadm) = self.programs.get("kubeadm") else {
             return Ok(None);
         };
-        default_etcd_version(kubeadm, kubernetes, stop).await
+        default_etcd_version(kubeadm, kubernetes_version, stop).await
     }
 
     /// Whether [`Self::pack`] creates the folder `files`, which is copied to the image's root.
@@ -123,13 +126,13 @@ impl VariantFiles {
 
     /// Adds the version file and the programs at the paths that they have in kind's images.
     fn add_version_and_programs(&self, archive: &mut TarBuilder) -> io::Result<()> {
-        if let Some(version) = &self.init_version {
-            add_version_file(archive, "/files/kind/version", version)?;
+        if let Some(version) = &self.kubernetes_version {
+            add_version_file(archive, &format!("{IMAGE_ROOT}/kind/version"), version)?;
         }
         for (name, path) in &self.programs {
-            archive.add_local_file(&format!("/files/usr/bin/{name}"), 0o755, path)?;
+            archive.add_local_file(&format!("{IMAGE_ROOT}/usr/bin/{name}"), 0o755, path)?;
             archive.add_symlink(
-                &format!("/files/kind/bin/{name}"),
+                &format!("{IMAGE_ROOT}/kind/bin/{name}"),
                 &format!("/usr/bin/{name}"),
             )?;
         }
@@ -189,12 +192,16 @@ fn add_version_file(archive: &mut TarBuilder, path: &str, version: &str) -> io::
 /// Adds the programs and image archives of a release to `/kinder/upgrade`, where the upgrade of a node looks for them.
 fn add_upgrade_release(archive: &mut TarBuilder, release: &FetchedRelease) -> io::Result<()> {
     let version = &release.version;
-    add_version_file(archive, "/files/kinder/upgrade/version", version)?;
+    add_version_file(
+        archive,
+        &format!("{IMAGE_ROOT}/kinder/upgrade/version"),
+        version,
+    )?;
 
     for (name, path) in &release.paths {
         let mode = if is_image_archive(name) { 0o644 } else { 0o755 };
         archive.add_local_file(
-            &format!("/files/kinder/upgrade/{version}/{name}"),
+            &format!("{IMAGE_ROOT}/kinder/upgrade/{version}/{name}"),
             mode,
             path,
         )?;

@@ -15,7 +15,7 @@ use crate::image::session::Session;
 
 /// containerd's configuration while it only unpacks images at build time.
 pub(crate) const CONTAINERD_IMPORT_CONFIG: &str = include_str!("../../../images/node/import.toml");
-const SCRIPT: &str = include_str!("../../../images/variant");
+const HELPER_SCRIPT: &str = include_str!("../../../images/variant");
 
 const BUILD_ID_LENGTH: usize = 12;
 /// Pause between attempts to end a build after a stop.
@@ -102,10 +102,11 @@ impl<'a> DockerfileBuild<'a> {
     async fn await_build<T>(&self, mut build: impl Future<Output = T> + Unpin) -> Option<T> {
         loop {
             tokio::select! {
+                // Check in this order, so that no step is killed once the build has ended.
                 biased;
                 () = self.session.stop.hard.cancelled() => return None,
                 result = &mut build => return Some(result),
-                () = self.wait_until_kill_is_due() => self.kill_running_step().await,
+                () = self.wait_for_soft_stop_and_pause() => self.kill_running_step().await,
             }
         }
     }
@@ -124,7 +125,7 @@ impl<'a> DockerfileBuild<'a> {
     }
 
     /// Waits until a soft stop has been requested, and then for the pause between two attempts to kill a step.
-    async fn wait_until_kill_is_due(&self) {
+    async fn wait_for_soft_stop_and_pause(&self) {
         self.session.stop.soft.cancelled().await;
         sleep(KILL_INTERVAL).await;
     }
@@ -175,11 +176,11 @@ fn stopped_error(image: &str) -> ImageError {
     ImageError::stopped(format!("build {image}"))
 }
 
-/// Makes the archive that the engine builds from: the caller's `files`, the Dockerfile, and in the folder `work` the
-/// script `images/variant` with its configuration for containerd.
+/// Makes the archive that the engine builds from: the caller's `files`, the Dockerfile, and the helper script with its
+/// configuration for containerd.
 fn pack_build_context(mut files: TarBuilder, dockerfile: &str) -> io::Result<Tar> {
     files.add_file("/Dockerfile", 0o644, dockerfile.as_bytes())?;
-    files.add_file("/work/run", 0o755, SCRIPT.as_bytes())?;
+    files.add_file("/work/run", 0o755, HELPER_SCRIPT.as_bytes())?;
     files.add_file(
         "/work/containerd.toml",
         0o644,

@@ -26,11 +26,11 @@ pub(crate) struct DockerfileWriter {
 }
 
 impl DockerfileWriter {
-    pub(crate) fn begin_stage(&mut self, stage: &str, base: &str) {
+    pub(crate) fn begin_stage_from(&mut self, stage: &str, base: &str) {
         self.lines.push(format!("FROM {base} AS {stage}"));
     }
 
-    pub(crate) fn begin_final_stage(&mut self, base: &str) {
+    pub(crate) fn begin_final_stage_from(&mut self, base: &str) {
         self.lines.push(format!("FROM {base}"));
     }
 

@@ -35,7 +35,7 @@ pub(crate) async fn remove_orphans(engine: &dyn ContainerEngine) -> Result<(), I
 /// joinder process that created it, and is an orphan if that process has ended.
 async fn try_remove_orphans(engine: &dyn ContainerEngine) -> Result<(), EngineError> {
     let filter = [format!("{}={BUILD_ROLE}", label::ROLE)];
-    // `is_orphan` also needs these for volumes and images, because a running container is evidence about its owner.
+    // `is_orphan` gets all containers: one that still runs shows that no restart of the machine has ended its owner.
     let containers = engine.list_containers(&filter).await?;
 
     for container in &containers {
@@ -87,21 +87,18 @@ pub(crate) struct TemporaryObjects {
 }
 
 impl TemporaryObjects {
-    /// Removes the containers, then the images. After a hard stop, the remaining ones are skipped.
+    /// Removes the containers, then the images. After a hard stop (the second Ctrl-C), the remaining ones are skipped.
     ///
     /// Returns a description of each object that is left, with the command that removes it.
     pub(crate) async fn remove_all(self, engine: &dyn ContainerEngine, stop: &Stop) -> Vec<String> {
         let mut leftovers = Vec::new();
         for name in self.containers {
-            let is_removed =
-                !stop.hard.is_cancelled() && engine.remove_container(&name).await.is_ok();
-            if !is_removed {
+            if stop.hard.is_cancelled() || engine.remove_container(&name).await.is_err() {
                 leftovers.push(format!("container {name} (docker rm -f -v {name})"));
             }
         }
         for name in self.images {
-            let is_removed = !stop.hard.is_cancelled() && engine.remove_image(&name).await.is_ok();
-            if !is_removed {
+            if stop.hard.is_cancelled() || engine.remove_image(&name).await.is_err() {
                 leftovers.push(describe_leftover_image(&name));
             }
         }

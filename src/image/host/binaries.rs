@@ -125,7 +125,10 @@ enum VersionQueryError {
 impl BinarySet {
     /// Checks that a folder has all required binaries, that they can run on this machine, and that they report the same
     /// version. Returns that version and their hashes. The error lists all problems that were found.
-    pub(crate) fn check_folder(&self, folder: &Path) -> Result<CheckedFolder, ImageError> {
+    pub(crate) fn run_and_check_binaries(
+        &self,
+        folder: &Path,
+    ) -> Result<CheckedFolder, ImageError> {
         let path =
             resolve_folder(folder).map_err(|problem| self.invalid_folder(folder, vec![problem]))?;
 
@@ -294,7 +297,10 @@ mod tests {
     }
 
     fn check_error(binaries: &BinarySet, folder: &Path) -> String {
-        binaries.check_folder(folder).unwrap_err().to_string()
+        binaries
+            .run_and_check_binaries(folder)
+            .unwrap_err()
+            .to_string()
     }
 
     #[test]

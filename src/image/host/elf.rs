@@ -10,7 +10,7 @@ use thiserror::Error;
 const HEADER_BYTES: u64 = 4096;
 
 // Offsets and values as in `elf(5)`, 64-bit little-endian.
-const MAGIC: [u8; 6] = [0x7f, b'E', b'L', b'F', 2, 1];
+const MAGIC_64_BIT_LITTLE_ENDIAN: [u8; 6] = [0x7f, b'E', b'L', b'F', 2, 1];
 const MACHINE_OFFSET: usize = 18;
 const TABLE_POSITION_OFFSET: usize = 32;
 const ENTRY_SIZE_OFFSET: usize = 54;
@@ -48,12 +48,12 @@ impl Elf {
     }
 
     /// Parses the first bytes of a program. `None` if they are not the header of a 64-bit little-endian ELF file.
-    fn parse(header: &[u8]) -> Option<Self> {
-        if !header.starts_with(&MAGIC) {
+    fn parse(file_start: &[u8]) -> Option<Self> {
+        if !file_start.starts_with(&MAGIC_64_BIT_LITTLE_ENDIAN) {
             return None;
         }
 
-        let arch = match read_u16(header, MACHINE_OFFSET)? {
+        let arch = match read_u16(file_start, MACHINE_OFFSET)? {
             EM_X86_64 => "amd64",
             EM_AARCH64 => "arm64",
             EM_RISCV => "riscv64",
@@ -61,21 +61,21 @@ impl Elf {
             EM_S390 => "s390x",
             _ => "another architecture",
         };
-        let is_dynamic = program_header_types(header)?.contains(&PT_INTERP);
+        // Only a dynamically linked program names an interpreter, which loads its libraries.
+        let is_dynamic = program_header_types(file_start)?.contains(&PT_INTERP);
         Some(Self { arch, is_dynamic })
     }
 }
 
 /// Returns the type of each entry in an ELF file's table of program headers. The type is the first field of an entry.
 ///
-/// `header` holds the first bytes of the file, and entries beyond its end are skipped. Returns `None` if it is too
-/// short to say where the table is.
-fn program_header_types(header: &[u8]) -> Option<Vec<u32>> {
-    let table_position = usize::try_from(read_u64(header, TABLE_POSITION_OFFSET)?).ok()?;
-    let entry_size = usize::from(read_u16(header, ENTRY_SIZE_OFFSET)?);
-    let entry_count = usize::from(read_u16(header, ENTRY_COUNT_OFFSET)?);
+/// Entries beyond the end of `file_start` are skipped. Returns `None` if it is too short to say where the table is.
+fn program_header_types(file_start: &[u8]) -> Option<Vec<u32>> {
+    let table_position = usize::try_from(read_u64(file_start, TABLE_POSITION_OFFSET)?).ok()?;
+    let entry_size = usize::from(read_u16(file_start, ENTRY_SIZE_OFFSET)?);
+    let entry_count = usize::from(read_u16(file_start, ENTRY_COUNT_OFFSET)?);
 
-    let table = header.get(table_position..).unwrap_or_default();
+    let table = file_start.get(table_position..).unwrap_or_default();
     let mut types = Vec::new();
     for index in 0..entry_count {
         let entry_offset = index * entry_size;
@@ -113,7 +113,7 @@ pub(super) mod tests {
         const LOADED_SEGMENT_TYPE: u8 = 1;
 
         let mut header = vec![0; usize::from(FILE_HEADER_BYTES + ENTRY_BYTES)];
-        header[..MAGIC.len()].copy_from_slice(&MAGIC);
+        header[..MAGIC_64_BIT_LITTLE_ENDIAN.len()].copy_from_slice(&MAGIC_64_BIT_LITTLE_ENDIAN);
         header[MACHINE_OFFSET] = machine;
         header[TABLE_POSITION_OFFSET] = FILE_HEADER_BYTES;
         header[ENTRY_SIZE_OFFSET] = ENTRY_BYTES;

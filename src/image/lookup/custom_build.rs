@@ -4,29 +4,27 @@ use super::published::PublishedImages;
 use crate::engine::{Image, label};
 use crate::image::name::{last_path_part, without_digest};
 
-/// Whether an image is a user's own build, as opposed to the image of an official release. `requested_name` is the name
-/// by which the user has asked for it; `None` if joinder has chosen the image.
-///
-/// This is decided by names alone: the image of a release has the name that joinder or kind gives to it, in any registry.
+/// Whether an image is a user's own build, as opposed to the image of an official release. `requested_name` is the
+/// name by which the user has asked for it; `None` if joinder has chosen the image.
 pub(crate) fn is_custom_build(image: &Image, requested_name: Option<&str>) -> bool {
     let has_tag_of_release = image.tags.iter().any(|tag| is_release_name(tag, image));
     if has_tag_of_release {
         return false;
     }
 
-    match requested_name {
-        Some(name) => !is_published(name) && !is_release_name(name, image),
-        // joinder has chosen either one of its own builds, or a release of kind that has no tag because it was pulled
-        // by its digest. Only its own builds have its labels.
-        None => has_joinder_labels(image),
-    }
+    let Some(name) = requested_name else {
+        // joinder only chooses images that it has built, which have its labels, and official images of kind.
+        return has_joinder_labels(image);
+    };
+    let is_official = is_in_published_list(name) || is_release_name(name, image);
+    !is_official
 }
 
 fn has_joinder_labels(image: &Image) -> bool {
     image.labels.contains_key(label::IMAGE) || image.labels.contains_key(label::KUBERNETES)
 }
 
-fn is_published(name: &str) -> bool {
+fn is_in_published_list(name: &str) -> bool {
     PublishedImages::load().is_ok_and(|published| published.contains(name))
 }
 
@@ -40,7 +38,8 @@ struct NameParts<'a> {
 }
 
 impl<'a> NameParts<'a> {
-    /// Splits a name. Returns `None` if it has no owner.
+    /// Splits an image's name, such as `docker.io/kindest/node:v1.36.1`, into the owner `kindest`, the repository
+    /// `node` and the tag. Returns `None` for a name without a `/`.
     fn parse(name: &'a str) -> Option<Self> {
         let (registry_and_owner, repository_and_tag) = without_digest(name).rsplit_once('/')?;
         let (repository, tag) = repository_and_tag
@@ -64,8 +63,11 @@ fn is_release_name(name: &str, image: &Image) -> bool {
     match (name.owner, name.repository) {
         // `kindest/node@sha256:…` names a release by its digest alone.
         ("kindest", "node") if name.tag.is_empty() => name.has_digest,
+        // A tag such as `v1.36.3`.
         ("kindest", "node") | ("joinder", "etcd" | "release-etcd") => is_release_version(name.tag),
+        // A tag such as `v1.36.3-etcd3.7.4`.
         ("joinder", "node") => is_default_tag_of_release(name.tag, image),
+        // Either form.
         ("joinder", "release") => is_release_version(without_etcd_suffix(name.tag)),
         _ => false,
     }

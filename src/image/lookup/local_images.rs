@@ -50,7 +50,7 @@ pub(crate) async fn choose_node_image(
         return Ok(Some(NodeImageChoice::Present(image)));
     }
 
-    for candidate in list_named_like_published(engine, published).await? {
+    for candidate in list_published_by_tag(engine, published).await? {
         if request.accepts(&candidate.kubernetes) {
             let image = find_image(engine, &candidate.name).await?;
             return Ok(image.map(NodeImageChoice::PresentByName));
@@ -159,8 +159,8 @@ pub(crate) async fn list_present_node_images(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
 ) -> Result<Vec<NodeImageName>, ImageError> {
-    let mut present = list_named_like_published(engine, published).await?;
-    present.extend(list_present_published(engine, published).await?);
+    let mut present = list_published_by_tag(engine, published).await?;
+    present.extend(list_published_by_exact_name(engine, published).await?);
 
     let built_images = list_built_node_images(engine).await?;
     present.extend(built_images.iter().filter_map(name_and_version));
@@ -170,7 +170,7 @@ pub(crate) async fn list_present_node_images(
 }
 
 /// Those node images of the `published` list that the engine has.
-async fn list_present_published(
+async fn list_published_by_exact_name(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
 ) -> Result<Vec<NodeImageName>, ImageError> {
@@ -197,7 +197,7 @@ fn name_and_version(image: &Image) -> Option<NodeImageName> {
 
 /// Lists the images in the engine that have the name of a published node image, whatever their digest, newest version
 /// first. The names are those in the `published` list, and `kindest/node:VERSION` in any registry.
-async fn list_named_like_published(
+async fn list_published_by_tag(
     engine: &dyn ContainerEngine,
     published: &PublishedImages,
 ) -> Result<Vec<NodeImageName>, ImageError> {
@@ -328,10 +328,8 @@ fn is_built_by_joinder(image: &Image) -> bool {
     label::creation_time(&image.labels).is_some_and(|time| time.as_second() == image.created)
 }
 
-/// Returns the first of the listed `images`, or `None` if there are no images.
-///
-/// Fails if that image is for another processor. The engine's lists do not include the architecture, so the image is
-/// looked up again by its name. If that finds nothing, the list's entry is returned.
+/// Returns the first of the listed `images` with its details, or `None` if there are no images. Fails if that image is
+/// for another processor.
 async fn inspect_first(
     engine: &dyn ContainerEngine,
     images: Vec<Image>,
@@ -339,6 +337,7 @@ async fn inspect_first(
     let Some(first) = images.into_iter().next() else {
         return Ok(None);
     };
+    // `find_image` checks the architecture, which the engine's lists do not include.
     let inspected = find_image(engine, image_reference(&first)).await?;
     Ok(Some(inspected.unwrap_or(first)))
 }

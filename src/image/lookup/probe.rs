@@ -100,7 +100,8 @@ async fn probe_container(
         .await
         .engine_context(action)?;
 
-    // The script reports missing programs, and then runs `kubeadm config images list` for the version in its `$1`.
+    // The script reports missing programs, and then runs `kubeadm config images list`. The second `sh` becomes its
+    // `$0`, and the version its `$1`.
     let argv = ["sh", "-c", PROBE_SCRIPT, "sh", &kubernetes];
     let script = run_in_container(engine, &container.name, &argv)
         .await

@@ -47,6 +47,7 @@ impl PublishedImages {
         };
 
         let path = Path::new(&file);
+        // An error reads "cannot read the file of JOINDER_IMAGES, PATH".
         let action_in_error = "read the file of JOINDER_IMAGES,";
         let text =
             input::read_to_string(path, MAX_LIST_BYTES).path_context(action_in_error, path)?;
@@ -180,9 +181,7 @@ fn parse_node_image(name: &str) -> Result<NodeImageName, LineError> {
     let name = name.to_owned();
     match version_in_tag(&name) {
         // Kubernetes' major version is 1. Any other one belongs to another program, as in `mirror/etcd-amd64:v3.6.8`.
-        Some(kubernetes) if kubernetes.minor_version().major == 1 => {
-            Ok(NodeImageName { kubernetes, name })
-        }
+        Some(kubernetes) if kubernetes.major() == 1 => Ok(NodeImageName { kubernetes, name }),
         _ => Err(LineError::NoVersionInTag { name }),
     }
 }

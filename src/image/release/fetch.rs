@@ -57,6 +57,7 @@ pub(crate) async fn fetch_programs(
 ) -> Result<(), ImageError> {
     const SUBFOLDER: &str = "bin";
 
+    // The release's folder on the server, such as `release/v1.36.3`.
     let source = ReleaseSource::Label(format!("release/{}", version.tagged()));
     let fetcher = Fetcher {
         dir,
@@ -66,10 +67,10 @@ pub(crate) async fn fetch_programs(
         on_progress,
     };
     fetcher
-        .fetch_files(&source, RequestedFiles::AllPrograms, SUBFOLDER)
+        .fetch_files(&source, RequestedFiles::NodeAndPodBinaries, SUBFOLDER)
         .await?;
 
-    let programs = KUBERNETES_BINARIES.check_folder(&dir.join(SUBFOLDER))?;
+    let programs = KUBERNETES_BINARIES.run_and_check_binaries(&dir.join(SUBFOLDER))?;
     if programs.version != *version {
         let error = ReleaseError::ProgramsOfOtherVersion {
             version: programs.version.tagged(),
@@ -189,7 +190,8 @@ impl Fetcher<'_> {
             None => None,
         };
 
-        // Files are used in place when a variant is built, which would take the version file for a program.
+        // `UseInPlace` means that the files go into another image. That build would install the version file as a
+        // program, so leave it out.
         if self.local_files == LocalFiles::UseInPlace {
             paths.remove(VERSION_FILE);
         }

@@ -28,7 +28,7 @@ pub(super) async fn extract_files(
     dir: &Path,
 ) -> Result<FilePaths, ImageError> {
     session.report(&format!("{image_name}: taking files out of it"));
-    let container = build_export_image(session, image_name, requested).await?;
+    let container = prepare_export_container(session, image_name, requested).await?;
     let download_result = download_exported_files(session, &container, image_name, dir).await;
 
     // Clean up, whether or not the download has succeeded.
@@ -37,7 +37,7 @@ pub(super) async fn extract_files(
         images: vec![container.image],
     };
     let leftovers = temporary.remove_all(session.engine, session.stop).await;
-    let tar = session.report_leftovers_with(download_result, &leftovers)?;
+    let tar = session.pass_on_and_report_leftovers(download_result, &leftovers)?;
 
     let dir = dir.to_owned();
     run_blocking(move || {
@@ -48,7 +48,7 @@ pub(super) async fn extract_files(
 
 /// Builds a temporary image that is the node image `image_name` with the requested files exported to one folder.
 /// Returns the specification of a container of that image, from which the folder can be downloaded.
-async fn build_export_image(
+async fn prepare_export_container(
     session: Session<'_>,
     image_name: &str,
     requested: RequestedFiles,
@@ -79,7 +79,7 @@ fn export_dockerfile(base: &str, build_label: &str, requested: RequestedFiles) -
     let labels: Vec<&str> = labels.iter().map(String::as_str).collect();
 
     let mut dockerfile = DockerfileWriter::default();
-    dockerfile.begin_final_stage(base);
+    dockerfile.begin_final_stage_from(base);
     dockerfile.set_labels(&labels);
     dockerfile.copy_helper_script();
     dockerfile.run_helper_script(ScriptCommand::ExportFiles(&items_to_export(requested)));

@@ -58,7 +58,7 @@ impl HttpError {
         )
     }
 
-    pub(super) fn is_refusal(&self) -> bool {
+    pub(super) fn is_file_unavailable(&self) -> bool {
         matches!(self.failure, Failure::Refused(_))
     }
 }

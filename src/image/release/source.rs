@@ -40,7 +40,7 @@ pub(crate) enum RequestedFiles {
     /// kubeadm, kubelet, kubectl.
     Binaries,
     /// Also the programs that run in the images.
-    AllPrograms,
+    NodeAndPodBinaries,
     /// The archives of the four images.
     Images,
     /// As `Images`, but from a local folder any `*.tar`.
@@ -57,8 +57,8 @@ impl RequestedFiles {
             // kubeadm, kubelet and kubectl.
             Self::Binaries => NODE_BINARIES.to_vec(),
             // Those three, and also kube-proxy and the programs of the control plane.
-            Self::AllPrograms => KUBERNETES_BINARIES.required.to_vec(),
-            // `AnyImages` only differs for sources whose files can be listed, and a server's files cannot.
+            Self::NodeAndPodBinaries => KUBERNETES_BINARIES.required.to_vec(),
+            // A server's folder cannot be listed, so even `AnyImages` only gets the archives with the usual names.
             Self::Images | Self::AnyImages => IMAGE_ARCHIVES.to_vec(),
         }
     }
@@ -94,8 +94,8 @@ impl ReleaseSource {
         Self::Label(format!("{channel}/{version}"))
     }
 
-    /// Decides by its form what kind of source a text names. The order of the checks is kinder's, so a text that looks
-    /// like a version is never taken for a folder.
+    /// Decides by its form what kind of source a text names. A text that looks like a version is never taken for a
+    /// folder.
     fn classify(text: &str) -> Self {
         if let Some(name) = text.strip_prefix(IMAGE_PREFIX) {
             return Self::Image(name.to_owned());
@@ -103,6 +103,7 @@ impl ReleaseSource {
         if let Some(path) = text.strip_prefix("file://") {
             return Self::Local(path.into());
         }
+        // A path on the release server, such as `release/stable-1.36` or `ci/latest`.
         if starts_with_channel(text) {
             return Self::Label(text.to_owned());
         }

@@ -111,6 +111,7 @@ impl FileStore<'_> {
     async fn store_local_file(&self, name: &str, source: &Path) -> Result<PathBuf, ImageError> {
         let destination = match self.local_files {
             LocalFiles::Copy => self.destination_dir.join(name),
+            // `verify_and_copy` does not copy a file onto itself.
             LocalFiles::UseInPlace => source.to_owned(),
         };
 
@@ -199,7 +200,7 @@ impl FileStore<'_> {
         loop {
             match http::get_text(url).await {
                 Ok(text) => return Ok(Some(text)),
-                Err(error) if error.is_refusal() => return Ok(None),
+                Err(error) if error.is_file_unavailable() => return Ok(None),
                 Err(error) => retries.pause_or_give_up(error, url).await?,
             }
         }
@@ -286,6 +287,7 @@ async fn has_checksum(path: &Path, checksum: &Checksum) -> Result<bool, ReleaseE
 /// that is the same file.
 fn verify_and_copy(source: &Path, destination: &Path) -> Result<Verification, ReleaseError> {
     let checksum = read_local_checksum(source)?;
+    // Open it in any case, so that a missing or irregular file is an error even without a checksum or a copy.
     let mut file = open_regular(source).map_err(file_error(source))?;
 
     let verification = match checksum {
@@ -293,6 +295,7 @@ fn verify_and_copy(source: &Path, destination: &Path) -> Result<Verification, Re
         None => Verification::NoChecksum,
     };
 
+    // `canonicalize` fails for a destination that does not exist yet. The source exists, since it is open.
     let is_same_file = destination.canonicalize().ok() == source.canonicalize().ok();
     if !is_same_file {
         copy_atomically(&mut file, destination).map_err(file_error(destination))?;
