@@ -29,19 +29,22 @@ pub(super) fn insert_cluster_values(
     let mut copied_until = 0;
 
     for reference in find_cluster_references(source.text) {
-        let path = leading_path(&source.text[reference.offset..]);
-        // `.cluster.cp2.address` has the name `cp2.address`.
-        let name = path[CLUSTER_PREFIX.len()..].trim_start_matches('.');
-        let Some(value) = values.get(name) else {
-            let problem = Problem::at(source.locate(&reference), format!("there is no `{path}`"));
-            return Err(problem.with_help(advise_on_unknown_value(name, values)));
+        let full_reference = leading_path(&source.text[reference.offset..]);
+        // `.cluster.cp2.address` has the key `cp2.address`.
+        let key = full_reference[CLUSTER_PREFIX.len()..].trim_start_matches('.');
+        let Some(value) = values.get(key) else {
+            let problem = Problem::at(
+                source.locate(&reference),
+                format!("there is no `{full_reference}`"),
+            );
+            return Err(problem.with_help(advise_on_unknown_value(key, values)));
         };
 
         text += &source.text[copied_until..reference.offset];
         text.push('"');
         text += value;
         text.push('"');
-        copied_until = reference.offset + path.len();
+        copied_until = reference.offset + full_reference.len();
     }
     Ok(text + &source.text[copied_until..])
 }
@@ -80,19 +83,20 @@ fn fields_of_machine<'a>(machine: &str, values: &'a ClusterValues) -> Vec<&'a st
 
 /// Suggests a machine with a similar name, or lists all machines.
 fn advise_on_unknown_machine(machine: &str, values: &ClusterValues) -> String {
-    let machines: Vec<&str> = values
+    let initial_machines: Vec<&str> = values
         .keys()
         .filter_map(|name| name.strip_suffix(".address"))
         .collect();
-    if machines.is_empty() {
+    // There are no values at all if the workflow's description of the cluster has errors.
+    if initial_machines.is_empty() {
         return "the cluster has no addresses before its other mistakes are fixed".to_owned();
     }
 
     // A numbered node is not suggested: `cp4` is similar to `cp3`, but is hardly a typo for it.
-    if let Some(meant) = closest_name(machine, machines.iter().copied())
+    if let Some(meant) = closest_name(machine, initial_machines.iter().copied())
         && !meant.ends_with(char::is_numeric)
     {
         return format!("did you mean `{meant}`?");
     }
-    format!("the cluster begins with: {}", machines.join(", "))
+    format!("the cluster begins with: {}", initial_machines.join(", "))
 }

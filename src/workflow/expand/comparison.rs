@@ -6,7 +6,7 @@ use gtmpl_ng::{FuncError, Template, Value, funcs};
 
 /// Replaces the template engine's comparison functions with versions that refuse to compare a text with a number or a
 /// boolean, as Go does.
-pub(super) fn add_comparisons(template: &mut Template) {
+pub(super) fn add_strict_comparisons(template: &mut Template) {
     template.add_func("eq", |args| funcs::eq(refuse_mixed_types(args)?));
     template.add_func("ne", |args| funcs::ne(refuse_mixed_types(args)?));
     template.add_func("lt", |args| funcs::lt(refuse_mixed_types(args)?));

@@ -31,6 +31,11 @@ impl FlattenedFile {
         }
     }
 
+    /// Removes the tasks from the file and returns them. A file without a list of tasks gives an empty list.
+    fn take_tasks(&mut self) -> Vec<YamlNode> {
+        self.tasks_mut().map(std::mem::take).unwrap_or_default()
+    }
+
     fn tasks_mut(&mut self) -> Option<&mut Vec<YamlNode>> {
         match &mut self.root.get_mut("tasks")?.value {
             YamlValue::List(tasks) => Some(tasks),
@@ -101,15 +106,15 @@ impl Importer<'_> {
 
     /// Replaces each task of `file` that is an import with the tasks of the file that it names. `path` is where `file` was read from.
     fn replace_imports(&mut self, file: &mut FlattenedFile, path: &Path) {
-        let Some(tasks) = file.tasks_mut() else {
-            return;
-        };
-        let original_tasks = std::mem::take(tasks);
+        // Take the tasks out, because each import changes `file`.
+        let original_tasks = file.take_tasks();
 
         let mut flat_tasks = Vec::new();
         for task in original_tasks {
             match task.get("import") {
-                Some(target) => flat_tasks.extend(self.import_tasks(&task, target, file, path)),
+                Some(file_name) => {
+                    flat_tasks.extend(self.import_tasks(&task, file_name, file, path));
+                }
                 None => flat_tasks.push(task),
             }
         }
@@ -119,55 +124,52 @@ impl Importer<'_> {
         }
     }
 
-    /// Carries out one `import_task` of `file`, and returns the imported tasks. `target` is the value of the task's key
-    /// `import`, and `path` is where `file` was read from. The imported file's vars become defaults in `file`.
+    /// Carries out a `task` that is `import: FILE_NAME`, and returns the tasks of that file. Its vars become defaults
+    /// in `importer`.
     ///
-    /// After an error, `file` is marked as incomplete, so that the missing tasks and vars cause no further errors.
+    /// After an error, `importer` is marked as incomplete, so that the missing tasks and vars cause no further errors.
     fn import_tasks(
         &mut self,
-        import_task: &YamlNode,
-        target: &YamlNode,
-        file: &mut FlattenedFile,
-        path: &Path,
+        task: &YamlNode,
+        file_name: &YamlNode,
+        importer: &mut FlattenedFile,
+        importer_path: &Path,
     ) -> Vec<YamlNode> {
-        let has_valid_keys = decode::<ImportTask>(import_task, self.problems).is_complete;
-        let Some(mut imported) = self.read_imported_file(target, path) else {
-            file.is_complete = false;
+        // The task is only decoded to report its mistakes.
+        let has_valid_keys = decode::<ImportTask>(task, self.problems).is_complete;
+        let Some(mut imported) = self.read_imported_file(file_name, importer_path) else {
+            importer.is_complete = false;
             return Vec::new();
         };
         if !has_valid_keys || !imported.is_complete {
-            file.is_complete = false;
+            importer.is_complete = false;
         }
 
-        let tasks = match imported.tasks_mut() {
-            Some(tasks) => std::mem::take(tasks),
-            None => Vec::new(),
-        };
-        file.add_defaults(imported);
+        let tasks = imported.take_tasks();
+        importer.add_defaults(imported);
         tasks
     }
 
-    /// Reads the file that `target`, the value of a key `import`, names, and resolves its imports too. Returns `None` after an error,
-    /// which is reported.
+    /// Reads an imported file, and resolves its imports too. Returns `None` after an error, which is reported.
     fn read_imported_file(
         &mut self,
-        target: &YamlNode,
+        file_name: &YamlNode,
         importing_file: &Path,
     ) -> Option<FlattenedFile> {
-        // The caller has already reported a list, a map, and null, such as `import:` or `import: ~`.
-        let name = target.as_scalar()?;
+        // A name that is a list, a map or null was reported when the task was decoded.
+        let name = file_name.as_scalar()?;
         if name.is_null() {
             return None;
         }
         if name.text.is_empty() {
             self.problems
-                .push(Problem::at(target.position, "the import names no file"));
+                .push(Problem::at(file_name.position, "the import names no file"));
             return None;
         }
 
         let (path, root) = self.sources.import(
             &name.text,
-            target.position,
+            file_name.position,
             importing_file,
             &self.import_chain,
             Dialect::Yaml12,

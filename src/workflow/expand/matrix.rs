@@ -144,7 +144,7 @@ pub(crate) fn read_axes(
 /// Reads one entry of a workflow's `matrix`: a name with a list of values. `None` if it is not a non-empty list of scalars.
 fn read_axis(entry: &MapEntry, problems: &mut Vec<Problem>) -> Option<Axis> {
     let name = &entry.key;
-    // a value that is not a list is reported already
+    // Values of the wrong type, here and in the list, were reported when the file was decoded.
     let YamlValue::List(items) = &entry.node.value else {
         return None;
     };

@@ -65,7 +65,9 @@ impl Reference {
             });
         };
 
-        let (name, _) = split_identifier(rest.strip_prefix('.')?);
+        // `.vars` or `.env` must be followed by `.NAME`.
+        let after_second_dot = rest.strip_prefix('.')?;
+        let (name, _) = split_identifier(after_second_dot);
         Some(Self {
             namespace: Some(namespace),
             name: name.to_owned(),
@@ -169,12 +171,13 @@ impl QuoteTracker {
     }
 }
 
-/// A block of a template that `{{ end }}` closes.
+/// What `.` stands for inside a block of a template, up to its `{{ end }}`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Block {
-    /// `range`, `with`, or any block inside one of them.
-    ChangesDot,
-    KeepsDot,
+enum DotMeaning {
+    /// The current item of a `range` or `with`, also in the blocks inside it.
+    CurrentItem,
+    /// The map with `vars` and `env`, as outside of all blocks.
+    AllValues,
 }
 
 pub(super) fn contains_template(text: &str) -> bool {
@@ -190,9 +193,10 @@ pub(super) fn find_references(text: &str) -> Vec<Reference> {
     let mut open_blocks = Vec::new();
 
     for action in find_actions(text) {
-        let is_dot_changed = open_blocks.last() == Some(&Block::ChangesDot);
+        let is_dot_an_item = open_blocks.last() == Some(&DotMeaning::CurrentItem);
         for reference in action.references {
-            if reference.namespace.is_some() || !is_dot_changed {
+            let is_field_of_item = is_dot_an_item && reference.namespace.is_none();
+            if !is_field_of_item {
                 references.push(reference);
             }
         }
@@ -216,15 +220,15 @@ fn find_actions(text: &str) -> Vec<Action> {
     actions
 }
 
-/// Updates the stack of a Go template's open blocks for an action (a `{{ … }}`) that begins with `keyword`.
-///
-/// `range` and `with` give the dot another meaning. Other blocks do not, so in them it means the same as in the block around them.
-fn track_blocks(open_blocks: &mut Vec<Block>, keyword: &str) {
+/// Updates `open_blocks`, which has what `.` stands for in each open block of a Go template, for a `{{ … }}` that
+/// begins with `keyword`.
+fn track_blocks(open_blocks: &mut Vec<DotMeaning>, keyword: &str) {
     match keyword {
-        "range" | "with" => open_blocks.push(Block::ChangesDot),
+        "range" | "with" => open_blocks.push(DotMeaning::CurrentItem),
+        // In these blocks, `.` means the same as around them.
         "if" | "block" | "define" => {
             let surrounding_block = open_blocks.last().copied();
-            open_blocks.push(surrounding_block.unwrap_or(Block::KeepsDot));
+            open_blocks.push(surrounding_block.unwrap_or(DotMeaning::AllValues));
         }
         "end" => {
             open_blocks.pop();
@@ -251,23 +255,23 @@ pub(super) fn may_use_any_name(text: &str) -> bool {
     has_name_with_escape || texts_after_openings.any(action_may_use_any_name)
 }
 
-/// Whether one action of a Go template may use values that it does not name. `after_opening` is the text from its `{{` up to the next.
-///
-/// A template can only reach values through `.` or `$`. So the forms that name a value (`.vars.NAME`, `index .vars "NAME"`, and the same
-/// with `.env`) are removed, and any dot or dollar sign that is left counts as such a use.
+/// Whether one `{{ … }}` of a Go template may use values that it does not name: true for `{{ range .vars }}`, and
+/// false for `{{ .vars.x }}`. `after_opening` is the text between its `{{` and the next `{{`.
 fn action_may_use_any_name(after_opening: &str) -> bool {
+    // Every use of a value has a `.` or a `$`. Remove those uses that name their value, and see whether any is left.
     let without_named_values = after_opening
         .replace(".vars.", "")
         .replace(".env.", "")
         .replace(INDEX_VARS, "")
         .replace(INDEX_ENV, "");
 
-    // The action ends at `}}`, unless that is inside a string. So if there is any string, the whole text is searched.
     let has_string = after_opening.contains(['"', '`']);
-    if has_string {
-        return without_named_values.contains(['.', '$']);
-    }
-    let action = without_named_values.split("}}").next().unwrap_or_default();
+    let action = if has_string {
+        // The first `}}` may be inside the string, so search the whole text to be safe.
+        without_named_values.as_str()
+    } else {
+        without_named_values.split("}}").next().unwrap_or_default()
+    };
     action.contains(['.', '$'])
 }
 

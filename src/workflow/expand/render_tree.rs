@@ -39,6 +39,7 @@ pub(crate) fn render_case(
             .insert("ARTIFACTS".into(), ARTIFACTS_PLACEHOLDER.into());
     }
 
+    // The renderer uses `cmd_values` instead of `values` for the command, arguments and folder of such a task.
     let mut renderer = TreeRenderer {
         cmd_values: &cmd_values,
         sources,

@@ -10,7 +10,7 @@ use crate::workflow::limits::TEMPLATE_OUTPUT_LIMIT;
 ///
 /// Returns `None` for anything else, which the caller then gives to the full template engine: a `{{` that is not closed, other code
 /// between the braces, an unknown name, or too much output.
-pub(super) fn substitute_names(text: &str, values: &TemplateValues) -> Option<String> {
+pub(super) fn try_substitute_names(text: &str, values: &TemplateValues) -> Option<String> {
     let mut output = String::new();
     let mut rest = text;
 

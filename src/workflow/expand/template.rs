@@ -9,12 +9,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
 use super::cluster_values::insert_cluster_values;
-use super::comparison::add_comparisons;
+use super::comparison::add_strict_comparisons;
 use super::references::{
     Action, Namespace, QuoteTracker, Reference, contains_template, find_indexed_names,
     find_references, may_use_any_name,
 };
-use super::substitute::substitute_names;
+use super::substitute::try_substitute_names;
 use super::unknown_name::TemplateSource;
 use super::{ReleaseLabels, TemplateValues, UnknownNames};
 use crate::workflow::file::{Position, Problem, Sources, should_stop_checking};
@@ -35,10 +35,8 @@ thread_local! {
     static CURRENT_RELEASE_LABELS: RefCell<ReleaseLabels> = RefCell::default();
 }
 
-/// Evaluates a Go template, such as `{{ .vars.x }}`, that stands at `position` of a workflow file.
-///
-/// Returns `None` after an error, which is added to `problems`. Also returns `None`, without evaluating anything, if the earlier
-/// `problems` end the checking of the file.
+/// Evaluates a Go template, such as `{{ .vars.x }}`, that stands at `position` of a workflow file. Returns `None`
+/// after an error, which is added to `problems`.
 pub(crate) fn render_template(
     text: &str,
     position: Position,
@@ -46,16 +44,17 @@ pub(crate) fn render_template(
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<String> {
+    // Give up if there are already too many problems, or if a size limit was exceeded.
     if should_stop_checking(problems) {
         return None;
     }
 
-    let source = TemplateSource {
+    let template = TemplateSource {
         text,
         position,
         sources,
     };
-    match evaluate(source, values) {
+    match evaluate(template, values) {
         Ok(output) => Some(output),
         Err(new_problems) => {
             problems.extend(new_problems);
@@ -70,6 +69,7 @@ fn evaluate(source: TemplateSource<'_>, values: &TemplateValues) -> Result<Strin
         return Err(vec![TEMPLATE_DEPTH_LIMIT.exceeded_at(source.position)]);
     }
 
+    // Neither way of evaluating below knows `.cluster`, so write its values into the text first.
     let text = match &values.cluster {
         Some(cluster) => Cow::Owned(insert_cluster_values(source, cluster)?),
         None => Cow::Borrowed(source.text),
@@ -80,7 +80,7 @@ fn evaluate(source: TemplateSource<'_>, values: &TemplateValues) -> Result<Strin
     };
 
     // Most templates only insert values, which is much faster without the template engine.
-    let output = match substitute_names(source.text, values) {
+    let output = match try_substitute_names(source.text, values) {
         Some(output) => output,
         None => evaluate_with_engine(source, values)?,
     };
@@ -105,9 +105,10 @@ fn evaluate_with_engine(
     }
 
     let template = parse_template(text, position)?;
-    check_copied_values(source, values)?;
+    charge_for_copying_values(source, values)?;
     let context = Context::from(build_context(text, &references, values));
 
+    // The template's function `resolve` needs the labels, to turn one such as `ci/latest` into a version.
     let result = with_release_labels(&values.labels, || template.render(&context));
     result.map_err(|error| explain_render_error(&error.to_string(), source, &references, values))
 }
@@ -136,15 +137,16 @@ fn with_release_labels<T>(labels: &ReleaseLabels, render: impl FnOnce() -> T) ->
     result
 }
 
-/// Parses a Go template, with a limit on its output. It gets kinder's function `resolve`, and an `index` that behaves as
-/// Go's does.
+/// Parses a Go template, with a limit on its output and with the extra function `resolve`, which looks up a release.
 fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
     let mut template =
         Template::with_limits(Limits::default().with_output_bytes(TEMPLATE_OUTPUT_LIMIT.max));
     template.add_func("resolve", resolve_label);
+    // The engine differs from Go for a missing key, and in comparing values of different types.
     template.add_func("index", index_or_empty);
-    add_comparisons(&mut template);
+    add_strict_comparisons(&mut template);
 
+    // The engine misreads a string that ends in an escaped backslash.
     match template.parse(escape_final_backslashes(text)) {
         Ok(()) => Ok(template),
         Err(error) => Err(evaluation_problem(position, &error.to_string())),
@@ -155,7 +157,10 @@ fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
 ///
 /// Most templates only get the values that they name. But one that may use any value, as `{{ range .vars }}` does, gets a copy of
 /// all vars and of the whole environment. The size of that copy is added to the file's total here, which has a limit.
-fn check_copied_values(source: TemplateSource<'_>, values: &TemplateValues) -> Result<(), Problem> {
+fn charge_for_copying_values(
+    source: TemplateSource<'_>,
+    values: &TemplateValues,
+) -> Result<(), Problem> {
     if !may_use_any_name(source.text) {
         return Ok(());
     }
@@ -168,7 +173,7 @@ fn check_copied_values(source: TemplateSource<'_>, values: &TemplateValues) -> R
     let counted_bytes = bytes.saturating_sub(UNCOUNTED_COPY_BYTES);
     source
         .sources
-        .add_copied_values(counted_bytes, source.position)
+        .charge_copy_budget(counted_bytes, source.position)
         .map_err(|problem| problem.with_help("name the values that it uses, as in `.vars.NAME`"))
 }
 
@@ -184,7 +189,7 @@ fn check_output(output: &str, source: TemplateSource<'_>) -> Result<(), Problem>
     }
     source
         .sources
-        .add_template_output(output.len(), source.position)
+        .charge_output_budget(output.len(), source.position)
 }
 
 /// The template function `resolve`, as in `{{ resolve "ci/latest" }}`: the version of Kubernetes that a release label stands for.
@@ -220,9 +225,10 @@ fn fail_as_unknown_name(_: &[Value]) -> Result<Value, FuncError> {
 /// The engine would silently accept a name that has no value. So each of the `references` that has no value is bound to
 /// a function that fails when it is evaluated.
 fn build_context(text: &str, references: &[Reference], values: &TemplateValues) -> Value {
+    // Only the values that the template may use are copied, because copying all of them for each template is slow.
     let used_names = UsedNames::of_template(text, references);
-    let mut vars = used_names.copy_values(&values.vars);
-    let mut env = used_names.copy_values(&values.env);
+    let mut vars = used_names.select_from(&values.vars);
+    let mut env = used_names.select_from(&values.env);
     let mut root = HashMap::new();
 
     for reference in references {
@@ -260,8 +266,8 @@ impl<'a> UsedNames<'a> {
         Self::Only(names)
     }
 
-    /// Converts the values with these names for the template engine.
-    fn copy_values(&self, values: &BTreeMap<String, String>) -> HashMap<String, Value> {
+    /// Returns the entries of `values` that the template uses, converted for the template engine.
+    fn select_from(&self, values: &BTreeMap<String, String>) -> HashMap<String, Value> {
         match self {
             Self::Any => values.iter().map(to_engine_entry).collect(),
             Self::Only(names) => names
@@ -299,10 +305,11 @@ fn escape_final_backslashes_in_action(action: &str) -> String {
     let mut characters = action.chars().peekable();
 
     while let Some(character) = characters.next() {
-        let is_escaped_backslash = character == '\\' && quotes.is_after_backslash_in_string();
+        // `quotes` has only seen the characters before this one.
+        let is_second_backslash = character == '\\' && quotes.is_after_backslash_in_string();
         let is_before_quote = characters.peek() == Some(&'"');
-        if is_escaped_backslash && is_before_quote {
-            // The backslash that begins the escape is already copied. 0x5c is the code of a backslash.
+        if is_second_backslash && is_before_quote {
+            // With the first backslash, which is already copied, this makes `\x5c`.
             rewritten += "x5c";
         } else {
             rewritten.push(character);
@@ -593,7 +600,7 @@ mod tests {
                 sources: &Sources::default(),
             };
             let expected = evaluate_with_engine(source, &values).expect("evaluated");
-            assert_eq!(substitute_names(text, &values), Some(expected));
+            assert_eq!(try_substitute_names(text, &values), Some(expected));
         }
     }
 }

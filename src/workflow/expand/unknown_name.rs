@@ -65,21 +65,20 @@ impl<'a> TemplateSource<'a> {
         self.text[reference_end..].starts_with('-')
     }
 
-    /// Finds where a name that the template uses, such as `.vars.x`, is written in the file. Falls back to the position
-    /// of the whole template if the name cannot be found.
-    ///
-    /// The reference's offset is of no direct use, because YAML has removed quotes, escapes and indentation from the
-    /// template's text. So the file is searched for the name: its nth occurrence in the template is taken to be its nth
-    /// occurrence in the file after the template's start.
+    /// Finds where a name that the template uses, such as `.vars.x`, is written in the file. Falls back to the
+    /// position of the whole template if the name cannot be found.
     pub(super) fn locate(self, reference: &Reference) -> Position {
         let name = reference.source_text();
+        // YAML has removed quotes and indentation from the template, so offsets in it differ from those in the file.
+        // But the nth occurrence of the name in one is the nth in the other.
         let earlier_occurrences = self.text[..reference.offset].matches(&name).count();
         let mut occurrences_in_file = self.text_in_file().match_indices(&name);
-        let Some((offset, _)) = occurrences_in_file.nth(earlier_occurrences) else {
+        let Some((distance_from_template_start, _)) = occurrences_in_file.nth(earlier_occurrences)
+        else {
             return self.position;
         };
 
-        let start = self.position.start + offset;
+        let start = self.position.start + distance_from_template_start;
         Position {
             file: self.position.file,
             start,
@@ -115,6 +114,7 @@ fn advise_on_missing_namespace(name: &str, values: &TemplateValues) -> String {
     if values.vars.contains_key(name) {
         format!("write `.vars.{name}`")
     } else if name == "cluster" {
+        // `.cluster` exists in tasks, so this template must be in one of these sections.
         "`vars`, `env` and `matrix` cannot use it: the cluster depends on them".into()
     } else {
         "use `.vars.NAME` or `.env.NAME`; put braces that are meant for another program \

@@ -140,7 +140,8 @@ fn circle_problem(circle: &[Variable], position: Position) -> Problem {
     );
     let problem = Problem::at(position, message);
 
-    // An environment variable may refer to itself, as in `PATH: "{{ .env.PATH }}:bin"`, but only if the process has it.
+    // In `PATH: "{{ .env.PATH }}:bin"`, the reference means the variable of joinder's own environment. So it only
+    // forms a circle if that variable is not set.
     if let [variable] = circle
         && variable.namespace == Namespace::Env
     {
@@ -194,10 +195,8 @@ struct Resolver<'a> {
 }
 
 impl Resolver<'_> {
-    /// Evaluates a variable of the file and stores its value, after doing the same for all variables that it refers to. Nothing happens
-    /// if it has its value already, or if the file does not define it.
-    ///
-    /// After an error the value is empty, so that the variables that refer to it are not reported too.
+    /// Evaluates a variable of the file and stores its value. Nothing happens if it has its value already, or if the
+    /// file does not define it.
     fn resolve(&mut self, variable: &Variable) {
         let definitions = match variable.namespace {
             Namespace::Vars => self.vars,
@@ -220,66 +219,67 @@ impl Resolver<'_> {
         }
     }
 
-    /// Evaluates the `template` that defines a variable, after the variables that it refers to, and stores the result. A variable that
-    /// is reached again through its own references is reported, and gets an empty value.
+    /// Evaluates the `template` that defines a variable, and stores the result. After an error the value is empty, so
+    /// that the variables that refer to it are not reported too.
     fn resolve_template(&mut self, variable: &Variable, template: &str, position: Position) {
         if should_stop_checking(self.problems) {
             self.set_value(variable, String::new());
             return;
         }
-        if let Err(problem) = self.check_chain(variable, position) {
+        if let Err(problem) = self.check_for_circle_and_depth(variable, position) {
             self.problems.push(problem);
             self.set_value(variable, String::new());
             return;
         }
 
         self.in_progress.push(variable.clone());
-        let env_overrides = self.resolve_references(variable, template);
+        // This calls the present function again for each template that is referred to.
+        let values_from_process = self.resolve_references(variable, template);
         self.in_progress.pop();
 
-        // If the references have led back to this variable, that inner call has reported the circle and has set the empty value.
+        // In a circle, an inner call has reached this variable again, reported that, and set its value.
         if self.is_resolved(variable) {
             return;
         }
-        let value = self.render(template, position, env_overrides);
+        let value = self.render(template, position, values_from_process);
         self.set_value(variable, value);
     }
 
-    /// Evaluates the variables that the `text` of `variable` refers to.
+    /// Gets a value for each variable that `text`, the definition of `variable`, refers to.
     ///
-    /// Some references mean the environment of the process even though the file defines that name too, as in
-    /// `PATH: "{{ .env.PATH }}:bin"`. Those are not evaluated; their values are returned instead, to be used for this text alone.
+    /// The file's own variables are evaluated and stored. Values that come from joinder's environment instead, such as
+    /// the inner `PATH` of `PATH: "{{ .env.PATH }}:bin"`, only hold for this text, so they are returned.
     fn resolve_references(&mut self, variable: &Variable, text: &str) -> BTreeMap<String, String> {
-        let mut env_overrides = BTreeMap::new();
+        let mut values_from_process = BTreeMap::new();
         for reference in find_references(text) {
+            // A name without `.vars` or `.env` is reported when the text is evaluated.
             let Some(namespace) = reference.namespace else {
                 continue;
             };
-            let target = Variable::new(namespace, &reference.name);
+            let referenced = Variable::new(namespace, &reference.name);
 
-            if self.prefers_process_env(variable, &target)
-                && let Some(value) = self.process_env.get(&target.name)
+            if self.prefers_process_env(variable, &referenced)
+                && let Some(value) = self.process_env.get(&referenced.name)
             {
-                env_overrides.insert(target.name, value.clone());
+                values_from_process.insert(referenced.name, value.clone());
             } else {
-                self.resolve(&target);
+                self.resolve(&referenced);
             }
         }
-        env_overrides
+        values_from_process
     }
 
-    /// Whether a reference to `target` in the definition of `variable` means the environment of joinder's process, and not the
-    /// file's own `env`.
-    ///
-    /// That is so in two cases. An entry of `env` may refer to itself, as in `PATH: "{{ .env.PATH }}:bin"`. And in a workflow
-    /// written for kinder, kubeadm's own test tool, vars cannot see the file's `env` at all.
-    fn prefers_process_env(&self, variable: &Variable, target: &Variable) -> bool {
-        if target.namespace != Namespace::Env {
+    /// Whether `referenced`, where the definition of `referrer` uses it, means a variable of joinder's own environment
+    /// rather than an entry of the file's `env`.
+    fn prefers_process_env(&self, referrer: &Variable, referenced: &Variable) -> bool {
+        if referenced.namespace != Namespace::Env {
             return false;
         }
 
-        match variable.namespace {
-            Namespace::Env => variable == target,
+        match referrer.namespace {
+            // An entry that refers to itself, as in `PATH: "{{ .env.PATH }}:bin"`.
+            Namespace::Env => referrer == referenced,
+            // In a workflow for kinder, kubeadm's own test tool, vars cannot see the file's `env`.
             Namespace::Vars => self.is_kinder_file(),
         }
     }
@@ -292,7 +292,11 @@ impl Resolver<'_> {
 
     /// Checks the chain of references that has led to `variable`: it must not contain that variable already, and must not be too long.
     /// The chain is `in_progress`, in which each variable refers to the next.
-    fn check_chain(&self, variable: &Variable, position: Position) -> Result<(), Problem> {
+    fn check_for_circle_and_depth(
+        &self,
+        variable: &Variable,
+        position: Position,
+    ) -> Result<(), Problem> {
         if let Some(start) = self.in_progress.iter().position(|other| other == variable) {
             return Err(circle_problem(&self.in_progress[start..], position));
         }

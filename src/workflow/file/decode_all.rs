@@ -64,6 +64,7 @@ pub(crate) fn decode<T: DeserializeOwned>(
         };
 
         let faulty_node_id = error.node_id;
+        // An error that an earlier removal has caused, such as a missing key, is not reported.
         if let Some(problem) = to_new_problem(error, &removals) {
             problems.push(problem);
         }

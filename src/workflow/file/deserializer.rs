@@ -87,6 +87,8 @@ impl<'a> NodeDeserializer<'a> {
         };
         let error = DecodeError::invalid_type(found, &expected.as_str());
 
+        // If the struct needs one of several keys, such as `command` or `script`, name them. Only its visitor knows
+        // them.
         match self.describe_alternative_keys(fields, visitor) {
             Some(help) => error.with_help(help),
             None => error,
@@ -102,7 +104,7 @@ impl<'a> NodeDeserializer<'a> {
         fields: &'static [&'static str],
         visitor: impl Visitor<'de>,
     ) -> Option<String> {
-        let empty_map = MapEntries::new(self.node, &[]).into_reader(fields);
+        let empty_map = MapEntries::new(self.node, &[]).into_struct_reader(fields);
         let error = visitor.visit_map(empty_map).err()?;
         (error.missing_key == Some(ONE_OF)).then_some(error.message)
     }
@@ -120,12 +122,13 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         let result = match &self.node.value {
             YamlValue::Scalar(_) => {
+                // The visitor describes the expected type, for an error message.
                 let scalar = self.read_scalar(&visitor)?;
                 visitor.visit_str(&scalar.text)
             }
             YamlValue::List(items) => visitor.visit_seq(ListReader(items.iter())),
             YamlValue::Map(entries) => {
-                visitor.visit_map(MapEntries::new(self.node, entries).into_plain_reader())
+                visitor.visit_map(MapEntries::new(self.node, entries).into_reader_as_written())
             }
         };
         self.locate_error(result)
@@ -169,13 +172,13 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
     ) -> Result<V::Value, DecodeError> {
         let result = match &self.node.value {
             YamlValue::Map(entries) => {
-                visitor.visit_map(MapEntries::new(self.node, entries).into_reader(fields))
+                visitor.visit_map(MapEntries::new(self.node, entries).into_struct_reader(fields))
             }
             YamlValue::Scalar(scalar) if scalar.is_null() => {
-                visitor.visit_map(MapEntries::new(self.node, &[]).into_reader(fields))
+                visitor.visit_map(MapEntries::new(self.node, &[]).into_struct_reader(fields))
             }
             YamlValue::Scalar(_) => {
-                // A template that has failed ends here, so that it is not reported twice.
+                // If the scalar is a template that has failed, this returns early, since that was reported already.
                 let scalar = self.read_scalar(&visitor)?;
                 Err(self.not_a_map(Unexpected::Str(&scalar.text), fields, visitor))
             }
@@ -231,7 +234,8 @@ fn keys_in_file(keys: &[&'static str]) -> Vec<&'static str> {
 
 /// Entries of a map that are read as one type: all of them, or those that are left for the enum in a [`ONE_OF`] field.
 struct MapEntries<'a> {
-    map: &'a YamlNode,
+    /// The map that has these entries, for the position of an error.
+    surrounding_map: &'a YamlNode,
     entries: Vec<&'a MapEntry>,
     /// The keys that the rest of the map may have.
     sibling_keys: &'static [&'static str],
@@ -240,24 +244,24 @@ struct MapEntries<'a> {
 impl<'a> MapEntries<'a> {
     fn new(map: &'a YamlNode, entries: &'a [MapEntry]) -> Self {
         Self {
-            map,
+            surrounding_map: map,
             entries: entries.iter().collect(),
             sibling_keys: &[],
         }
     }
 
     /// A reader that presents the entries to serde as they are.
-    fn into_plain_reader(self) -> MapReader<'a> {
+    fn into_reader_as_written(self) -> MapReader<'a> {
         MapReader::new(self.entries.into_iter().map(MapItem::Entry).collect())
     }
 
     /// A reader that presents the entries to serde as a struct with these `fields`.
     ///
-    /// A field named [`ONE_OF`] works like serde's `flatten`: it is no key in the file, and its value consists of all entries that
-    /// belong to no other field.
-    fn into_reader(self, fields: &'static [&'static str]) -> MapReader<'a> {
+    /// The special field [`ONE_OF`] collects all entries that belong to no other field. With the fields `node` and
+    /// `ONE_OF`, `{node: cp1, script: x}` is presented as `{node: cp1, ONE_OF: {script: x}}`.
+    fn into_struct_reader(self, fields: &'static [&'static str]) -> MapReader<'a> {
         if !fields.contains(&ONE_OF) {
-            return self.into_plain_reader();
+            return self.into_reader_as_written();
         }
 
         let (field_entries, other_entries): (Vec<_>, Vec<_>) = self
@@ -269,7 +273,7 @@ impl<'a> MapEntries<'a> {
         items.push(MapItem::Flattened {
             key: ONE_OF,
             entries: MapEntries {
-                map: self.map,
+                surrounding_map: self.surrounding_map,
                 entries: other_entries,
                 sibling_keys: fields,
             },
@@ -291,7 +295,7 @@ impl<'a> MapEntries<'a> {
             [entry] => Ok(entry),
             [] => {
                 let message = format!("one of these keys is required: {}", variants.join(", "));
-                Err(DecodeError::for_missing_key(ONE_OF, message).at_node(self.map))
+                Err(DecodeError::for_missing_key(ONE_OF, message).at_node(self.surrounding_map))
             }
             [first, second, ..] => {
                 let message = format!("`{}` and `{}` cannot be combined", first.key, second.key);
@@ -332,7 +336,7 @@ impl<'de> de::Deserializer<'de> for MapEntries<'_> {
     type Error = DecodeError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
-        visitor.visit_map(self.into_plain_reader())
+        visitor.visit_map(self.into_reader_as_written())
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
@@ -360,6 +364,7 @@ impl<'de> de::Deserializer<'de> for MapEntries<'_> {
         } else {
             MapItem::Entry(entry)
         };
+        // serde can read an enum from a map with one key, `variant: data`, so present the variant as such a map.
         visitor.visit_enum(MapAccessDeserializer::new(MapReader::new(vec![variant])))
     }
 
@@ -425,7 +430,7 @@ impl<'de> de::MapAccess<'de> for MapReader<'_> {
             Some(MapItem::Entry(entry)) => seed
                 .deserialize(StrDeserializer::<DecodeError>::new(&entry.key))
                 .map_err(|error| error.at_key(entry))?,
-            // this key is not in the file, so an error has no position of its own
+            // This key was made up to group several entries, so an error about it has no position in the file.
             Some(MapItem::Flattened { key, .. }) => {
                 seed.deserialize(StrDeserializer::<DecodeError>::new(key))?
             }
@@ -443,7 +448,7 @@ impl<'de> de::MapAccess<'de> for MapReader<'_> {
         match self.current.take() {
             Some(MapItem::Entry(entry)) => deserialize_node(seed, &entry.node),
             Some(MapItem::Flattened { entries, .. }) => {
-                let surrounding_map = entries.map;
+                let surrounding_map = entries.surrounding_map;
                 seed.deserialize(entries)
                     .map_err(|error| error.at_node(surrounding_map))
             }

@@ -106,6 +106,7 @@ impl Problems {
         }
 
         let text = Renderer::plain().render(&[group]);
+        // If the error is about another file that the workflow names, the errors in that file follow.
         match &problem.first.errors_in_named_file {
             Some(errors) => format!("{text}\n\n{errors}"),
             None => text,
@@ -160,17 +161,22 @@ impl From<Problem> for Problems {
 impl fmt::Display for Problems {
     /// Each error with `file:line:column`, its line, a caret, and advice. An error that occurs in several places is displayed once.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let problems = self.group_repetitions();
-        let rendered: Vec<String> = problems
+        let distinct_problems = self.group_repetitions();
+        let rendered: Vec<String> = distinct_problems
             .iter()
             .take(MAX_DISPLAYED_PROBLEMS)
             .map(|problem| self.render(problem))
             .collect();
         f.write_str(&rendered.join("\n\n"))?;
 
-        if problems.len() > rendered.len() {
-            write!(f, "\n\n… and {} more", problems.len() - rendered.len())?;
+        if distinct_problems.len() > rendered.len() {
+            write!(
+                f,
+                "\n\n… and {} more",
+                distinct_problems.len() - rendered.len()
+            )?;
         }
+        // `list` includes the repetitions. Checking has stopped if it is full.
         if self.list.len() >= MAX_PROBLEMS {
             write!(
                 f,

@@ -19,7 +19,7 @@ struct EmbeddedLine {
 
 impl EmbeddedLine {
     /// Converts an offset in the embedded text. An offset after this line becomes the line's end.
-    fn offset_in_file(&self, offset_in_value: usize) -> usize {
+    fn clamped_offset_in_file(&self, offset_in_value: usize) -> usize {
         let offset_in_line = offset_in_value - self.start_in_value;
         self.start_in_file + offset_in_line.min(self.length)
     }
@@ -76,16 +76,16 @@ impl Embedding {
         }
     }
 
-    /// Converts a position in the embedded text into a position in the file. The result does not extend beyond the line
-    /// in which it starts. If no line was located at or before `inner`, the position of the whole value is returned.
+    /// Converts a position in the embedded text into a position in the file, cut off at the end of its first line.
+    /// Falls back to the position of the whole value if it is not known where that line is in the file.
     pub(super) fn translate(&self, inner: Position) -> Position {
         let Some(line) = self.last_line_up_to(inner.start) else {
             return self.value_position;
         };
         Position {
             file: self.value_position.file,
-            start: line.offset_in_file(inner.start),
-            end: line.offset_in_file(inner.end),
+            start: line.clamped_offset_in_file(inner.start),
+            end: line.clamped_offset_in_file(inner.end),
         }
     }
 

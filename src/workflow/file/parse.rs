@@ -25,8 +25,9 @@ pub(crate) struct Document {
 }
 
 impl Document {
-    /// Finishes reading the document by the rules of a YAML dialect: interprets its keys, and adds the errors that apply in that dialect to
-    /// `problems`. `text` is the text that was parsed.
+    /// Finishes reading the document by the rules of a YAML dialect: spells its keys as that dialect reads them, and
+    /// removes invalid and duplicate ones. All errors that apply in the dialect are added to `problems`. `text` is the
+    /// text that was parsed.
     pub(crate) fn into_tree(
         self,
         dialect: Dialect,
@@ -39,7 +40,7 @@ impl Document {
         }
 
         let mut root = self.raw_root;
-        KeyInterpreter {
+        KeyNormalizer {
             dialect,
             text,
             problems,
@@ -50,13 +51,13 @@ impl Document {
 }
 
 /// Gives keys the meaning that they have in a dialect, and removes invalid ones and duplicates.
-struct KeyInterpreter<'a> {
+struct KeyNormalizer<'a> {
     dialect: Dialect,
     text: &'a str,
     problems: &'a mut Vec<Problem>,
 }
 
-impl KeyInterpreter<'_> {
+impl KeyNormalizer<'_> {
     fn visit(&mut self, node: &mut YamlNode) {
         match &mut node.value {
             YamlValue::Scalar(_) => {}
@@ -166,23 +167,24 @@ pub(super) fn parse_document(
     builder.finish()
 }
 
-/// Parses each document of a text that is meant for another program, and leaves out empty ones. Keys stay as they are written, also
-/// repeated ones, and tags are ignored.
+/// Parses each document of a text that is meant for another program, and leaves out empty ones. Keys stay as they are
+/// written, also repeated ones, and tags are ignored. The documents' size is added to `total_size`.
 ///
 /// # Errors
 /// A syntax error or an exceeded limit.
 pub(super) fn parse_all_documents(
-    file: usize,
+    file_index: usize,
     text: &str,
     total_size: &mut TreeSize,
 ) -> Result<Vec<YamlNode>, Problem> {
     let node_id_offset = 0;
-    let mut builder = TreeBuilder::new(file, text, node_id_offset, total_size);
+    let mut builder = TreeBuilder::new(file_index, text, node_id_offset, total_size);
 
     let mut documents = Vec::new();
     for parsed in Parser::new_from_str(text) {
-        let (event, span) = parsed.map_err(|error| syntax_problem(&error, file, text))?;
+        let (event, span) = parsed.map_err(|error| syntax_problem(&error, file_index, text))?;
         if let Event::DocumentEnd = event {
+            // The earlier events have completed the tree of this document.
             documents.extend(builder.root.take());
         }
         let position = builder.position_of(&span);
@@ -415,21 +417,21 @@ impl<'a> TreeBuilder<'a> {
 impl OpenCollection {
     /// Adds the next node that the parser has delivered. A list takes it as an item. A map gets its keys and values alternately, so
     /// a key is kept until its value comes. `text` is that of the file, for an error message.
-    fn push(&mut self, node: YamlNode, text: &str) -> Result<(), Problem> {
+    fn push(&mut self, child: YamlNode, text: &str) -> Result<(), Problem> {
         match &mut self.node.value {
-            YamlValue::List(items) => items.push(node),
+            YamlValue::List(items) => items.push(child),
             YamlValue::Map(entries) => {
                 if let Some((key, key_position)) = self.pending_key.take() {
                     entries.push(MapEntry {
                         key: key.text,
                         is_key_plain: key.style == ScalarStyle::Plain,
                         key_position,
-                        node,
+                        node: child,
                     });
-                } else if let YamlValue::Scalar(key) = node.value {
-                    self.pending_key = Some((key, node.position));
+                } else if let YamlValue::Scalar(key) = child.value {
+                    self.pending_key = Some((key, child.position));
                 } else {
-                    return Err(collection_as_key(node.position, text));
+                    return Err(collection_as_key(child.position, text));
                 }
             }
             // only lists and maps are ever open

@@ -76,7 +76,7 @@ impl Sources {
 
     /// Adds `bytes` to the total size of the values that were copied for templates. Fails at `position` if the total
     /// exceeds its limit.
-    pub(crate) fn add_copied_values(
+    pub(crate) fn charge_copy_budget(
         &self,
         bytes: usize,
         position: Position,
@@ -86,7 +86,7 @@ impl Sources {
     }
 
     /// Adds `bytes` to the total output of all templates. Fails at `position` if the total exceeds its limit.
-    pub(crate) fn add_template_output(
+    pub(crate) fn charge_output_budget(
         &self,
         bytes: usize,
         position: Position,
@@ -144,7 +144,7 @@ impl Sources {
     /// If it is empty or not YAML, or if it takes all files together above a size limit.
     pub(crate) fn parse(&mut self, path: &Path, text: &str) -> Result<Document, Problem> {
         let text = &input::replace_cr_line_ends(text);
-        let file = self.files.len();
+        let file_index = self.files.len();
         self.files.push(SourceFile {
             path: path.to_owned(),
             text: text.clone(),
@@ -153,15 +153,16 @@ impl Sources {
             return Err(not_a_workflow(path, "it is empty"));
         }
 
-        let result = self.count_and_parse(file, text);
+        let result = self.add_size_and_parse(file_index, text);
         if self.total_size.is_above_limits() {
+            // This stops further files from being imported.
             self.has_exceeded_total_limit = true;
         }
         result
     }
 
     /// Parses the text of the file with the index `file`, and adds its size to the total of all files.
-    fn count_and_parse(&mut self, file: usize, text: &str) -> Result<Document, Problem> {
+    fn add_size_and_parse(&mut self, file: usize, text: &str) -> Result<Document, Problem> {
         let node_id_offset = self.reserve_node_ids(text);
 
         self.total_size.bytes += text.len();
@@ -232,6 +233,7 @@ impl Sources {
         IMPORT_DEPTH_LIMIT.check(import_chain.len(), position)?;
 
         if let Err(problem) = IMPORTS_LIMIT.check(self.files.len(), position) {
+            // This limit is for all files together, so every further import would fail too. The flag skips them.
             self.has_exceeded_total_limit = true;
             return Err(problem.with_help("a file that is imported again counts again"));
         }

@@ -14,7 +14,8 @@ const UNICODE_SPACES: [(char, &str); 5] = [
 
 /// Turns the YAML parser's error `message` into a problem at `position`, and adds advice if it is a common mistake.
 pub(super) fn explain_syntax_error(message: &str, position: Position, text: &str) -> Problem {
-    // the parser looks ahead, and may reach its own limit first
+    // The parser has its own limit on nesting, which it may reach before joinder checks `DEPTH_LIMIT`. Give the same
+    // message for both.
     if message.contains("recursion limit") {
         return Problem::at(position, DEPTH_LIMIT.exceeded_message());
     }
@@ -85,8 +86,9 @@ pub(super) fn find_unicode_space(file: usize, text: &str) -> Option<Problem> {
     None
 }
 
-/// The offsets in a line at which YAML needs a real space: the end of the indentation, which includes the `-` of a
-/// list, and right after the colon of a key. For `- name: x`, they are 2 and 7.
+/// The offsets in a line at which a look-alike of a space, such as a no-break space, would change the meaning: right
+/// after the indentation, which includes the `-` of a list, and right after the colon of a key. In `- name: x`, these
+/// are the offsets of the `n` and of the last space.
 fn offsets_where_spaces_matter(line: &str) -> Vec<usize> {
     let after_indentation = line.trim_start_matches([' ', '-']);
     let mut offsets = vec![line.len() - after_indentation.len()];

@@ -118,15 +118,13 @@ pub(crate) fn yaml11_text(text: &str) -> String {
     }
 }
 
-/// Converts a map key without quotes to the text that Go's YAML library, which kinder uses, makes of it. That library gives the key
-/// a type and formats it again, as it does with values, so that `yes` becomes `true`. Only floats that are not finite differ: as
-/// keys, they keep YAML's spelling.
-///
-/// Returns `None` for the keys that the library refuses: null, and integers above `i64::MAX`.
+/// Converts a map key without quotes as the Go library does with which kinder reads YAML: `yes` becomes `true`, and
+/// `0x10` becomes `16`. Returns `None` for the keys that the library refuses.
 pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
     match classify_plain_scalar(scalar) {
         PlainScalar::Int(value) if value > i128::from(i64::MAX) => None,
         PlainScalar::Null => None,
+        // As keys, NaN and the infinities get YAML's spelling. All other keys are converted like values.
         PlainScalar::Float(value) if value.is_nan() => Some(".nan".into()),
         // The library formats floats with 32 bits, so a number such as `1e39` is infinite too.
         PlainScalar::Float(value) if round_to_f32(value) == f32::INFINITY => Some(".inf".into()),

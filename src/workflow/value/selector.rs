@@ -71,6 +71,7 @@ impl SelectorTerm {
     fn from_keyword(text: &str) -> Option<Self> {
         match text {
             "@all" => Some(Self::All),
+            // In kinder, `@cpN` is every control plane except the first, and `@cp*` includes the first.
             "@cpN" | "@cpn" => Some(Self::Secondaries),
             "@cp*" => Some(Self::ControlPlanes),
             "@w*" => Some(Self::Workers),
@@ -221,9 +222,19 @@ impl JsonSchema for Selector {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let alternatives = [
+            // One node by its number, in joinder's or kinder's spelling.
+            "@?cp[1-9][0-9]*|worker[1-9][0-9]*|etcd[1-9][0-9]*|@w[1-9][0-9]*",
+            // kinder's groups of nodes.
+            r"@all|@cp\*|@cp[Nn]|@w\*",
+            // The full name of a node.
+            ".*-(control-plane|worker|etcd)-[0-9]+",
+        ];
+        let pattern = format!("^({})$", alternatives.join("|"));
+
         let term = json_schema!({"anyOf": [
             {"type": "string", "enum": SelectorTerm::KEYWORDS.map(|(word, _)| word)},
-            {"type": "string", "pattern": "^(@?cp[1-9][0-9]*|worker[1-9][0-9]*|etcd[1-9][0-9]*|@w[1-9][0-9]*|@all|@cp\\*|@cp[Nn]|@w\\*|.*-(control-plane|worker|etcd)-[0-9]+)$"},
+            {"type": "string", "pattern": pattern},
         ]});
         json_schema!({
             "description": "Which nodes: all, first, secondaries, control-planes, workers, leader, followers, learner, cp2, worker1, etcd2, kinder's @cp*, a node's name; or a list of them",

@@ -30,15 +30,17 @@ impl VersionConstraint {
     /// Whether at least one release of a minor version such as `1.34` meets the constraint. Returns `None` if the text is not a minor
     /// version.
     pub fn matches_any_patch_of(&self, minor: &str) -> Option<bool> {
-        let first = Version::parse(&format!("{minor}.0")).ok()?;
-        // A text such as `1.34.2-rc` is no minor version, but `1.34.2-rc.0` parses too.
-        let is_minor_version = first == Version::new(first.major, first.minor, 0);
+        // The parser needs three numbers, so `1.34` is read as `1.34.0`.
+        let first_release = Version::parse(&format!("{minor}.0")).ok()?;
+        // Refuse a text such as `1.34.2-rc`, which also parses with `.0` appended.
+        let is_minor_version =
+            first_release == Version::new(first_release.major, first_release.minor, 0);
         if !is_minor_version {
             return None;
         }
 
-        let mut releases =
-            (0..=MAX_PATCH).map(|patch| Version::new(first.major, first.minor, patch));
+        let mut releases = (0..=MAX_PATCH)
+            .map(|patch| Version::new(first_release.major, first_release.minor, patch));
         Some(releases.any(|release| self.0.matches(&release)))
     }
 }
@@ -76,6 +78,7 @@ impl FromStr for VersionConstraint {
                 text: text.to_owned(),
                 cause,
             })?;
+        // A typo such as `>=1,34` is valid syntax, but no release would meet it.
         if has_comma_for_dot(&requirement) {
             return Err(VersionConstraintError::CommaForDot {
                 text: text.to_owned(),
