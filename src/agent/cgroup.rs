@@ -15,7 +15,7 @@ use super::procfs_reader::{Component, ProcFs};
 use crate::event::ResourceUsage;
 
 /// Written to `cgroup.procs` in place of a PID, this moves the process that writes it.
-const PID_OF_THIS_PROCESS: &str = "0";
+const PID_MEANING_SELF: &str = "0";
 const NANOS_PER_MICRO: u64 = 1_000;
 
 #[derive(Debug, Error)]
@@ -59,11 +59,11 @@ impl CgroupFs {
             return;
         }
 
-        // Errors are ignored. They occur while the cgroups are read-only: in a node without systemd, and before systemd has
-        // started, which then moves all processes itself.
+        // Errors are ignored, because the cgroups are read-only unless systemd has started. If it starts later, it
+        // moves this process itself.
         let dir = self.root.join("joinder");
         if fs::create_dir_all(&dir).is_ok() {
-            let _ = fs::write(dir.join("cgroup.procs"), PID_OF_THIS_PROCESS);
+            let _ = fs::write(dir.join("cgroup.procs"), PID_MEANING_SELF);
         }
     }
 
@@ -131,7 +131,8 @@ impl CgroupFs {
     /// Returns the folder of a process's cgroup `path` for one controller of cgroup v1, such as
     /// `/sys/fs/cgroup/memory/system.slice/kubelet.service`. `cgroups` are all cgroups of that process.
     ///
-    /// Returns `None` if the controller has put the process into a different cgroup, which also counts other processes.
+    /// Returns `None` if this controller has the process in another cgroup than `path`, such as `/system.slice`. The
+    /// values there would include other processes.
     fn v1_controller_dir(
         &self,
         controller: &str,
@@ -211,7 +212,8 @@ struct V1Dirs {
     blkio: Option<PathBuf>,
 }
 
-/// Reads the usage of a cgroup v1. The values of a controller that has no folder stay 0.
+/// Reads the usage of a cgroup v1. Only the CPU time and the current memory must be readable; any other value stays 0
+/// if its file is missing. So do all values of a controller that has no folder.
 fn read_v1_usage(dirs: &V1Dirs) -> Result<ResourceUsage, CgroupError> {
     let mut usage = ResourceUsage::default();
 

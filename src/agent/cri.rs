@@ -55,6 +55,7 @@ pub(super) async fn check_ready(socket: &str) -> Result<(), CriError> {
 async fn call_version(socket: &str) -> Result<(), VersionCallError> {
     let stream = UnixStream::connect(socket).await?;
     let (sender, connection) = client::handshake(stream).await?;
+    // A gRPC call is an HTTP/2 POST with these two headers.
     let request = Request::post(VERSION_URL)
         .header("content-type", "application/grpc")
         .header("te", "trailers")

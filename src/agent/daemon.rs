@@ -55,7 +55,7 @@ pub(super) async fn start(
         .map_err(|source| FileError::new(log, source))?;
 
     // A new process inherits the name of the thread that starts it, and only gets its program's name a moment later.
-    let inherited_name = read_name("thread-self");
+    let inherited_name = name_of_this_thread();
     // Nobody waits for the child's exit here: tokio or the container's first process reaps it.
     let child = command.spawn(stdout.into(), stderr.into())?;
 
@@ -67,10 +67,11 @@ pub(super) async fn start(
     Ok(())
 }
 
-/// Checks whether a new process has replaced the name that it inherited from its parent with its own. A process that
-/// has already exited also counts as done.
+/// Checks whether a new process has got its own name, in place of the `inherited_name` of its parent. `pid` is `None`
+/// once the process has been reaped, and `inherited_name` if it could not be read.
 fn check_renamed(pid: Option<u32>, inherited_name: Option<&str>) -> Attempt<()> {
     let Some(current_name) = pid.and_then(|pid| read_name(&pid.to_string())) else {
+        // The process has exited, so there is nothing to wait for.
         return Attempt::Done(());
     };
 
@@ -86,6 +87,10 @@ fn open_log(path: &Path) -> io::Result<File> {
         fs::create_dir_all(dir)?;
     }
     OpenOptions::new().create(true).append(true).open(path)
+}
+
+fn name_of_this_thread() -> Option<String> {
+    read_name("thread-self")
 }
 
 /// Reads the name that the kernel has for a process. `process` is its folder in `/proc`, such as a PID. Returns `None`

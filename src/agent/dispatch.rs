@@ -105,6 +105,7 @@ impl CallHandler {
                 daemon::end(&program, stop_signal(kill), &self.stop).await?;
             }
             Call::CheckDaemon { program } => {
+                // This fails if the daemon does not run, which is all that the host wants to know.
                 daemon::find(&program)?;
             }
 

@@ -25,25 +25,23 @@ impl ManifestWatcher {
         }
     }
 
-    /// Reads etcd's manifest. If its `--initial-cluster` or `--name` has changed since the last call, returns the
-    /// notice that tells the host the new values.
-    ///
-    /// Returns `None` if they are unchanged, or if the manifest is missing or incomplete. A manifest that is deleted
-    /// and later written again counts as changed, even if its values are the same.
+    /// Reads etcd's manifest, and returns a notice for the host if it has a new `--initial-cluster` or `--name` since
+    /// the last call.
     pub(super) fn detect_change(&mut self) -> Option<Notice> {
         let manifest = std::fs::read_to_string(&self.path).ok();
-        let current = manifest.as_deref().and_then(parse_initial_cluster);
+        let current = manifest.as_deref().and_then(initial_cluster_notice);
         if current == self.previous {
             return None;
         }
 
+        // A missing or incomplete manifest is stored as `None`, so its values count as new when it is written again.
         self.previous.clone_from(&current);
         current
     }
 }
 
 /// Extracts the flags `--initial-cluster` and `--name` from etcd's manifest. Returns `None` if either is missing.
-fn parse_initial_cluster(manifest: &str) -> Option<Notice> {
+fn initial_cluster_notice(manifest: &str) -> Option<Notice> {
     let members = find_flag(manifest, "initial-cluster")?;
     let name = find_flag(manifest, "name")?;
     Some(Notice::InitialCluster {

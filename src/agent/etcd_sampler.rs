@@ -64,7 +64,7 @@ async fn take_timed_sample(sampler: &mut Sampler, timer: &mut MemberListTimer) -
     let requested_at = Stamp::now();
     let mut sample = sampler.take_sample().await;
     if sample.members.is_some() {
-        sample.ms_since_last_list = timer.ms_since_last_request(requested_at, &sample);
+        sample.ms_since_last_list = timer.advance_change_window(requested_at, &sample);
     }
     sample
 }
@@ -166,7 +166,7 @@ fn empty_sample() -> EtcdSample {
     }
 }
 
-/// Describes the first of the two calls that has failed. It is normal that a learner refuses to list the members.
+/// Describes the first of the two calls that has failed unexpectedly.
 fn describe_unexpected_error(
     status: &Result<MemberStatus, EtcdError>,
     members: &Result<Vec<Member>, EtcdError>,
@@ -175,8 +175,10 @@ fn describe_unexpected_error(
         return Some(error.to_string());
     }
     match members {
-        Err(error) if !is_refusal_of_learner(error) => Some(error.to_string()),
-        _ => None,
+        Ok(_) => None,
+        // A learner (a member that cannot vote yet) always refuses to list the members.
+        Err(error) if is_refusal_of_learner(error) => None,
+        Err(error) => Some(error.to_string()),
     }
 }
 
@@ -204,12 +206,11 @@ struct ListRequest {
 }
 
 impl MemberListTimer {
-    /// Returns how many milliseconds lie between the previous request for the member list and the answer in `sample`.
-    /// If the two lists differ, the change has happened within that time. Returns `None` for the first list of a
-    /// member.
+    /// Returns the length, in milliseconds, of the window in which a change of the member list in `sample` can have
+    /// happened: from the previous request until this answer. Returns `None` for a member's first list.
     ///
-    /// `requested_at`, the time of this sample's request, is stored for the next call.
-    fn ms_since_last_request(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
+    /// The next window starts at `requested_at`, the time of this sample's request.
+    fn advance_change_window(&mut self, requested_at: Stamp, sample: &EtcdSample) -> Option<u64> {
         let current = ListRequest {
             member: sample.status.as_ref().map(|status| status.id),
             time: requested_at,
@@ -220,8 +221,7 @@ impl MemberListTimer {
             return None;
         }
 
-        // The previous request counts, not its answer, because a slow answer can hold a list that is as old as the
-        // request.
+        // The window starts at a request, because a slow answer can hold a list that is as old as its request.
         let gap = sample.observed_at.since(previous.time);
         Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
     }
@@ -312,7 +312,7 @@ mod tests {
                 ..empty_sample()
             };
 
-            assert_eq!(timer.ms_since_last_request(requested_at, &sample), expected);
+            assert_eq!(timer.advance_change_window(requested_at, &sample), expected);
         }
     }
 }

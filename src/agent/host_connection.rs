@@ -146,7 +146,8 @@ async fn write_requests(
 ) {
     while let Some(request) = queue.recv().await {
         if let Err(error) = write_message(&mut input, &request).await {
-            // The agent's standard error may give a better reason, so the task that reads it gets time to close the router first.
+            // The task that reads the agent's output closes the router too, with the agent's own error message. That is
+            // the better reason, so wait a moment for that task to end.
             let _ = timeout(STDERR_TIMEOUT, output_ended.cancelled()).await;
             router.close(&format!("cannot write to it: {error}"));
             return;

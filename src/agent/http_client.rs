@@ -225,6 +225,7 @@ pub(super) async fn request_over(
         Method::Get => Request::get(path)
             .header("host", server)
             .body(Full::default())?,
+        // Kubernetes' server-side apply is a PATCH with a body in YAML, and JSON is valid YAML.
         Method::Apply(json) => Request::patch(path)
             .header("content-type", "application/apply-patch+yaml")
             .header("host", server)

@@ -184,7 +184,7 @@ async fn run_health_checks(pool: &Pool, check: HealthCheck) {
     let tls = TlsConnector::from(Arc::new(anonymous_client()));
     loop {
         let mut checks = JoinSet::new();
-        // This picks up changes in the list of backends. Their order does not matter here.
+        // Reloading picks up new backends. The rotation only changes which one the next connection tries first.
         for backend in pool.reload_and_rotate_backends() {
             let tls = tls.clone();
             checks.spawn(async move { (backend, is_backend_healthy(backend, check, &tls).await) });

@@ -36,8 +36,8 @@ impl NodeLayout {
 
     /// Returns the folder with the node's certificates, which kubeadm calls `certificatesDir`.
     ///
-    /// It is derived from the path of a key in either manifest. Both are tried, because a restore removes the two
-    /// manifests at different times.
+    /// It is derived from the path of a private key in etcd's manifest, or else in the API server's. One of the two can
+    /// be missing, as it is while etcd is restored from a backup.
     pub(crate) fn pki_dir(&self) -> &str {
         if let Some(key) = find_flag(&self.etcd_manifest, "peer-key-file")
             && let Some(dir) = key.strip_suffix("/etcd/peer.key")

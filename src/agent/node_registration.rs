@@ -56,8 +56,8 @@ impl CertificateWatcher {
 /// Reports the steps by which the kubelet registers its node: it gets its client certificate, the Node object exists, the `CSINode`
 /// object exists, and the Node is Ready. Runs forever, and starts over with each new certificate.
 ///
-/// `default_name` is the name of the Node object if the certificate does not tell it.
-pub(super) async fn follow_registration(default_name: &str, responder: &Responder) {
+/// `fallback_node_name` is the name of the Node object if the certificate does not tell it.
+pub(super) async fn follow_registration(fallback_node_name: &str, responder: &Responder) {
     let mut certificate = CertificateWatcher::default();
     let mut registration = Registration::default();
 
@@ -69,7 +69,9 @@ pub(super) async fn follow_registration(default_name: &str, responder: &Responde
 
         // Without the certificate, as after `kubeadm reset`, no registration is in progress.
         if registration.is_in_progress && certificate.exists() {
-            registration.report_new_steps(default_name, responder).await;
+            registration
+                .report_new_steps(fallback_node_name, responder)
+                .await;
         }
         sleep(registration.poll_interval()).await;
     }
@@ -102,8 +104,8 @@ impl Registration {
 
     /// Asks the API server for this node's Node and `CSINode` objects, and reports to the host each step of the
     /// registration that has not been reported yet.
-    async fn report_new_steps(&mut self, default_name: &str, responder: &Responder) {
-        let Some(node) = fetch_own_object(NODES_PATH, default_name).await else {
+    async fn report_new_steps(&mut self, fallback_node_name: &str, responder: &Responder) {
+        let Some(node) = fetch_own_object(NODES_PATH, fallback_node_name).await else {
             return;
         };
         let now = Stamp::now();
@@ -115,12 +117,13 @@ impl Registration {
         }
 
         // A Node only becomes Ready once its `CSINode` exists, so a Ready Node needs no further request.
-        if !self.has_reported_csi_node && (is_ready || has_own_csi_node(default_name).await) {
+        if !self.has_reported_csi_node && (is_ready || has_own_csi_node(fallback_node_name).await) {
             self.has_reported_csi_node = true;
             responder.send_notice(now, Notice::CsiNodeCreated);
         }
 
         if is_ready {
+            // This is the last step. Ending the registration keeps it from being reported again.
             self.is_in_progress = false;
             responder.send_notice(now, Notice::NodeReady);
         }
@@ -134,15 +137,15 @@ fn certificate_link_modified() -> Option<SystemTime> {
     link.modified().ok()
 }
 
-async fn has_own_csi_node(default_name: &str) -> bool {
-    let object = fetch_own_object(CSI_NODES_PATH, default_name).await;
+async fn has_own_csi_node(fallback_node_name: &str) -> bool {
+    let object = fetch_own_object(CSI_NODES_PATH, fallback_node_name).await;
     object.is_some()
 }
 
 /// Fetches the object in `collection_path` that is named after this node; `None` if it does not exist or cannot be read. The name is
-/// taken from the kubelet's certificate, or else is `default_name`.
-async fn fetch_own_object(collection_path: &str, default_name: &str) -> Option<Value> {
-    let name = read_own_node_name().unwrap_or_else(|| default_name.to_owned());
+/// taken from the kubelet's certificate, or else is `fallback_node_name`.
+async fn fetch_own_object(collection_path: &str, fallback_node_name: &str) -> Option<Value> {
+    let name = read_own_node_name().unwrap_or_else(|| fallback_node_name.to_owned());
     let path = format!("{collection_path}/{name}");
 
     match api_client().request(Method::Get, &path).await {

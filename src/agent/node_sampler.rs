@@ -136,12 +136,13 @@ impl ComponentTracker {
         self.running.retain(|component| proc.is_running(component));
         let missing: Vec<&str> = COMPONENTS
             .into_iter()
-            .filter(|name| !self.is_running(name))
+            .filter(|name| !self.is_tracked(name))
             .collect();
         if missing.is_empty() {
             return Vec::new();
         }
 
+        // A component's child process can have the same name, so the oldest process is taken.
         proc.find_oldest(&missing)
             .into_iter()
             .map(|component| self.record_start(component))
@@ -158,7 +159,7 @@ impl ComponentTracker {
         }
     }
 
-    fn is_running(&self, name: &str) -> bool {
+    fn is_tracked(&self, name: &str) -> bool {
         self.running.iter().any(|component| component.name == name)
     }
 }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::protocol::{CallResult, Responder};
-use super::proxy::path_with_kubeadm_wrapper;
+use super::proxy::path_with_kubeadm_wrapper_if_proxied;
 use crate::sys;
 use crate::sys::clock::Stamp;
 use crate::sys::process::{LineSplitter, Pipe};
@@ -63,7 +63,7 @@ impl<'a> GroupCommand<'a> {
         // While the proxy for the API servers runs, kubeadm must start through a wrapper, so that its connections can
         // be told from those of other processes.
         if let Some(usual_path) = search_path(env)
-            && let Some(path) = path_with_kubeadm_wrapper(&usual_path)
+            && let Some(path) = path_with_kubeadm_wrapper_if_proxied(&usual_path)
         {
             command.env("PATH", path);
         }
@@ -152,7 +152,7 @@ async fn end_group(leader: &mut Child, grace: Duration) -> io::Result<ExitStatus
 
     match exit_within_grace {
         Ok(status) => status,
-        // The leader has got SIGKILL above.
+        // The leader has outlived `grace`. So the group was not empty, and has got SIGKILL.
         Err(_elapsed) => leader.wait().await,
     }
 }

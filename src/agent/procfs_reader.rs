@@ -25,21 +25,18 @@ pub(super) struct Component {
 }
 
 impl Component {
-    /// When the process started, with a precision of 10 ms. A [`Stamp`] has that time twice: as `mono`, the nanoseconds since boot,
-    /// and as `wall`, the date and time.
+    /// When the process started, with a precision of 10 ms.
     pub(super) fn start_time(&self) -> Stamp {
+        const NANOS_PER_TICK: u64 = proc_files::MICROS_PER_TICK * 1_000;
+
+        // Both `start_ticks` and a stamp's `mono` count from boot, the latter in nanoseconds.
+        let start_nanos = self.start_ticks.saturating_mul(NANOS_PER_TICK);
         let now = Stamp::now();
+        let age = Duration::from_nanos(now.mono.saturating_sub(start_nanos));
 
-        // The kernel records the start in ticks since boot. The result must not lie in the future.
-        let nanos_per_tick = proc_files::MICROS_PER_TICK * 1_000;
-        let start_since_boot = self
-            .start_ticks
-            .saturating_mul(nanos_per_tick)
-            .min(now.mono);
-
-        let age = Duration::from_nanos(now.mono - start_since_boot);
         Stamp {
-            mono: start_since_boot,
+            // The start must not lie in the future.
+            mono: start_nanos.min(now.mono),
             wall: now.wall.checked_sub(age).unwrap_or(now.wall),
         }
     }
@@ -105,6 +102,7 @@ impl ProcFs {
                 .map_or(0, |stat| proc_files::cpu_micros(&stat)),
             memory: resident,
             memory_peak: status_bytes(&status, "VmHWM:"),
+            // As in the statistics of a cgroup, `rss` leaves out memory that is backed by files.
             rss: status_bytes(&status, "RssAnon:"),
             working_set: resident,
             io_read: proc_files::find_number(&io, "read_bytes:").unwrap_or(0),

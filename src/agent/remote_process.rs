@@ -11,7 +11,7 @@ use crate::sys::stop::Stop;
 /// A process that an agent runs. Dropping it ends the process with its group.
 pub struct RemoteProcess {
     replies: Replies,
-    is_stopped: bool,
+    was_asked_to_end: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl Agent {
     pub fn run_with_env(&self, argv: Vec<String>, env: BTreeMap<String, String>) -> RemoteProcess {
         RemoteProcess {
             replies: self.call(Call::Run { argv, env }),
-            is_stopped: false,
+            was_asked_to_end: false,
         }
     }
 }
@@ -63,8 +63,9 @@ impl RemoteProcess {
             tokio::select! {
                 event = self.next() => return Some(event),
                 // The process is asked to end only once. The loop then goes on waiting for an event or a hard stop.
-                () = stop.soft.cancelled(), if !self.is_stopped => {
-                    self.is_stopped = true;
+                () = stop.soft.cancelled(), if !self.was_asked_to_end => {
+                    self.was_asked_to_end = true;
+                    // Cancelling the call makes the agent end the process. Its replies go on until the exit.
                     self.replies.cancel();
                 }
                 () = stop.hard.cancelled() => return None,
@@ -74,7 +75,7 @@ impl RemoteProcess {
 
     /// Whether a stop request has asked the process to end.
     pub fn is_stopped(&self) -> bool {
-        self.is_stopped
+        self.was_asked_to_end
     }
 
     /// Waits for the next line of the process or its exit, regardless of any stop request.

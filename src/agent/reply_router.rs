@@ -91,9 +91,8 @@ impl ReplyRouter {
         }
     }
 
-    /// Handles a line of the agent that is no valid reply. If it contains the id of an open call, that call gets an error, but
-    /// stays registered, so that it is cancelled when its caller gives up. Otherwise the error is kept, to be reported when the
-    /// connection ends.
+    /// Handles a line of the agent that is no valid reply. If it contains the id of an open call, that call gets an
+    /// error. Otherwise the error is kept, to be reported when the connection ends.
     fn report_unreadable(&self, line: &[u8], error: &serde_json::Error) {
         let reason = format!("cannot read a reply of the agent: {error}");
         let id = find_call_id(&String::from_utf8_lossy(line));
@@ -102,6 +101,7 @@ impl ReplyRouter {
         if let Some(id) = id
             && let Some(caller) = routes.callers.get(&id)
         {
+            // The call stays open, because the agent may still be running it.
             let _ = caller.send(CallResult::Failed { reason });
         } else {
             routes.stray_line_error = Some(reason);

@@ -34,9 +34,9 @@ pub(crate) struct VirtualAddress {
 /// What a node has to do after an announcement, or after some time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
-    Take,
+    TakeAddress,
     Announce,
-    Release,
+    ReleaseAddress,
     /// The address has moved, so the MAC address that the kernel remembers for it is wrong.
     ForgetMacAddress,
 }
@@ -67,36 +67,38 @@ impl Election {
         }
 
         self.last_announcement = now;
-        let previous_holder = self.holder.replace(sender);
-        let has_holder_changed = previous_holder != Some(sender);
+        if self.holder == Some(sender) {
+            return None;
+        }
+
+        self.holder = Some(sender);
         if was_holder {
-            Some(Action::Release)
-        } else if has_holder_changed {
-            // The kernel would keep sending packets for the virtual address to the previous holder.
-            Some(Action::ForgetMacAddress)
+            Some(Action::ReleaseAddress)
         } else {
-            None
+            // The kernel has cached the previous holder's MAC address, and would keep sending packets there.
+            Some(Action::ForgetMacAddress)
         }
     }
 
-    /// Decides what this node has to do at a regular tick. `is_ready` says whether its API server is ready.
+    /// Decides what this node has to do at a regular tick.
     ///
-    /// The holder of the virtual address announces itself while it is ready, and releases the address otherwise. Any
-    /// other node takes the address if it is ready and the announcements have stopped.
-    fn on_tick(&mut self, is_ready: bool, now: Instant) -> Option<Action> {
+    /// The holder of the virtual address announces itself while its API server is ready, and releases the address
+    /// otherwise. Any other node takes the address if its API server is ready and the announcements have stopped.
+    fn on_tick(&mut self, is_api_server_ready: bool, now: Instant) -> Option<Action> {
         if self.is_holder() {
-            if is_ready {
+            if is_api_server_ready {
                 return Some(Action::Announce);
             }
             self.holder = None;
+            // This keeps the node from taking the address back before `TAKEOVER_DELAY` has passed.
             self.last_announcement = now;
-            return Some(Action::Release);
+            return Some(Action::ReleaseAddress);
         }
 
         let is_holder_gone = now - self.last_announcement > TAKEOVER_DELAY;
-        if is_ready && is_holder_gone {
+        if is_api_server_ready && is_holder_gone {
             self.holder = Some(self.own_number);
-            return Some(Action::Take);
+            return Some(Action::TakeAddress);
         }
         None
     }
@@ -110,29 +112,31 @@ pub(crate) async fn run_virtual_address(virtual_address: VirtualAddress) -> io::
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, ANNOUNCEMENT_PORT)).await?;
     socket.set_broadcast(true)?;
     // An earlier process may have had the address.
-    virtual_address.perform(Action::Release, &socket).await?;
+    virtual_address
+        .perform(Action::ReleaseAddress, &socket)
+        .await?;
 
-    let is_ready = Cell::new(false);
+    let is_api_server_ready = Cell::new(false);
     tokio::select! {
-        () = follow_api_server(&is_ready) => Ok(()),
-        result = virtual_address.run_election(&socket, &is_ready) => result,
+        () = track_readiness_forever(&is_api_server_ready) => Ok(()),
+        result = virtual_address.run_election(&socket, &is_api_server_ready) => result,
     }
 }
 
-/// Polls this node's API server forever, and keeps `is_ready` up to date. A worker has no API server, so there it stays
-/// false.
-async fn follow_api_server(is_ready: &Cell<bool>) {
+/// Polls this node's API server, and keeps `is_api_server_ready` up to date. A worker has no API server, so there it
+/// stays false.
+async fn track_readiness_forever(is_api_server_ready: &Cell<bool>) {
     let mut failures_in_a_row: u32 = 0;
     loop {
         if passes_readiness_check().await {
             failures_in_a_row = 0;
-            is_ready.set(true);
+            is_api_server_ready.set(true);
         } else {
             failures_in_a_row = failures_in_a_row.saturating_add(1);
         }
 
         if failures_in_a_row >= FAILURE_THRESHOLD {
-            is_ready.set(false);
+            is_api_server_ready.set(false);
         }
         sleep(HEALTH_CHECK_INTERVAL).await;
     }
@@ -151,7 +155,11 @@ impl VirtualAddress {
 
     /// Reacts to the announcements of other nodes and to a regular tick, and takes, announces or releases the virtual
     /// address as the election demands. Only returns after an error.
-    async fn run_election(self, socket: &UdpSocket, is_ready: &Cell<bool>) -> io::Result<()> {
+    async fn run_election(
+        self,
+        socket: &UdpSocket,
+        is_api_server_ready: &Cell<bool>,
+    ) -> io::Result<()> {
         let mut election = Election {
             own_number: self.own_number(),
             holder: None,
@@ -164,14 +172,15 @@ impl VirtualAddress {
         let mut announcement = [0];
         loop {
             let action = tokio::select! {
-                // Announcements come first. If this process was paused, the queued ones show that the holder is alive.
+                // Queued announcements are read first. After a pause of this process, a tick would otherwise conclude
+                // that the holder has gone silent, and take the address from it.
                 biased;
                 received = socket.recv(&mut announcement) => {
                     received?;
                     let [sender] = announcement;
                     election.on_announcement(sender, Instant::now())
                 }
-                _ = ticks.tick() => election.on_tick(is_ready.get(), Instant::now()),
+                _ = ticks.tick() => election.on_tick(is_api_server_ready.get(), Instant::now()),
             };
             if let Some(action) = action {
                 self.perform(action, socket).await?;
@@ -179,28 +188,31 @@ impl VirtualAddress {
         }
     }
 
-    /// Carries out a decision of the election, by changing the node's network interface or by sending a broadcast on
-    /// `socket`.
+    /// Carries out a step in passing the virtual address between nodes, by changing this node's network interface or by
+    /// sending a broadcast on `socket`.
     async fn perform(self, action: Action, socket: &UdpSocket) -> io::Result<()> {
         match action {
-            Action::Take => self.add_to_interface().await,
+            Action::TakeAddress => self.add_to_interface().await,
             Action::Announce => {
-                // An error is ignored, because a network fault may drop the packet on purpose.
+                // The packet is the number that identifies this node. An error is ignored, because a network fault may
+                // drop the packet on purpose.
                 let _ = socket
                     .send_to(&[self.own_number()], self.broadcast_address())
                     .await;
                 Ok(())
             }
-            Action::Release => {
+            Action::ReleaseAddress => {
                 self.remove_from_interface().await?;
                 self.forget_mac_address().await
             }
+            // The kernel caches which MAC address the virtual address belongs to, and that changes with the holder.
             Action::ForgetMacAddress => self.forget_mac_address().await,
         }
     }
 
     /// Gives the node's network interface the virtual address.
     async fn add_to_interface(self) -> io::Result<()> {
+        // The prefix covers only this one address: /32 or /128.
         let address_with_prefix = IpNet::from(self.address).to_string();
         // With a preferred lifetime of 0, the node never uses this address as the source of its own connections.
         let mut args = vec![
@@ -214,17 +226,17 @@ impl VirtualAddress {
             // This skips duplicate address detection, during which the address could not be used.
             args.push("nodad");
         }
-        run_ip(&args).await
+        run_ip_on_interface(&args).await
     }
 
     async fn remove_from_interface(self) -> io::Result<()> {
         let address_with_prefix = IpNet::from(self.address).to_string();
-        run_ip(&["address", "flush", "to", &address_with_prefix]).await
+        run_ip_on_interface(&["address", "flush", "to", &address_with_prefix]).await
     }
 
     /// Makes the kernel forget at which MAC address it has last seen the virtual address.
     async fn forget_mac_address(self) -> io::Result<()> {
-        run_ip(&["neighbour", "flush", "to", &self.address.to_string()]).await
+        run_ip_on_interface(&["neighbour", "flush", "to", &self.address.to_string()]).await
     }
 
     /// Where announcements are sent: to all nodes in this node's /24.
@@ -235,7 +247,7 @@ impl VirtualAddress {
 }
 
 /// Runs `ip` for the node's first interface.
-async fn run_ip(args: &[&str]) -> io::Result<()> {
+async fn run_ip_on_interface(args: &[&str]) -> io::Result<()> {
     let status = Command::new("ip")
         .args(args)
         .args(["dev", INTERFACE])
@@ -273,14 +285,17 @@ mod tests {
         assert_eq!(election.on_announcement(13, start), None);
         assert_eq!(election.on_tick(true, start + TAKEOVER_DELAY), None);
         assert_eq!(election.on_tick(false, start + LATER), None);
-        assert_eq!(election.on_tick(true, start + LATER), Some(Action::Take));
+        assert_eq!(
+            election.on_tick(true, start + LATER),
+            Some(Action::TakeAddress)
+        );
         assert_eq!(
             election.on_tick(true, start + LATER),
             Some(Action::Announce)
         );
         assert_eq!(
             election.on_tick(false, start + LATER),
-            Some(Action::Release)
+            Some(Action::ReleaseAddress)
         );
     }
 
@@ -294,7 +309,7 @@ mod tests {
         assert_eq!(election.on_announcement(13, start + LATER), None);
         assert_eq!(
             election.on_announcement(11, start + LATER),
-            Some(Action::Release)
+            Some(Action::ReleaseAddress)
         );
         assert_eq!(election.on_tick(true, start + LATER), None);
     }

@@ -66,7 +66,7 @@ impl TarBuilder {
         let relative_path = path.trim_start_matches('/');
         self.add_parent_dirs(relative_path)?;
 
-        // Only the header is written now.
+        // Only the header is written now. It has the file's real size, although no content is passed yet.
         let mut header = fixed_header(EntryType::Regular, mode, size);
         self.builder
             .append_data(&mut header, relative_path, io::empty())?;
@@ -74,6 +74,7 @@ impl TarBuilder {
         // The archive is a list of segments, each in memory or on disk. The open file follows its header in that list.
         self.finish_segment();
         self.finished_segments.push(Segment::File { file, size });
+        // The tar builder has seen no content, so it has not padded the file to a full block.
         self.pad_to_full_block(size);
         Ok(())
     }
@@ -96,6 +97,7 @@ impl TarBuilder {
         let dir = path.trim_matches('/');
         let is_top_level = !dir.contains('/');
         if is_top_level {
+            // A top-level folder has no parents to add.
             return append_dir(&mut self.builder, dir);
         }
 
@@ -116,17 +118,16 @@ impl TarBuilder {
         Ok(Tar { segments })
     }
 
-    /// Adds an entry for each folder above the relative `path`, unless the archive already has one.
-    ///
-    /// Top-level folders other than `/kind` are skipped. Every image already has them, and an entry for a folder such
-    /// as `/etc` would reset its mode.
+    /// Adds an entry for each folder above the relative `path`, unless the archive or every image already has it.
     fn add_parent_dirs(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
             let dir = &path[..end];
-            let is_in_every_image = !dir.contains('/') && dir != "kind";
-            if !is_in_every_image {
-                self.add_dir_if_missing(dir)?;
+            let is_top_level = !dir.contains('/');
+            // An entry for a standard folder such as `/etc` would reset its mode. `/kind` is not a standard folder.
+            if is_top_level && dir != "kind" {
+                continue;
             }
+            self.add_dir_if_missing(dir)?;
         }
         Ok(())
     }

@@ -429,9 +429,10 @@ impl ContainerEngine for DockerEngine {
     }
 
     async fn remove_image(&self, name: &str) -> Result<()> {
-        // An image that a container uses is not removed. Its untagged parent images are removed with it.
         let options = query::RemoveImageOptions {
+            // Fail if a container uses the image.
             force: false,
+            // Also remove its untagged parent images.
             noprune: false,
             ..Default::default()
         };

@@ -58,20 +58,21 @@ impl Machine {
             return Liveness::Unknown(Uncertainty::Unidentified);
         };
 
-        match owner_process.liveness() {
-            // The owner ran on another machine, or on this one before a restart. A restart has ended it.
-            Liveness::Unknown(Uncertainty::OtherKernel)
-                if self.was_restarted_since_creating(labels, has_active_container) =>
-            {
-                Liveness::Ended
-            }
-            // The owner seemed to be from this machine, but was from a clone of it with the same boot id, such as a
-            // virtual machine from the same snapshot. It may still run there.
-            Liveness::Ended if self.origin_of(labels) == Origin::OtherMachine => {
-                Liveness::Unknown(Uncertainty::OtherKernel)
-            }
-            liveness => liveness,
+        let liveness = owner_process.liveness();
+
+        // An owner from another kernel ran on another machine, or on this one before a restart, which has ended it.
+        let is_from_other_kernel = liveness == Liveness::Unknown(Uncertainty::OtherKernel);
+        if is_from_other_kernel && self.was_restarted_since_creating(labels, has_active_container) {
+            return Liveness::Ended;
         }
+
+        // Virtual machines from one snapshot look like one kernel, so an owner that is missing here may run on another
+        // of them.
+        let is_missing_here = liveness == Liveness::Ended;
+        if is_missing_here && self.origin_of(labels) == Origin::OtherMachine {
+            return Liveness::Unknown(Uncertainty::OtherKernel);
+        }
+        liveness
     }
 
     /// Whether this machine has created the object with these labels, and was restarted since.

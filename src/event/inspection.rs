@@ -133,7 +133,10 @@ impl FileContent {
                 .iter()
                 .map(|certificate| certificate.public_key.clone())
                 .collect(),
-            Self::PrivateKey(Some(key)) | Self::PublicKey(key) => BTreeSet::from([key.clone()]),
+            // A private key is also stored as the fingerprint of its public key.
+            Self::PrivateKey(Some(fingerprint)) | Self::PublicKey(fingerprint) => {
+                BTreeSet::from([fingerprint.clone()])
+            }
             _ => BTreeSet::new(),
         }
     }

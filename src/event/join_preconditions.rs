@@ -125,7 +125,9 @@ impl ExistingMembership {
     fn describe(self) -> Option<String> {
         match self {
             Self::Nothing => None,
+            // etcd only learns a member's name when the member starts.
             Self::Unstarted => Some("an unnamed learner left by the joining node".to_owned()),
+            // This member has run, and then its data was deleted.
             Self::Wiped {
                 is_learner,
                 followed_leader,
@@ -142,12 +144,13 @@ fn describe_wiped_member(
     followed_leader: Option<bool>,
     in_sync: Option<bool>,
 ) -> String {
-    // A member gets its name when it starts, so "named" tells this learner from one that never started.
+    // This learner has run, so etcd knows its name. One that never started is described as "unnamed".
     let role = if is_learner { "named learner" } else { "voter" };
     let mut parts = vec![format!(
         "a {role} left by the joining node whose data is lost"
     )];
 
+    // The current leader only knows the state of a member that has followed it.
     if let Some(followed_leader) = followed_leader {
         parts.push(describe_leader_knowledge(followed_leader).to_owned());
     }

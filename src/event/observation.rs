@@ -246,7 +246,7 @@ impl EtcdSample {
             || self.error.is_some() != previous.error.is_some()
     }
 
-    /// Whether both samples show the same role, version and alarms of the member, or both have no status.
+    /// Whether both samples show the same role, version and errors of the member, or both have no status.
     fn has_same_status_as(&self, other: &Self) -> bool {
         match (&self.status, &other.status) {
             (Some(own), Some(other)) => {

@@ -39,7 +39,8 @@ pub struct UniqueKey<'a> {
 }
 
 impl<'a> UniqueKey<'a> {
-    /// Splits a key such as `own/cp-2/11` into its prefix and the number of the write; `None` for other keys, such as those of registers.
+    /// Splits a key such as `own/cp-2/11` into its prefix and the number of the write. Returns `None` for a key with
+    /// another beginning.
     pub fn parse(key: &'a str) -> Option<Self> {
         if !key.starts_with(UNIQUE_KEY_PREFIX) {
             return None;
@@ -49,19 +50,22 @@ impl<'a> UniqueKey<'a> {
         let (prefix, number) = key.split_at(last_slash + 1);
         Some(Self {
             prefix,
+            // Writes are numbered from 1, so 0 stands for a key without a valid number.
             number: number.parse().unwrap_or(0),
         })
     }
 }
 
-/// The key and value for the write with this `number` of the client on `node`, whose index among the writers is `writer`.
+/// Chooses the key and value of a test client's write. The client runs on `node` and has the index `writer`, and
+/// `number` counts its writes.
 ///
-/// Most writes go to a key of their own, which later shows whether an acknowledged write was lost. Every fifth goes to a register,
-/// a key that all writers overwrite. There the value encodes both number and writer, so that [`origin_of`] can tell which write a
-/// reader has seen.
+/// Most writes go to a key of their own, which later shows whether an acknowledged write was lost. Every fifth goes to
+/// a register, one of a few keys that all clients overwrite. There the value encodes both `number` and `writer`, so
+/// that [`origin_of`] can tell which write a reader has seen.
 pub fn plan_write(node: &str, writer: u64, number: u64) -> PlannedWrite {
     if number.is_multiple_of(REGISTER_WRITE_INTERVAL) {
         PlannedWrite {
+            // `register_key` wraps around, so the registers take turns.
             key: register_key(number / REGISTER_WRITE_INTERVAL),
             value: register_value(WriteOrigin { writer, number }),
         }

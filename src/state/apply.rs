@@ -90,7 +90,8 @@ impl ClusterState {
         }
     }
 
-    /// Applies an event that concerns one node, apart from its kubeadm and the samples of its etcd; other events are ignored.
+    /// Applies an event about one node: its container, its logs, its resource usage, or the timing of its join. Other
+    /// events are ignored.
     fn apply_node_event(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::NodeUp {
@@ -100,7 +101,7 @@ impl ClusterState {
             } => {
                 let node_state = self.node_mut(node);
                 node_state.replace_container(*address, entry.time);
-                node_state.has_member |= role.is_some_and(Role::has_member);
+                node_state.has_member = role.is_some_and(Role::has_member);
             }
             Event::NodeChanged { node, change } => self.apply_node_change(node, change),
             Event::Noticed {
@@ -224,7 +225,9 @@ impl ClusterState {
                     uncertainty: SAMPLE_INTERVAL,
                     seq: entry.seq,
                 };
+                // This event is itself the report of a milestone, so no further event follows from it.
                 self.apply_milestone(*id, name, *milestone, observation);
+                self.count_as_join_if_etcd_only(*milestone);
                 Vec::new()
             }
             _ => Vec::new(),
@@ -263,7 +266,8 @@ impl ClusterState {
         }
     }
 
-    /// Adds a finished operation to the cluster, or to the node `target` if it concerns only that node.
+    /// Adds a finished operation to the cluster, or to the node `target` if it concerns only that node. Also records
+    /// its effect: that a node now exists, that `kubeadm init` has ended, or that all nodes are gone.
     fn record_operation(
         &mut self,
         operation: Operation,
@@ -329,10 +333,11 @@ impl ClusterState {
         self.track_fault_downtimes(fault, status);
     }
 
-    /// Keeps track of which injected faults are in effect, and of when one last disturbed etcd.
+    /// Keeps track of which injected faults are in effect. A fault is `Triggered` when it is injected, `Confirmed` when
+    /// its effect has been seen, and `Healed` when it is undone. Each of these counts as a disturbance of etcd.
     ///
-    /// Faults that stop processes or disturb the network are also kept in `interrupting_faults`, because only they
-    /// excuse a member that does not answer.
+    /// Faults that stop processes or cut the network are also kept in `interrupting_faults`, because only they excuse a
+    /// member that does not answer. `interrupted_until` is when the last of those was healed.
     fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered { interrupts, .. } => {
@@ -340,11 +345,11 @@ impl ClusterState {
                 if *interrupts {
                     self.interrupting_faults.insert(id.to_owned());
                 }
-                self.disturbed_at = Some(self.now);
+                self.last_disturbance_at = Some(self.now);
             }
             FaultStatus::Confirmed { .. } => {
                 self.active_faults.insert(id.to_owned());
-                self.disturbed_at = Some(self.now);
+                self.last_disturbance_at = Some(self.now);
             }
             FaultStatus::Healed => {
                 self.active_faults.remove(id);
@@ -352,14 +357,14 @@ impl ClusterState {
                 if was_interrupting {
                     self.interrupted_until = Some(self.now);
                 }
-                self.disturbed_at = Some(self.now);
+                self.last_disturbance_at = Some(self.now);
             }
             _ => {}
         }
     }
 
-    /// Begins a downtime for each member that a fault takes down. A downtime is released as soon as nothing keeps the
-    /// member from coming back.
+    /// Begins a downtime for each member that a fault takes down, and records from when the member is free to come
+    /// back.
     fn track_fault_downtimes(&mut self, fault: &FaultKey, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered {
@@ -371,7 +376,8 @@ impl ClusterState {
                 for node in down_nodes {
                     let mut downtime = Downtime::caused_by_fault(node, *began, fault);
                     // after a kill, for example, nothing keeps the member from restarting
-                    if !lasts_until_healed {
+                    let may_return_at_once = !lasts_until_healed;
+                    if may_return_at_once {
                         downtime.release(self.now);
                     }
                     self.downtimes.push(downtime);
@@ -391,7 +397,7 @@ impl ClusterState {
         }
     }
 
-    /// Applies a change of a node that no sample shows.
+    /// Records that a node was lost or removed, or that a step of the workflow has stopped or started its etcd.
     fn apply_node_change(&mut self, node: &str, change: &NodeChange) {
         match change {
             NodeChange::AgentLost { reason } => self.mark_lost(node, reason),
@@ -402,12 +408,12 @@ impl ClusterState {
             NodeChange::EtcdStopped { began } => {
                 self.downtimes.push(Downtime::caused_by_step(node, *began));
             }
-            NodeChange::EtcdStarted => self.record_start_by_step(node),
+            NodeChange::EtcdStarted => self.record_etcd_start(node),
         }
     }
 
     /// Records that a step has started the member on `node` again. A fault may still keep the member down.
-    fn record_start_by_step(&mut self, node: &str) {
+    fn record_etcd_start(&mut self, node: &str) {
         for downtime in &mut self.downtimes {
             let was_stopped_by_step = downtime.fault.is_none();
             if downtime.node == node && was_stopped_by_step {
@@ -429,7 +435,7 @@ impl ClusterState {
                 self.node_mut(node).etcd_started = Some(time);
                 let is_restart = *start_count > 1;
                 if is_restart {
-                    self.disturbed_at = Some(time);
+                    self.last_disturbance_at = Some(time);
                 }
             }
             _ => {}
@@ -449,8 +455,8 @@ impl ClusterState {
         self.has_kubeadm = true;
         match command {
             "join" => self.join_count += 1,
-            // a reset removes the node's member from etcd
-            "reset" => self.disturbed_at = Some(now),
+            // a reset disturbs etcd, because it removes the node's member
+            "reset" => self.last_disturbance_at = Some(now),
             _ => {}
         }
     }
@@ -464,9 +470,8 @@ impl ClusterState {
         milestone: MemberMilestone,
         observation: Observation,
     ) {
-        self.count_as_join_if_etcd_only(milestone);
-
         let member = self.members.entry(id).or_default();
+        // A member has no name until it has started.
         if !name.is_empty() {
             member.set_name(name);
         }
@@ -493,7 +498,7 @@ impl ClusterState {
         node_state.record_sample(sample, seq);
 
         if stopped_or_resumed {
-            self.disturbed_at = Some(sample.observed_at);
+            self.last_disturbance_at = Some(sample.observed_at);
         }
     }
 
@@ -509,9 +514,9 @@ impl ClusterState {
             .iter()
             .any(|member| !member.is_learner && !member.has_started());
 
-        // the voter has disturbed etcd until now, so etcd's time to recover counts from here
+        // the voter has disturbed etcd up to this moment
         if had_unstarted_voter && !self.has_unstarted_voter {
-            self.disturbed_at = Some(observed_at);
+            self.last_disturbance_at = Some(observed_at);
         }
     }
 }

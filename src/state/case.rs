@@ -134,7 +134,7 @@ impl Case {
         };
 
         let customizations = describe_customizations(&plan);
-        // current versions of joinder always set this flag
+        // only records from old versions of joinder lack `requires_evidence`
         let is_old_record = !plan.requires_evidence;
 
         Some(Self {
@@ -167,6 +167,7 @@ impl Case {
 
     /// The result of the case so far. It is also available while the case runs, and if its record breaks off.
     pub fn status(&self) -> CaseStatus {
+        // a case that has not ended has no recorded end, so its tasks are consulted too
         let recorded_end = self.recorded_end.unwrap_or_default();
         let has_failed = recorded_end.failed || self.tasks.iter().any(TaskRecord::failed);
         let has_unfinished_task = self.tasks.iter().any(TaskRecord::is_unfinished);
@@ -177,7 +178,7 @@ impl Case {
         } else if has_failed {
             CaseStatus::Failed
         } else if has_unfinished_task {
-            // the case still runs, or its record breaks off
+            // the case still runs, or its record breaks off; there is no separate status for that
             CaseStatus::Stopped
         } else if self.is_inconclusive() {
             CaseStatus::Inconclusive
@@ -254,7 +255,9 @@ impl Case {
         self.evidence.record(entry);
 
         match &entry.event {
-            Event::TaskStarted { index, name } => self.task_mut(*index, name).start(entry.time),
+            Event::TaskStarted { index, name } => {
+                self.get_or_insert_task(*index, name).start(entry.time);
+            }
             Event::TaskFinished {
                 index,
                 name,
@@ -262,7 +265,7 @@ impl Case {
                 counts_as_failure,
                 duration,
             } => {
-                let task = self.task_mut(*index, name);
+                let task = self.get_or_insert_task(*index, name);
                 task.finish(entry.time, outcome.clone(), *counts_as_failure, *duration);
             }
             Event::Output {
@@ -272,7 +275,7 @@ impl Case {
                 ..
             } => {
                 let unknown_name = "";
-                let task = self.task_mut(*task_index, unknown_name);
+                let task = self.get_or_insert_task(*task_index, unknown_name);
                 task.record_output(node, line);
             }
             Event::Judged {
@@ -318,7 +321,8 @@ impl Case {
         self.evidence = EvidenceLog::default();
     }
 
-    /// Adds a verdict, with descriptions of the events that it refers to, to its task or to the invariants of the case.
+    /// Turns a judgement into a verdict that describes the events it cites, and adds that to its task or to the
+    /// invariants of the case.
     fn record_judgement(
         &mut self,
         task_index: usize,
@@ -328,10 +332,14 @@ impl Case {
     ) {
         let verdict = self.evidence.explain(judgement, time_origin);
 
-        if task_index == INVARIANTS_TASK_INDEX && task_name == INVARIANTS_TASK {
+        // the invariants belong to no task of the workflow, so their events carry a placeholder index and name
+        let is_about_invariant =
+            task_index == INVARIANTS_TASK_INDEX && task_name == INVARIANTS_TASK;
+        if is_about_invariant {
             self.record_invariant_verdict(verdict);
         } else {
-            self.task_mut(task_index, task_name).record_verdict(verdict);
+            self.get_or_insert_task(task_index, task_name)
+                .record_verdict(verdict);
         }
     }
 
@@ -343,15 +351,15 @@ impl Case {
         self.invariants.push(verdict);
     }
 
-    /// Adds the duration of an operation on the whole cluster to the total for its kind. `target` is the name of the
-    /// cluster or of the node that the operation was about.
+    /// Records a finished operation on `target`, which is the name of the cluster or of a node. The durations of
+    /// operations on the whole cluster are added up by kind, and the cluster's name is remembered.
     fn record_operation(&mut self, operation: Operation, target: &str, duration: Duration) {
-        // the target of this operation is always the cluster, which tells its name
+        // this operation is on the whole cluster, so its target is the cluster's name
         if operation == Operation::CreateNodes {
             self.cluster_name = Some(target.to_owned());
         }
 
-        // `init` is an operation on one node, except for an etcd without Kubernetes, whose first members all start together
+        // the target of `Init` is usually one node, but is the cluster if that is an etcd without Kubernetes
         let is_init_of_cluster =
             operation == Operation::Init && self.cluster_name.as_deref() == Some(target);
         if operation.is_cluster_wide() || is_init_of_cluster {
@@ -360,7 +368,7 @@ impl Case {
     }
 
     /// The task with that index. If the plan of the case has none, a task with this name and without a time limit is added.
-    fn task_mut(&mut self, index: usize, name: &str) -> &mut TaskRecord {
+    fn get_or_insert_task(&mut self, index: usize, name: &str) -> &mut TaskRecord {
         if let Some(position) = self.tasks.iter().position(|task| task.plan.index == index) {
             return &mut self.tasks[position];
         }

@@ -120,18 +120,17 @@ struct WriteId {
 }
 
 impl WriteId {
-    /// Decodes the value of a key into the writer that has written it, and the number of that write.
-    ///
-    /// The registers are keys that all of etcd's writers overwrite, so their values encode both. The only other key
-    /// belongs to the writer that calls the API server, and its value is just the number.
+    /// Finds out which write has put `value` into `key`.
     fn from_value(key: &str, value: u64) -> Self {
         if write_ids::is_register(key) {
+            // several clients of etcd overwrite a register, so its value encodes both the writer and the number
             let origin = write_ids::origin_of(value);
             Self {
                 writer: Writer::Etcd(origin.writer),
                 number: origin.number,
             }
         } else {
+            // only the client of the API server writes to this key, so the value is just the number
             Self {
                 writer: Writer::ApiServer,
                 number: value,
@@ -142,7 +141,7 @@ impl WriteId {
 
 /// The write with the largest number that a writer has reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct LastWrite {
+struct HighestWrite {
     number: u64,
     began: Stamp,
 }
@@ -162,7 +161,7 @@ pub struct ClientHistory {
     /// By key.
     pub registers: BTreeMap<String, RegisterHistory>,
     pub failed_calls: VecDeque<FailedCall>,
-    last_writes: BTreeMap<Writer, LastWrite>,
+    highest_writes: BTreeMap<Writer, HighestWrite>,
     /// Times whose writes a restore has undone: from the backup to the restore.
     undone: Vec<TimeRange>,
     /// The number after the largest one that each client has reported.
@@ -184,7 +183,6 @@ impl ClientHistory {
         if let Some(key) = UniqueKey::parse(&call.key) {
             self.record_unique_key_call(seq, key, call);
         } else {
-            self.track_highest_write_number(call);
             self.record_register_call(seq, call);
         }
     }
@@ -224,23 +222,23 @@ impl ClientHistory {
     /// The earliest time at which a write of `value` to `key` can have begun, given that no client has reported that
     /// write. Returns `None` if no client can have written the value.
     ///
-    /// Each writer numbers its writes from 1, and the value holds that number. A writer that is stopped does not report
-    /// the calls that it has in flight, so numbers a little above its last reported one are possible.
+    /// A client numbers its writes from 1, and puts the number into the value. When it is stopped, its calls in flight
+    /// are never reported. If its highest reported number is 100, those may be 99 or 101, but not 100,000.
     pub fn earliest_unreported_write(&self, key: &str, value: u64) -> Option<Stamp> {
         let write = WriteId::from_value(key, value);
-        let last_reported = self.last_writes.get(&write.writer)?;
+        let highest_reported = self.highest_writes.get(&write.writer)?;
 
-        let max_possible_number = last_reported.number + MAX_UNREPORTED_NUMBERS;
+        let max_possible_number = highest_reported.number + MAX_UNREPORTED_NUMBERS;
         if !(1..=max_possible_number).contains(&write.number) {
             return None;
         }
-        let came_after_last_reported = write.number > last_reported.number;
-        if came_after_last_reported {
-            return Some(last_reported.began);
+        if write.number > highest_reported.number {
+            // writes begin in the order of their numbers
+            return Some(highest_reported.began);
         }
 
-        // only the time of the last write is known, so an earlier one can be of any age
-        let beginning_of_time = last_reported.began.before(Duration::MAX);
+        // no time is kept for lower numbers, so this write can be of any age
+        let beginning_of_time = highest_reported.began.before(Duration::MAX);
         Some(beginning_of_time)
     }
 
@@ -253,12 +251,14 @@ impl ClientHistory {
             seq,
         };
         if call.is_through_api_server() {
+            // of these, only the newest are kept
             push_bounded(&mut self.api_writes, attempt, MAX_WRITES);
             return;
         }
 
         self.etcd_writes.push(attempt);
         if self.etcd_writes.len() > MAX_WRITES {
+            // the long gaps between writes to etcd stay visible for the whole run
             self.thin_out_older_writes();
         }
     }
@@ -276,7 +276,9 @@ impl ClientHistory {
     /// Records a call to a key that is written only once, and whose name ends with the number of that write. An acknowledged write is
     /// kept, to check at the end that etcd still has it. `seq` is the number of the call's event.
     fn record_unique_key_call(&mut self, seq: u64, key: UniqueKey<'_>, call: &ClientCall) {
-        self.reserve_write_number(&call.client, key.number);
+        // even a write without an answer may have created its key, so a restarted client must not use the number again
+        self.mark_write_number_as_used(&call.client, key.number);
+
         let is_acknowledged_write = call.kind == CallKind::Write && call.outcome == CallOutcome::Ok;
         if !is_acknowledged_write {
             return;
@@ -308,7 +310,7 @@ impl ClientHistory {
     }
 
     /// Notes that a client has used this number for a write, so that it does not use it again after a restart.
-    fn reserve_write_number(&mut self, client: &str, number: u64) {
+    fn mark_write_number_as_used(&mut self, client: &str, number: u64) {
         let next = self.next_numbers.entry(client.to_owned()).or_default();
         *next = (*next).max(number + 1);
     }
@@ -323,32 +325,37 @@ impl ClientHistory {
             return;
         };
         let WriteId { writer, number } = WriteId::from_value(&call.key, value);
-        self.reserve_write_number(&call.client, number);
+        // a client that is restarted must not use this number again
+        self.mark_write_number_as_used(&call.client, number);
 
         let is_highest = self
-            .last_writes
+            .highest_writes
             .get(&writer)
-            .is_none_or(|last| number > last.number);
+            .is_none_or(|highest| number > highest.number);
         if is_highest {
-            let write = LastWrite {
+            let write = HighestWrite {
                 number,
                 began: call.began,
             };
-            self.last_writes.insert(writer, write);
+            self.highest_writes.insert(writer, write);
         }
     }
 
     /// Adds a call to the history of its register (a key that all writers overwrite), which is later checked for linearizability.
     /// Calls that can neither have changed the register nor have shown its value are left out.
     fn record_register_call(&mut self, seq: u64, call: &ClientCall) {
+        // even a write that is left out below has used up its number
+        self.track_highest_write_number(call);
+
         let ended = match &call.outcome {
             CallOutcome::Ok => Some(call.ended),
             // such a write has no end, because it may still take effect at any later time
             CallOutcome::Unknown { .. } if call.kind == CallKind::Write => None,
+            // a read without an answer, or a call that certainly failed
             CallOutcome::Unknown { .. } | CallOutcome::Failed { .. } => return,
         };
 
-        // when etcd is restored from a backup, the history of each register starts again
+        // calls from before etcd was restored from a backup are dropped, because the restore may have undone them
         if self.was_restored_after(call.began) {
             return;
         }
@@ -365,8 +372,8 @@ impl ClientHistory {
         });
     }
 
-    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. The resolution is the
-    /// length above which a gap between acknowledged writes can still be found in that half.
+    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. With a resolution of 250
+    /// ms, a gap of more than 250 ms between acknowledged writes can still be found there, but shorter gaps are lost.
     fn thin_out_older_writes(&mut self) {
         self.etcd_writes.sort_by_key(|write| write.ended);
         let (older, newer) = self.etcd_writes.split_at(MAX_WRITES / 2);
@@ -385,6 +392,7 @@ impl ClientHistory {
             resolution
         };
 
+        // the stored resolution is used next time; it also holds for these writes, because it is at least as coarse
         self.thinned_out = Some(ThinnedWrites {
             until: last_of_older.ended,
             resolution: next_resolution,
@@ -400,9 +408,11 @@ impl ClientHistory {
     }
 }
 
-/// Picks the few writes that still show every gap (a time without an acknowledged write) longer than `min_gap`. These
-/// are the writes next to such a gap, and one acknowledged write per `min_gap` in between. `writes` must be sorted by
-/// their ends.
+/// Drops most `writes`, but keeps every gap (a time without an acknowledged write) longer than `min_gap` visible.
+/// `writes` must be sorted by their ends.
+///
+/// The writes next to such a gap are kept. Elsewhere one acknowledged write per `min_gap` is kept, because dropping
+/// them all would look like a gap.
 fn thin_out(writes: &[WriteAttempt], min_gap: Duration) -> Vec<WriteAttempt> {
     let acknowledgement_times = acknowledgement_times(writes);
 
@@ -507,7 +517,7 @@ mod tests {
             }]
         );
         assert_eq!(history.registers["register/1"].calls[0].ended, None);
-        assert_eq!(history.last_writes[&Writer::Etcd(1)].number, 5);
+        assert_eq!(history.highest_writes[&Writer::Etcd(1)].number, 5);
     }
 
     #[test]

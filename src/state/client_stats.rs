@@ -118,14 +118,15 @@ impl ClientStats {
         self.longest_gap_ns = self.longest_gap_ns.max(to_nanos(gap));
         self.last_success = Some(call.ended);
 
-        if gap >= self.shortest_unusual_gap(call.began) && self.gaps.len() < MAX_GAPS {
+        if gap >= self.gap_threshold(call.began) && self.gaps.len() < MAX_GAPS {
             self.gaps.push(TimeRange::new(gap_start, call.ended));
         }
     }
 
-    /// How long this client must go without a successful call for that to be listed as a gap. The first few calls say
-    /// little about its normal pauses, so the lower bound is higher at first.
-    fn shortest_unusual_gap(&self, latest_call_began: Stamp) -> Duration {
+    /// How long this client must go without a successful call for that to be listed as a gap. It follows from the
+    /// client's average call rate up to `latest_call_began`.
+    fn gap_threshold(&self, latest_call_began: Stamp) -> Duration {
+        // the first few calls say little about the rate, so the lower bound is higher at first
         let is_call_rate_known = self.call_count >= MIN_CALLS_FOR_AVERAGE;
         let lower_bound = if is_call_rate_known {
             MIN_GAP
@@ -208,6 +209,7 @@ impl LongestWriteGap {
         };
 
         if call.outcome == CallOutcome::Ok {
+            // the gap starts at the last acknowledged write, or at `first_attempt` if nobody tried to write in between
             let gap = TimeRange::new(self.gap_start(first_attempt), call.ended);
             self.end_gap(gap);
         } else {

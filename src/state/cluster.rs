@@ -132,9 +132,9 @@ pub struct ClusterState {
     /// Whether the newest list has a voter that never started. It counts for the quorum.
     pub(super) has_unstarted_voter: bool,
     /// The last list that any member returned, for when none answers.
-    pub(super) last_known_list: Vec<Member>,
+    pub(super) fallback_member_list: Vec<Member>,
     /// The peers that each member last reported to be connected to.
-    pub(super) active_peers: BTreeMap<MemberId, Vec<MemberId>>,
+    pub(super) last_reported_peers: BTreeMap<MemberId, Vec<MemberId>>,
     /// Since when each member has been connected to each peer.
     pub(super) connections: BTreeMap<MemberId, BTreeMap<MemberId, ObservedSince>>,
     /// The leader as reported by each member; only changes are kept.
@@ -156,7 +156,7 @@ pub struct ClusterState {
     /// Members that the workflow took down, and when they were back.
     pub downtimes: Vec<Downtime>,
     /// When the last event that may disturb etcd was observed.
-    pub(super) disturbed_at: Option<Stamp>,
+    pub(super) last_disturbance_at: Option<Stamp>,
     /// By id.
     pub(super) active_faults: BTreeSet<String>,
     /// The active faults that stop processes or disturb the network.
@@ -282,13 +282,14 @@ impl ClusterState {
         self.nodes.get(node)?.lost_reason.as_deref()
     }
 
-    /// Finds a node with an etcd member that joinder has lost access to. A node whose member the workflow has ever
-    /// taken down does not count, because that may explain the loss.
+    /// Finds an etcd member that joinder can no longer watch, because it has unexpectedly lost access to the member's
+    /// node.
     pub fn unwatched_member(&self) -> Option<UnwatchedMember<'_>> {
         for (name, node) in &self.nodes {
             let Some(reason) = &node.lost_reason else {
                 continue;
             };
+            // if the workflow has ever stopped this member on purpose, that may explain the loss
             if node.has_member && !self.was_ever_taken_down(name) {
                 return Some(UnwatchedMember { node: name, reason });
             }
@@ -367,17 +368,18 @@ impl ClusterState {
             .max_by_key(|list| list.since)
     }
 
-    /// The most up-to-date member list. While no member returns a list, this is the last known one; `None` if there
-    /// never was one.
+    /// The most up-to-date of the member lists that the nodes currently return. While no node returns one, this is the
+    /// list that was saved last; `None` if there never was one.
     pub fn newest_member_list(&self) -> Option<&Vec<Member>> {
         if let Some(node) = self.most_up_to_date_node() {
+            // only a node that has a list is chosen, so this is `Some`
             return node.last_list.as_ref();
         }
 
-        if self.last_known_list.is_empty() {
+        if self.fallback_member_list.is_empty() {
             None
         } else {
-            Some(&self.last_known_list)
+            Some(&self.fallback_member_list)
         }
     }
 
@@ -438,7 +440,7 @@ impl ClusterState {
     /// active. While a fault is active, this is the current time. `None` if etcd was never disturbed.
     pub fn last_disturbance(&self) -> Option<Stamp> {
         if self.active_faults.is_empty() {
-            self.disturbed_at
+            self.last_disturbance_at
         } else {
             Some(self.now)
         }

@@ -34,7 +34,7 @@ pub(super) fn describe(event: &Event) -> Option<String> {
     }
 }
 
-/// When an event that can be described was observed, which is before it was published.
+/// When the thing that an event reports was observed. For an event without such a time, this is when it was published.
 pub(super) fn observation_time(entry: &EventRecord) -> Stamp {
     match &entry.event {
         Event::EtcdSampled { sample, .. } => sample.observed_at,
@@ -106,7 +106,7 @@ fn describe_successful_call(call: &ClientCall) -> String {
     };
 
     match call.kind {
-        // Key and value are left out to save memory: there are very many such writes, and equal texts are shared.
+        // Most writes go to a new key each. They all get the same text, which is then stored only once.
         CallKind::Write if UniqueKey::parse(key).is_some() => {
             format!("{client}: a write is acknowledged")
         }

@@ -121,8 +121,8 @@ impl Bus {
 }
 
 impl Stream {
-    /// Numbers each event, applies it to the state, and passes it to the watchers and the listeners. Events that the state derives from it,
-    /// and those that watchers respond with, join the end of the queue.
+    /// Numbers each event, applies it to the state, and sends it to the listeners. The state and the watchers
+    /// (callbacks that react to events) can produce further events, which join the end of the queue.
     fn publish(&mut self, mut pending: VecDeque<Event>) {
         while let Some(event) = pending.pop_front() {
             self.seq += 1;

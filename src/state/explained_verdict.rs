@@ -32,7 +32,7 @@ pub struct EvidenceLine {
     /// When it was observed and what it shows; `None` for an event that cannot be put into words.
     pub description: Option<(Stamp, Arc<str>)>,
     /// Whether it is only the last sample before the verdict, which the verdict does not refer to.
-    pub is_fallback: bool,
+    pub is_last_seen_list: bool,
 }
 
 impl EvidenceLine {
@@ -43,7 +43,11 @@ impl EvidenceLine {
             return format!("event {seq}");
         };
 
-        let prefix = if self.is_fallback { "last seen: " } else { "" };
+        let prefix = if self.is_last_seen_list {
+            "last seen: "
+        } else {
+            ""
+        };
         let seconds = time.since(time_origin).as_secs_f64();
         format!("{prefix}event {seq} at {seconds:.1}s: {text}")
     }
@@ -59,7 +63,8 @@ pub(super) struct EvidenceLog {
 }
 
 impl EvidenceLog {
-    /// Keeps a description of the event, if it is of a kind that a later verdict may cite.
+    /// Keeps a description of the event, if a check may later cite it as evidence. Also remembers which event has the
+    /// last member list.
     pub(super) fn record(&mut self, entry: &EventRecord) {
         let Some(text) = describe(&entry.event) else {
             return;
@@ -68,7 +73,7 @@ impl EvidenceLog {
         self.descriptions_by_seq
             .insert(entry.seq, (observation_time(entry), text));
 
-        // a verdict about the members that cites no event is shown with the last member list
+        // the last member list is remembered for `fallback_evidence`
         if let Event::EtcdSampled { sample, .. } = &entry.event
             && sample.members.is_some()
         {
@@ -94,8 +99,8 @@ impl EvidenceLog {
         }
     }
 
-    /// The last sampled member list, to be shown if the expectation `members` has not passed. That expectation requests
-    /// a member list of its own, so it may have no event to cite.
+    /// The last sampled member list, to be shown if the check `members` has not passed. That check asks etcd directly,
+    /// and the answer is not recorded as an event that could be shown instead.
     fn fallback_evidence(&self, judgement: &Judgement) -> Option<EvidenceLine> {
         let is_about_members = judgement.name == CheckId::from(ExpectationKey::Members);
         if !is_about_members || judgement.verdict == Verdict::Pass {
@@ -104,7 +109,7 @@ impl EvidenceLog {
 
         let seq = self.last_member_list_seq?;
         Some(EvidenceLine {
-            is_fallback: true,
+            is_last_seen_list: true,
             ..self.line_for(seq)
         })
     }
@@ -113,7 +118,7 @@ impl EvidenceLog {
         EvidenceLine {
             seq,
             description: self.descriptions_by_seq.get(&seq).cloned(),
-            is_fallback: false,
+            is_last_seen_list: false,
         }
     }
 

@@ -142,10 +142,12 @@ impl FaultHistory {
     fn update_begin_and_end(&mut self, status: &FaultStatus, time: Stamp) {
         match status {
             FaultStatus::Triggered { began, .. } => self.began = Some(*began),
-            // after the fault has begun, a failure means that it could not be healed, so it stays active
-            FaultStatus::Failed { .. } if self.began.is_some() => self.ended = None,
-            FaultStatus::Failed { .. }
-            | FaultStatus::Healed
+            FaultStatus::Failed { .. } => {
+                // a fault that could not be injected is over, but one that could not be healed stays active
+                let was_injected = self.began.is_some();
+                self.ended = if was_injected { None } else { Some(time) };
+            }
+            FaultStatus::Healed
             | FaultStatus::NeverTriggered
             | FaultStatus::NotApplicable { .. } => self.ended = Some(time),
             FaultStatus::Armed | FaultStatus::Confirmed { .. } => {}

@@ -87,7 +87,8 @@ impl JoinTimeline {
 
     /// The moments at which the join went on to another span (a named part of its time), sorted by time.
     fn span_starts(&self) -> Vec<SpanStart> {
-        // The order of these calls matters: if two spans start at the same time, the one that was added later wins.
+        // Each span lasts until the next one starts. The sort is stable, so of two spans that start at the same time,
+        // the one that is added first gets no time.
         let mut starts = Vec::new();
         self.add_spans_at_command_starts(&mut starts);
         self.add_spans_at_command_ends(&mut starts);
@@ -96,6 +97,7 @@ impl JoinTimeline {
         self.add_api_server_restarts(&mut starts);
         starts.sort_by_key(|start| start.time);
 
+        // These two adjust the final wait for the node to become Ready, and keep the list sorted.
         self.drop_spans_after_kubeadm(&mut starts);
         self.add_csi_node_backoff(&mut starts);
         starts
@@ -109,21 +111,24 @@ impl JoinTimeline {
         starts.retain(|start| start.time < kubeadm_end || start.kind == SpanKind::WaitForNodeReady);
     }
 
-    /// Splits the wait for Ready if the Node object existed for a while without its `CSINode`: that while becomes a
-    /// span of its own. `starts` is sorted by time, and stays so.
+    /// Gives a span of its own to the time in which the kubelet pauses before it creates the `CSINode`, an object that
+    /// a node needs to become Ready. Each span lasts until the next start, so `[WaitForNodeReady]` becomes
+    /// `[WaitForNodeReady, CsiNodeBackoff, WaitForNodeReady]`. `starts` is sorted by time, and stays so.
     fn add_csi_node_backoff(&self, starts: &mut Vec<SpanStart>) {
-        let Some(backoff) = self.wait_for_csi_node(starts) else {
+        let Some(backoff) = self.time_without_csi_node(starts) else {
             return;
         };
 
+        // no other span may start during the pause
         starts.retain(|start| !backoff.contains(start.time));
         starts.push(SpanStart::new(backoff.start, SpanKind::CsiNodeBackoff));
         starts.push(SpanStart::new(backoff.end, SpanKind::WaitForNodeReady));
         starts.sort_by_key(|start| start.time);
     }
 
-    /// The part of the wait for Ready in which the node was registered, but its `CSINode` was not created yet.
-    fn wait_for_csi_node(&self, starts: &[SpanStart]) -> Option<TimeRange> {
+    /// The part of the wait for Ready in which the Node object existed, but its `CSINode` did not. The kubelet creates
+    /// that second object, and only then reports the node as Ready.
+    fn time_without_csi_node(&self, starts: &[SpanStart]) -> Option<TimeRange> {
         let wait_for_ready = starts
             .iter()
             .find(|start| start.kind == SpanKind::WaitForNodeReady)?;
@@ -155,27 +160,26 @@ impl JoinTimeline {
         for (index, time) in self.command_ends.iter().enumerate() {
             let is_first_command = index == 0;
             let is_last_command = Some(time) == self.command_ends.last();
+            // the only command of an ordinary join counts as the last
             let kind = if is_last_command {
                 SpanKind::WaitForNodeReady
             } else if is_first_command {
                 // etcd takes one learner at a time, so the join waits for its turn
                 SpanKind::SlotWait
             } else {
-                // time that has no name of its own
+                // the pause between the second and the third command has no name of its own
                 SpanKind::Rest
             };
             starts.push(SpanStart::new(*time, kind));
         }
     }
 
-    /// Adds the spans (named parts of the join's time) that kubeadm's output announces.
-    ///
-    /// In a join of several commands, each prints its `[preflight]` lines again. Once the preparation of the node has begun, these
-    /// count as part of it.
+    /// Adds the start of each span (a named part of the join's time) that kubeadm's output announces.
     fn add_output_spans(&self, starts: &mut Vec<SpanStart>) {
         let preparation_start = self.first_shown_in_output(SpanKind::Prepare);
 
         for span in &self.spans_in_output {
+            // if a join is split into several commands, each prints `[preflight]`, but only the first is that span
             let is_repeated_preflight = span.kind == SpanKind::Preflight
                 && preparation_start.is_some_and(|start| start < span.time);
             let kind = if is_repeated_preflight {
@@ -187,10 +191,13 @@ impl JoinTimeline {
         }
     }
 
-    /// Adds the spans in which the join waits for its etcd member: for the promotion once the member has started, and
-    /// then for the member to serve clients.
+    /// Adds the starts of the spans in which the join waits for its etcd member. Each is named after what is awaited:
+    ///
+    /// - `Promotion` starts when the member has started,
+    /// - `EtcdPublish` when it was promoted to a voter,
+    /// - `Rest` when it serves clients.
     fn add_member_spans(&self, starts: &mut Vec<SpanStart>) {
-        // kubeadm begins to wait for etcd's start when it has added the member
+        // kubeadm prints this when it has added the member, and no span of the member may start earlier
         let Some(added) = self.first_shown_in_output(SpanKind::EtcdStart) else {
             return;
         };
@@ -232,7 +239,9 @@ impl JoinTimeline {
 
         // the wait for the certificate now only starts with the last restart
         starts.retain(|start| {
-            start.kind != SpanKind::KubeletCertificate || start.time >= last_restart
+            let is_superseded =
+                start.kind == SpanKind::KubeletCertificate && start.time < last_restart;
+            !is_superseded
         });
         starts.push(SpanStart::new(wait_began, SpanKind::ApiServerRestarts));
         starts.push(SpanStart::new(last_restart, SpanKind::KubeletCertificate));

@@ -140,8 +140,8 @@ impl OpenJoin {
         }
     }
 
-    /// Whether this event, which has already been applied, ends the join. A join ends when kubeadm fails, or with the
-    /// last of two events that can come in either order: the join has succeeded, and the node is Ready.
+    /// Whether this event, which has already been applied, ends the join. A join ends when kubeadm fails. Otherwise it
+    /// ends once it has succeeded and the node is Ready, in either order.
     fn is_finished_by(&self, event: &Event) -> bool {
         let is_complete = self.has_succeeded && self.timeline.node_ready.is_some();
         match event {
@@ -149,6 +149,7 @@ impl OpenJoin {
                 let has_kubeadm_failed = *exit_code != Some(0);
                 has_kubeadm_failed || is_complete
             }
+            // the first of these events sets `node_ready`, and the second sets `has_succeeded`
             Event::Noticed {
                 notice: Notice::NodeReady,
                 ..

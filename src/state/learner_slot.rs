@@ -13,8 +13,8 @@ const KUBEADM_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A learner that held the slot during a wait. Sorts by the time at which it was added.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct SlotHolder {
-    announced: Stamp,
+struct OtherLearner {
+    added_at: Stamp,
     name: String,
     /// For how much of the wait it held the slot.
     duration: Duration,
@@ -29,7 +29,7 @@ pub(super) fn describe_waits(
     spans
         .iter()
         .filter(|span| span.kind == SpanKind::SlotWait)
-        // a join that etcd has really refused pauses at least this long before it retries
+        // after a refusal kubeadm pauses this long, so a shorter wait was not caused by one
         .filter(|wait| wait.duration >= KUBEADM_RETRY_INTERVAL)
         .map(|wait| describe_wait(members, node, wait))
         .collect()
@@ -43,14 +43,14 @@ fn describe_wait(
     wait: &JoinSpan,
 ) -> String {
     let wait_time = TimeRange::new(wait.began, wait.began.after(wait.duration));
-    let holders = find_learners_during(members, node, wait_time);
-    let occupied_time = holders.iter().map(|holder| holder.duration).sum();
+    let learners = find_learners_during(members, node, wait_time);
+    let occupied_time = learners.iter().map(|learner| learner.duration).sum();
     let free_time = wait.duration.saturating_sub(occupied_time);
 
     let mut parts = Vec::new();
-    for holder in &holders {
-        let duration = human_duration(holder.duration);
-        parts.push(format!("{} held it for {duration}", holder.name));
+    for learner in &learners {
+        let duration = human_duration(learner.duration);
+        parts.push(format!("{} held it for {duration}", learner.name));
     }
     // less than a millisecond would be shown as `0ms`
     if free_time >= Duration::from_millis(1) {
@@ -72,29 +72,29 @@ fn find_learners_during(
     members: &BTreeMap<MemberId, MemberHistory>,
     waiting_node: &str,
     wait: TimeRange,
-) -> Vec<SlotHolder> {
-    let mut holders = Vec::new();
+) -> Vec<OtherLearner> {
+    let mut learners = Vec::new();
     for (id, member) in members {
         if member.is_on_node(waiting_node) {
             continue;
         }
-        let Some(announced) = member.observation_of(MemberMilestone::Announced) else {
+        let Some(added) = member.observation_of(MemberMilestone::Announced) else {
             continue;
         };
 
         let duration = member.time_as_learner_in(wait);
         if !duration.is_zero() {
-            holders.push(SlotHolder {
-                announced: announced.time,
+            learners.push(OtherLearner {
+                added_at: added.time,
                 name: id.label(&member.name),
                 duration,
             });
         }
     }
 
-    // `SlotHolder` sorts by `announced`, the time at which the member was added
-    holders.sort();
-    holders
+    // the derived order compares `added_at` first
+    learners.sort();
+    learners
 }
 
 #[cfg(test)]

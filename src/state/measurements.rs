@@ -179,18 +179,18 @@ impl Measurements {
         }
     }
 
-    /// Adds up how many samples of a node's member were taken, and how many were missed because the machine was busy.
+    /// Adds up how often a node's member was sampled, and how many samples were missed because the machine was busy. A
+    /// node only sends some of its samples, and `sample` has both counts for the time since the previous one.
     pub fn count_samples(&mut self, node: &str, sample: &EtcdSample) {
         let counts = self.sample_counts.entry(node.to_owned()).or_default();
         let has_failed = sample.error.is_some();
         let follows_failure = counts.last_sample_failed;
         counts.last_sample_failed = has_failed;
-        // A stopped member delays samples too, up to its first answer. That says nothing about the machine.
+        // Samples are also missed while the member is stopped, which says nothing about the machine.
         if has_failed || follows_failure {
             return;
         }
 
-        // a published sample also stands for the unchanged ones before it, which were not published
         counts.total_taken += sample.samples_taken;
         counts.total_missed += sample.samples_missed;
 
@@ -280,13 +280,14 @@ impl Measurements {
     /// both. `None` if they are reliable.
     pub fn find_unreliability(&self, range: TimeRange) -> Option<Noise> {
         let busy_machine = self.detect_busy_machine(range);
-        let Some(slow_disk) = self.describe_slow_disk(range.start) else {
+        // only the disk's speed before `range` counts, because what is measured may itself slow the disk down
+        let Some(disk_description) = self.describe_slow_disk(range.start) else {
             return busy_machine;
         };
 
         let description = match busy_machine {
-            Some(busy_machine) => format!("{}, and {slow_disk}", busy_machine.description),
-            None => slow_disk,
+            Some(busy_machine) => format!("{}, and {disk_description}", busy_machine.description),
+            None => disk_description,
         };
         Some(Noise {
             description,
@@ -313,10 +314,10 @@ impl Measurements {
         None
     }
 
-    /// Describes the slowest disk if it was already too slow before the time `before`, judged by the 99th percentile of etcd's fsync
-    /// durations at each node's last reading. `None` if all disks were fast enough, or there is no reading.
-    fn describe_slow_disk(&self, before: Stamp) -> Option<String> {
-        let micros_by_node = self.values_before("etcd", Measure::FsyncP99, before);
+    /// Describes the slowest disk, if it was already too slow when measuring began. A disk is judged by the 99th
+    /// percentile of etcd's fsync durations.
+    fn describe_slow_disk(&self, measuring_began: Stamp) -> Option<String> {
+        let micros_by_node = self.values_before("etcd", Measure::FsyncP99, measuring_began);
         let (node, micros) = micros_by_node
             .into_iter()
             .max_by_key(|(_, micros)| *micros)?;

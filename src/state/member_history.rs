@@ -84,6 +84,7 @@ impl MemberHistory {
             Some(end_as_learner) => end_as_learner.time.min(range.end),
             None => range.end,
         };
+        // this is zero if the member was a learner only before or after `range`
         end.since(start)
     }
 

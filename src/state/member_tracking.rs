@@ -28,7 +28,7 @@ impl ClusterState {
     pub fn apply_sample(&mut self, seq: u64, node: &str, sample: &EtcdSample) -> Vec<Event> {
         self.measurements.count_samples(node, sample);
         self.keep_last_sample(node, sample);
-        self.detect_lost_leader(sample.observed_at);
+        self.record_loss_of_leader(sample.observed_at);
 
         // what a sample shows may have happened at any time since the previous sample
         let observation = Observation {
@@ -43,6 +43,7 @@ impl ClusterState {
             milestones.extend(self.detect_caught_up(status, observation));
         }
         if let Some(list) = &sample.members {
+            // a sample may say how long ago the previous list was requested, which is more exact
             let time_since_last_list = match sample.ms_since_last_list {
                 Some(millis) => Duration::from_millis(millis),
                 None => SAMPLE_INTERVAL,
@@ -56,22 +57,24 @@ impl ClusterState {
         milestones
     }
 
-    /// Stores the newest sample of the etcd member on `node`. If the member has not answered, its earlier member list
-    /// and connections are forgotten.
+    /// Stores the newest sample of the etcd member on `node`. If the member has not answered, what it reported earlier
+    /// is forgotten.
     fn keep_last_sample(&mut self, node: &str, sample: &EtcdSample) {
         let node_state = self.node_mut(node);
         // any sample shows that joinder can reach the node
         node_state.lost_reason = None;
         node_state.last_sample = Some(sample.clone());
-        if sample.status.is_some() {
+
+        let has_answered = sample.status.is_some();
+        if has_answered {
             return;
         }
 
-        // the member may have been removed, and would still count as listed because of its own old list
+        // a removed member stops answering, and its old list, which includes itself, must not count any more
         if sample.members.is_none() {
             node_state.last_list = None;
         }
-        // the member may be restarting, and would then connect to its peers again
+        // a restart breaks the connections of a member, so their ages are no longer known
         if let Some(id) = node_state.member_id() {
             self.connections.remove(&id);
         }
@@ -102,7 +105,8 @@ impl ClusterState {
             .collect()
     }
 
-    /// Records the milestone that the connections to a member show. Returns its event, if the milestone is new.
+    /// Records a milestone of a member's connections, such as that all voters are connected to it. Returns its event,
+    /// if the milestone is new. `seq` is the number of the event that has reported the connections.
     fn record_connection_milestone(&mut self, id: MemberId, now: Stamp, seq: u64) -> Option<Event> {
         let reached = self.connection_milestone(id, now)?;
         let observation = Observation {
@@ -114,17 +118,18 @@ impl ClusterState {
         member.record_milestone(id, reached.milestone, observation)
     }
 
-    /// If the members no longer know a leader, begins a period without one in `terms`, the history of leaders.
-    fn detect_lost_leader(&mut self, time: Stamp) {
-        let Some(&current) = self.terms.last() else {
+    /// If the members no longer know a leader, adds a period without one to the history of leaders.
+    fn record_loss_of_leader(&mut self, time: Stamp) {
+        let Some(&current_period) = self.terms.last() else {
             return;
         };
 
-        if current.leader.is_some() && self.are_answering_members_leaderless() {
+        if current_period.leader.is_some() && self.are_answering_members_leaderless() {
             self.terms.push(LeaderTerm {
                 start: time,
                 leader: None,
-                term: current.term,
+                // Raft's term number is carried over
+                term: current_period.term,
             });
         }
     }
@@ -207,7 +212,8 @@ impl ClusterState {
         if !status.is_learner {
             return None;
         }
-        let leader_index = self.highest_voter_index()?;
+        // no voter is ahead of the leader, so the highest index stands for the leader's
+        let leader_index = self.highest_raft_index_of_voters()?;
         if !etcd::is_in_sync(status.raft_index, leader_index) {
             return None;
         }
@@ -217,7 +223,7 @@ impl ClusterState {
     }
 
     /// The highest Raft index that any voter has reported. It is used as the leader's index.
-    fn highest_voter_index(&self) -> Option<u64> {
+    fn highest_raft_index_of_voters(&self) -> Option<u64> {
         self.nodes
             .values()
             .filter_map(|node| node.last_status.as_ref())
@@ -240,8 +246,8 @@ impl ClusterState {
         }
 
         self.node_mut(node).last_list = Some(list.to_vec());
-        // the best list of all nodes is kept for times in which no member answers
-        self.last_known_list = self.newest_member_list().cloned().unwrap_or_default();
+        // save the newest list of any node, for times in which no member answers
+        self.fallback_member_list = self.newest_member_list().cloned().unwrap_or_default();
 
         milestones.extend(self.detect_removals(observation));
         milestones
@@ -293,7 +299,7 @@ impl ClusterState {
     /// Records that the member `id` is connected to exactly these `peers` at `time`. Connections that it had before keep their start time.
     fn update_connections(&mut self, id: MemberId, peers: &[MemberId], time: Stamp) {
         // unlike `connections`, this list is kept when the member stops answering
-        self.active_peers.insert(id, peers.to_vec());
+        self.last_reported_peers.insert(id, peers.to_vec());
 
         // in a member's first report, a connection may already be of any age
         let has_reported_before = self.connections.contains_key(&id);
@@ -320,20 +326,24 @@ impl ClusterState {
             return None;
         }
 
+        let Some(connected) = member.observation_of(MemberMilestone::ConnectedToVoters) else {
+            return self
+                .are_all_voters_connected_to(id)
+                .then_some(TimedMilestone {
+                    milestone: MemberMilestone::ConnectedToVoters,
+                    time: now,
+                });
+        };
+
         let is_promoted = member.has_reached(MemberMilestone::Promoted);
-        match member.observation_of(MemberMilestone::ConnectedToVoters) {
-            None if self.are_all_voters_connected_to(id) => Some(TimedMilestone {
-                milestone: MemberMilestone::ConnectedToVoters,
-                time: now,
-            }),
-            Some(connected) if is_promoted && now.since(connected.time) >= MIN_CONNECTION_AGE => {
-                Some(TimedMilestone {
-                    milestone: MemberMilestone::ConnectionsOldEnough,
-                    time: connected.time.after(MIN_CONNECTION_AGE),
-                })
-            }
-            _ => None,
+        let are_old_enough = now.since(connected.time) >= MIN_CONNECTION_AGE;
+        if !is_promoted || !are_old_enough {
+            return None;
         }
+        Some(TimedMilestone {
+            milestone: MemberMilestone::ConnectionsOldEnough,
+            time: connected.time.after(MIN_CONNECTION_AGE),
+        })
     }
 
     /// Whether every other voter has last reported a connection to the member `peer`.
@@ -348,7 +358,7 @@ impl ClusterState {
     }
 
     fn has_reported_connection(&self, reporter: MemberId, peer: MemberId) -> bool {
-        self.active_peers
+        self.last_reported_peers
             .get(&reporter)
             .is_some_and(|peers| peers.contains(&peer))
     }
@@ -356,6 +366,9 @@ impl ClusterState {
 
 /// The milestones that a member's entry in a member list shows, given its `history` so far. The result can include
 /// milestones that the member has reached before.
+///
+/// A member that is first seen as a learner is `Announced`, and later `Promoted`. One that is first seen as a voter is
+/// `Founded`. Either is also `Started` once it runs.
 fn milestones_shown_by(member: &Member, history: &MemberHistory) -> Vec<MemberMilestone> {
     let is_new = history.milestones.is_empty();
     let is_voter = !member.is_learner;

@@ -32,9 +32,8 @@ pub struct StableValue<T> {
 }
 
 impl<T> StableValue<T> {
-    /// Combines a newly reported `value` with the `previous` state. The value stays stable since the same time if
-    /// `is_same` finds it unchanged, and is stable since `time` otherwise. `seq` is the number of the event that
-    /// reports it.
+    /// Wraps a `value` that was reported at `time`, in the event `seq`. If it is the same as the `previous` one,
+    /// `since` is kept and `sample_count` grows. Otherwise both start again.
     fn update(
         previous: Option<Self>,
         value: T,
@@ -301,8 +300,8 @@ impl NodeState {
             .map_or((0, 0), |status| (status.term, status.raft_index))
     }
 
-    /// Starts the state of a container that has just come up. An earlier container may have had the same name: its history is kept for
-    /// the report, and what it last said about its etcd member is forgotten.
+    /// Resets this state for a container that has just come up. If an earlier container had the same name, only its
+    /// history is kept, for the report. All else, such as the status of its etcd member, is forgotten.
     pub(super) fn replace_container(&mut self, address: IpAddr, up_since: Stamp) {
         let old = std::mem::take(self);
         *self = Self {
@@ -397,8 +396,8 @@ impl NodeState {
         self.has_ever_answered && self.status.is_some() != sample.status.is_some()
     }
 
-    /// Replaces the member list and the status of the node's etcd member with those in `sample`; what the sample lacks
-    /// becomes `None`. `seq` is the number of the sample's event.
+    /// Replaces the member list and the status of the node's etcd member with those in `sample`, and tracks since when
+    /// each has been unchanged. What the sample lacks becomes `None`. `seq` is the number of the sample's event.
     pub(super) fn record_sample(&mut self, sample: &EtcdSample, seq: u64) {
         self.has_member = true;
         self.track_outages(sample);

@@ -64,7 +64,7 @@ impl RunState {
     /// ignores them, because the record already contains them.
     pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
         let run_began = *self.began.get_or_insert(entry.time);
-        // the moment that is displayed as `0.0s`
+        // the moment that is displayed as `0.0s`: the start of the run, or of the current case if there are several
         let time_origin = *self.time_origin.get_or_insert(run_began);
         // a case only counts as just ended until the next event
         self.just_ended_case_index = None;
@@ -91,9 +91,10 @@ impl RunState {
                     engine: engine.clone(),
                 });
             }
+            // the following cases were recorded separately, and are being merged into one run
             Event::MergingStarted => self.is_merged = true,
             Event::CaseStarted { case_count, .. } => {
-                // if the run has several cases, the displayed times start from zero in each
+                // in a run with several cases or merged ones, the displayed times start from zero in each case
                 let new_time_origin = if *case_count > 1 || self.is_merged {
                     entry.time
                 } else {

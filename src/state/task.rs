@@ -120,10 +120,11 @@ impl TaskRecord {
         push_bounded(&mut self.last_lines, line, MAX_LAST_LINES);
     }
 
-    /// Adds a verdict. One that fails after the task has ended makes the task count as failed after all; that happens with a fault
-    /// that outlasts its task and is judged when it is healed.
+    /// Adds a verdict. If it is a failure and the task has already ended, the task now counts as failed.
     pub(super) fn record_verdict(&mut self, verdict: ExplainedVerdict) {
-        if verdict.judgement.verdict == Verdict::Fail
+        let is_failure = verdict.judgement.verdict == Verdict::Fail;
+        // a fault can outlast its task, and is only judged when it is healed
+        if is_failure
             && let TaskState::Ended {
                 counts_as_failure, ..
             } = &mut self.state

@@ -69,7 +69,7 @@ impl Format {
                 advice: "unpack it with `xz -d`",
             }),
             // `BZh`, the block size, and the start of the first block's own magic number.
-            [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A'] => Some(Self::Unsupported {
+            [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A', ..] => Some(Self::Unsupported {
                 description: "compressed with bzip2",
                 advice: "unpack it with `bzip2 -d`",
             }),

@@ -79,23 +79,23 @@ impl FoldedLog {
 /// Removes the numbers from a log line, so that repetitions with different times or counters compare equal. IP
 /// addresses and the ports of servers are kept: `try 3 to 10.0.0.1:2379` becomes `try  to 10.0.0.1:2379`.
 fn without_counters(line: &str) -> String {
-    let mut shape = String::with_capacity(line.len());
+    let mut kept = String::with_capacity(line.len());
     let mut rest = line;
 
-    while let Some(number) = find_first_number(rest) {
-        shape.push_str(&rest[..number.start]);
-        if let Some(address) = as_address(&rest[number.clone()]) {
-            shape.push_str(&address);
+    while let Some(token) = find_numeric_token(rest) {
+        kept.push_str(&rest[..token.start]);
+        if let Some(address) = address_to_keep(&rest[token.clone()]) {
+            kept.push_str(&address);
         }
-        rest = &rest[number.end..];
+        rest = &rest[token.end..];
     }
 
-    shape + rest
+    kept + rest
 }
 
 /// Finds the first digit together with the digits, dots and colons that follow it, such as `7`, `12:30:05.1` or
 /// `10.0.0.1:2379`.
-fn find_first_number(text: &str) -> Option<Range<usize>> {
+fn find_numeric_token(text: &str) -> Option<Range<usize>> {
     let start = text.find(|c: char| c.is_ascii_digit())?;
     let after_number =
         text[start..].trim_start_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ':');
@@ -104,7 +104,7 @@ fn find_first_number(text: &str) -> Option<Range<usize>> {
 
 /// Returns the address in a run of digits, dots and colons such as `10.0.0.1:2379`, or `None` if the run is no address.
 /// A client's port is left out, because it changes with each connection.
-fn as_address(text: &str) -> Option<String> {
+fn address_to_keep(text: &str) -> Option<String> {
     let without_punctuation = text.trim_end_matches([':', '.']);
     if let Ok(ip) = without_punctuation.parse::<IpAddr>() {
         return Some(ip.to_string());

@@ -54,10 +54,13 @@ impl SignalHandlers {
 
             if !stop.soft.is_cancelled() {
                 stop.soft.cancel();
-            } else if kind != SignalKind::hangup() {
-                // A second SIGHUP does not count, because a closed terminal sends it twice.
-                escalate(&stop);
+                continue;
             }
+            // A closed terminal sends SIGHUP twice, which must not end the clean-up.
+            if kind == SignalKind::hangup() {
+                continue;
+            }
+            request_harder_stop(&stop);
         }
     }
 
@@ -71,7 +74,7 @@ impl SignalHandlers {
 }
 
 /// Requests the next level after the soft stop: first `hard`, and if that was requested already, `after_hard`.
-fn escalate(stop: &Stop) {
+fn request_harder_stop(stop: &Stop) {
     if stop.hard.is_cancelled() {
         stop.after_hard.cancel();
     } else {

@@ -50,7 +50,7 @@ impl Stop {
         // The first Ctrl-C cancels `soft`, which ends ordinary work. The second cancels `hard`, which also ends the clean-up.
         let hard = CancellationToken::new();
         let soft = hard.child_token();
-        // The third Ctrl-C cancels this, and so ends the work that goes on even after a hard stop.
+        // kinder tasks with `force: true` go on even after the second Ctrl-C. The third cancels this, which ends them.
         let after_hard = CancellationToken::new();
 
         // With this, the work itself can cancel `soft` and record a reason.

@@ -70,21 +70,22 @@ impl Credentials {
     /// Reads the credentials of an etcd client from the files that `access` names.
     pub(in crate::agent) fn load(access: &EtcdAccess) -> Result<Self, CredentialsError> {
         let ca = read_file(&access.ca)?;
-        let key = read_file(&access.key)?;
         match &access.cert {
             Some(cert_path) => {
+                let key = read_file(&access.key)?;
                 let cert = read_file(cert_path)?;
                 Ok(Self { ca, cert, key })
             }
             // Without a client certificate, `access.key` is the CA's key.
-            None => Self::issue(ca, &key, &access.key),
+            None => Self::issue(ca, &access.key),
         }
     }
 
     /// Signs a new client certificate with the key of etcd's CA.
-    fn issue(ca: Vec<u8>, ca_key: &[u8], ca_key_path: &str) -> Result<Self, CredentialsError> {
+    fn issue(ca: Vec<u8>, ca_key_path: &str) -> Result<Self, CredentialsError> {
+        let ca_key = read_file(ca_key_path)?;
         let ca_pem = String::from_utf8_lossy(&ca);
-        let authority = Authority::from_pem(&ca_pem, ca_key).map_err(|source| {
+        let authority = Authority::from_pem(&ca_pem, &ca_key).map_err(|source| {
             CredentialsError::UnusableAuthority {
                 key_path: ca_key_path.to_owned(),
                 source,

@@ -52,7 +52,7 @@ impl EtcdClient {
         }
     }
 
-    /// Asks the member for its status. Unlike most other calls, a learner answers this one too.
+    /// Asks the member for its status. Even a learner (a member that cannot vote yet) answers this call.
     pub(in crate::agent) async fn status(&self) -> Result<MemberStatus, EtcdError> {
         let status = self
             .await_response("read the status", self.grpc().status())
@@ -61,7 +61,7 @@ impl EtcdClient {
 
         Ok(MemberStatus {
             id: MemberId(header.map_or(0, ResponseHeader::member_id)),
-            // The id of a cluster has the same form as that of a member. `from_raw` turns 0, "no id", into `None`.
+            // A cluster id is stored in the same type as a member id. etcd sends 0 for "no id", which becomes `None`.
             cluster_id: header
                 .map(ResponseHeader::cluster_id)
                 .and_then(MemberId::from_raw),
@@ -85,6 +85,7 @@ impl EtcdClient {
         revision: Option<u64>,
     ) -> Result<Notice, EtcdError> {
         let newest_revision = self.catch_up().await?;
+        // etcd's API has signed revisions, and joinder has unsigned ones.
         let requested_revision = revision.and_then(|number| i64::try_from(number).ok());
         let hashed_revision = requested_revision.unwrap_or(newest_revision);
 
@@ -97,6 +98,8 @@ impl EtcdClient {
         Ok(Notice::DataHash {
             member: MemberId(response.header().map_or(0, ResponseHeader::member_id)),
             revision: u64::try_from(hashed_revision).unwrap_or(0),
+            // The client library calls etcd's `compact_revision` `compact_version`. It is -1 before the first
+            // compaction.
             compact_revision: u64::try_from(response.compact_version()).unwrap_or(0),
             hash: response.hash(),
         })

@@ -19,6 +19,7 @@ pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
     let fsyncs = lines.value_of(&format!("{}_count", metric::FSYNC));
     let fsync_buckets = lines.buckets(&format!("{}_bucket", metric::FSYNC));
     let connections_by_peer = lines.connections_by_peer();
+    let is_peer_metric_missing = connections_by_peer.is_empty();
 
     EtcdMetrics {
         db_size: lines.value_of(metric::DB_SIZE),
@@ -27,8 +28,7 @@ pub(in crate::agent) fn parse_metrics(text: &str) -> EtcdMetrics {
         peer_sent_bytes: lines.sum_over_peers(metric::PEER_SENT),
         peer_received_bytes: lines.sum_over_peers(metric::PEER_RECEIVED),
         active_peers: connected_peers(&connections_by_peer).collect(),
-        // This is true if the metric is missing, and false if it only says that no peer is connected.
-        lacks_active_peers: connections_by_peer.is_empty(),
+        lacks_active_peers: is_peer_metric_missing,
         fsyncs,
         fsync_p99: percentile_99(&fsync_buckets, fsyncs),
     }
@@ -161,9 +161,11 @@ fn percentile_99(buckets: &[Bucket], total: u64) -> Option<f64> {
         return None;
     }
 
+    // This is 99 % of `total`, rounded up.
     let required_count = total - total / 100;
     let sorted_buckets = sorted_finite_buckets(buckets);
     for bucket in &sorted_buckets {
+        // A bucket's count includes the values of all smaller buckets.
         if bucket.count >= required_count {
             return Some(bucket.upper_bound);
         }

@@ -105,7 +105,8 @@ fn last_flag_value<'a>(command: &'a [Value], prefix: &str) -> Option<&'a str> {
 /// Tests whether this node reaches another control plane, its neighbour, at each of the `urls` that the neighbour advertises. It uses
 /// this node's client certificates, and repeats failed attempts for `retry_for`.
 ///
-/// The result also has this node's public keys, so that the host can compare them with the neighbour's.
+/// The result also has fingerprints of the keys that all control planes must share, to be compared with the
+/// neighbour's.
 pub(in crate::agent) async fn reach_neighbour(
     urls: &BTreeSet<AdvertisedUrl>,
     etcd: &EtcdAccess,
@@ -141,7 +142,7 @@ async fn probe_url(
 /// fingerprints of the public keys in each, by path. Missing files are left out.
 fn read_shared_keys() -> Result<BTreeMap<String, BTreeSet<String>>, InspectError> {
     let layout = NodeLayout::of_this_node();
-    // Any time will do, because it does not matter here whether a file is new.
+    // `read_entry` needs this time only to fill in `is_new`, which is not used here.
     let kubeadm_start = Timestamp::MAX;
 
     let mut keys_by_path = BTreeMap::new();

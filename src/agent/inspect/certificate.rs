@@ -22,18 +22,17 @@ use crate::event::inspection::Certificate;
 /// Hexadecimal digits of a fingerprint: enough to tell the keys of a cluster apart.
 const FINGERPRINT_DIGITS: usize = 16;
 
-/// Describes each certificate in a PEM file. A file without certificates is an error. Their lifetimes are counted from
-/// `written`, the time at which the file was written.
+/// Describes each certificate in a PEM file. A file without certificates is an error.
 pub(super) fn parse_certificates(
     pem: &[u8],
-    written: Timestamp,
+    file_written_at: Timestamp,
 ) -> Result<Vec<Certificate>, InspectError> {
     let mut certificates = Vec::new();
     for der in CertificateDer::pem_slice_iter(pem) {
         let der = der.map_err(InspectError::invalid_pem)?;
         let (_trailing_bytes, certificate) =
             x509_parser::parse_x509_certificate(&der).map_err(InspectError::invalid_pem)?;
-        certificates.push(describe_certificate(&certificate, written)?);
+        certificates.push(describe_certificate(&certificate, file_written_at)?);
     }
 
     if certificates.is_empty() {
@@ -57,16 +56,19 @@ pub(super) fn fingerprint_public_key(pem: &[u8]) -> Result<String, InspectError>
     Ok(fingerprint(&key))
 }
 
-/// Extracts the fields of a certificate that the invariants compare. Its lifetime is counted from `written`, the time at which its
-/// file was written.
+/// Extracts the fields of a certificate that joinder checks.
 fn describe_certificate(
     certificate: &X509Certificate<'_>,
-    written: Timestamp,
+    file_written_at: Timestamp,
 ) -> Result<Certificate, InspectError> {
     let subject = certificate.subject();
     let not_after = to_timestamp(certificate.validity().not_after)?;
     let not_before = to_timestamp(certificate.validity().not_before)?;
-    let lifetime_seconds = u64::try_from(not_after.duration_since(written).as_secs()).unwrap_or(0);
+
+    // The lifetime is not counted from `not_before`, because kubeadm may copy that time from the CA's certificate.
+    let time_until_expiry = not_after.duration_since(file_written_at);
+    // A certificate that had expired before its file was written has the lifetime 0.
+    let lifetime_seconds = u64::try_from(time_until_expiry.as_secs()).unwrap_or(0);
 
     let mut description = Certificate {
         common_name: attribute_texts(subject.iter_common_name())

@@ -52,7 +52,7 @@ pub(super) async fn inspect_components(since: Timestamp) -> BTreeMap<Program, Co
 /// Collects the kubelet's state, and what it has written to the systemd journal since the given time.
 async fn inspect_kubelet(since: Timestamp) -> ComponentFacts {
     let since_flag = format!("--since=@{}", since.as_second());
-    let journal = run_for_output(
+    let journal: Collected<String> = run_for_output(
         "journalctl",
         &["--unit=kubelet", "--output=cat", "--quiet", &since_flag],
     )
@@ -60,7 +60,7 @@ async fn inspect_kubelet(since: Timestamp) -> ComponentFacts {
 
     ComponentFacts {
         state: kubelet_state().await,
-        log: journal.map(|text| fold_lines(text.lines())),
+        log: journal.map(|text| condense_log(text.lines())),
     }
 }
 
@@ -76,10 +76,12 @@ async fn kubelet_state() -> Collected<ProcessState> {
         &["show", "kubelet", "--property=ActiveState,ExecMainStatus"],
     )
     .await?;
+    // A kubelet that has crashed leaves its unit `activating` or `failed`, not `inactive`.
     if unit.contains("ActiveState=inactive") {
         return Ok(ProcessState::NotStarted);
     }
 
+    // `ExecMainStatus` is the exit code. If it is missing, parsing the empty text gives the error.
     let code = unit
         .lines()
         .find_map(|line| line.strip_prefix("ExecMainStatus="));
@@ -92,7 +94,7 @@ async fn inspect_static_pod(program: Program, since: Timestamp) -> ComponentFact
 
     ComponentFacts {
         state: container_state(program).await,
-        log: lines.map(|lines| fold_lines(lines.iter().map(String::as_str))),
+        log: lines.map(|lines| condense_log(lines.iter().map(String::as_str))),
     }
 }
 
@@ -202,7 +204,7 @@ impl ContainerLine {
 }
 
 /// Condenses a log: drops unimportant lines, shortens long ones, merges repetitions, and keeps the last [`MAX_LINES`].
-fn fold_lines<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<FoldedLine> {
+fn condense_log<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<FoldedLine> {
     let mut log = FoldedLog::default();
 
     for line in lines.filter(|line| is_worth_keeping(line)) {
@@ -272,7 +274,7 @@ mod tests {
             "I1227 10:00:02.1 server.go:9] \"Started kubelet\"",
         ];
 
-        let kept: Vec<String> = fold_lines(log.into_iter())
+        let kept: Vec<String> = condense_log(log.into_iter())
             .iter()
             .map(ToString::to_string)
             .collect();

@@ -114,7 +114,8 @@ async fn run_probes(
 
     let node = &options.host_name;
     let (listeners, etcd_write, api_write, advertised) = tokio::join!(
-        retry_with_etcd(options, |_| probe_etcd_listeners()),
+        // This probe needs no credentials, but like the next one it is skipped if etcd is external.
+        retry_with_etcd(options, |_| probe_etcd_without_certificate()),
         retry_with_etcd(options, |etcd| write_to_etcd(etcd, node)),
         retry(options.retry_for, || api_objects::write_probe(node)),
         read_advertised_urls(options, files)
@@ -130,7 +131,7 @@ async fn run_probes(
     })
 }
 
-async fn probe_etcd_listeners() -> Result<Vec<Listener>, InspectError> {
+async fn probe_etcd_without_certificate() -> Result<Vec<Listener>, InspectError> {
     EtcdProcess::find()?.probe_listeners().await
 }
 

@@ -154,24 +154,35 @@ fn find_mount_of<'a>(path: &Path, mounts: &'a [MountInfo]) -> Option<&'a MountIn
 
 /// Translates the `path` of a file in a container, where it is below the mount `volume`, into its path on the node.
 /// `None` if the node has not mounted that part of the file system.
-///
-/// Each mount shows the folder `root` of a file system at its `mount_point`. If the volume shows `/etcd` at `/data`,
-/// and the node shows `/` at `/mnt`, then `/data/db` is `/etcd/db` in the file system, and `/mnt/etcd/db` on the node.
 fn find_on_node(path: &Path, volume: &MountInfo, node_mounts: &[MountInfo]) -> Option<PathBuf> {
-    let path_in_file_system = replace_prefix(path, &volume.mount_point, Path::new(&volume.root))?;
-    let device_number = &volume.majmin;
+    let path_in_file_system = to_file_system_path(path, volume)?;
 
     // Of the node's mounts that contain the file, take the one that shows the most of the file system.
     let node_mount = node_mounts
         .iter()
-        .filter(|mount| {
-            mount.majmin == *device_number && path_in_file_system.starts_with(&mount.root)
-        })
+        .filter(|mount| is_same_file_system(mount, volume))
+        .filter(|mount| path_in_file_system.starts_with(&mount.root))
         .min_by_key(|mount| mount.root.len())?;
+    to_mounted_path(&path_in_file_system, node_mount)
+}
+
+/// Whether two mounts have the same device number (`major:minor`).
+fn is_same_file_system(mount: &MountInfo, other: &MountInfo) -> bool {
+    mount.majmin == other.majmin
+}
+
+/// Translates a path below a mount into the path within the mounted file system. If the file system's folder `/etcd`
+/// is mounted at `/data`, then `/data/db` gives `/etcd/db`.
+fn to_file_system_path(mounted_path: &Path, mount: &MountInfo) -> Option<PathBuf> {
+    replace_prefix(mounted_path, &mount.mount_point, Path::new(&mount.root))
+}
+
+/// The reverse of [`to_file_system_path`].
+fn to_mounted_path(path_in_file_system: &Path, mount: &MountInfo) -> Option<PathBuf> {
     replace_prefix(
-        &path_in_file_system,
-        Path::new(&node_mount.root),
-        &node_mount.mount_point,
+        path_in_file_system,
+        Path::new(&mount.root),
+        &mount.mount_point,
     )
 }
 

@@ -43,8 +43,8 @@ pub(in crate::agent) async fn collect_node_facts(
         read_members_and_status(etcd),
     );
 
-    let mut older_files = older_kubeadm_files(&files);
-    older_files.extend(list_entries_older_than(
+    let mut files_from_before_kubeadm = older_kubeadm_files(&files);
+    files_from_before_kubeadm.extend(list_entries_older_than(
         layout.etcd_data_dir(),
         kubeadm_start,
     ));
@@ -56,8 +56,8 @@ pub(in crate::agent) async fn collect_node_facts(
         connections,
         components,
         runs_kubeadm: find_process_state("kubeadm").is_some(),
-        certificates: first_certificates(files),
-        older_files,
+        certificates: first_certificate_of_each_file(files),
+        older_files: files_from_before_kubeadm,
         members,
         etcd_status,
     }
@@ -171,7 +171,9 @@ fn is_known_to_be_before(written: Timestamp, time: Timestamp) -> bool {
 }
 
 /// Returns the first certificate in each certificate file, by the file's path.
-fn first_certificates(files: BTreeMap<String, InspectedFile>) -> BTreeMap<String, Certificate> {
+fn first_certificate_of_each_file(
+    files: BTreeMap<String, InspectedFile>,
+) -> BTreeMap<String, Certificate> {
     let mut certificates = BTreeMap::new();
 
     for (path, file) in files {

@@ -52,7 +52,8 @@ impl NodeConfig {
         Some(name.to_lowercase())
     }
 
-    /// The settings of this node in its `InitConfiguration` or `JoinConfiguration` that the invariants compare with the result.
+    /// The settings in this node's `InitConfiguration` or `JoinConfiguration` that are later compared with what kubeadm
+    /// has set up.
     pub(super) fn settings(&self) -> NodeSettings {
         NodeSettings {
             advertise_address: as_string(&self.local_api_endpoint()["advertiseAddress"]),

@@ -53,12 +53,13 @@ fn find_entry<'a>(file: &'a Value, kind: &str, name: &Value) -> Result<&'a Value
     }
 }
 
-/// Reads the certificates of a kubeconfig's cluster or user `entry`: inline from `SETTING-data`, or else from the file
-/// that `SETTING` names. The list is empty if the entry has neither key.
+/// Reads the certificates of a kubeconfig's cluster or user `entry`. For the `setting` `client-certificate`, they are
+/// either inline in `client-certificate-data`, or in the file that `client-certificate` names. The list is empty if the
+/// entry has neither key.
 fn read_certificates(
     entry: &Value,
     setting: &str,
-    written: Timestamp,
+    kubeconfig_written_at: Timestamp,
 ) -> Result<Vec<Certificate>, InspectError> {
     let pem = if let Some(data) = entry[format!("{setting}-data")].as_str() {
         STANDARD.decode(data).map_err(InspectError::invalid_pem)?
@@ -67,7 +68,7 @@ fn read_certificates(
     } else {
         return Ok(Vec::new());
     };
-    parse_certificates(&pem, written)
+    parse_certificates(&pem, kubeconfig_written_at)
 }
 
 /// The names of the settings of a cluster or user that kubeadm's own kubeconfigs do not have. An inline setting such as

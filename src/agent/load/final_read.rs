@@ -31,6 +31,7 @@ pub(in crate::agent) async fn read_final_state(
         .list_keys(&format!("{prefix}{UNIQUE_KEYS_FOLDER}"))
         .await?;
     let keys_below_prefix = full_keys.iter().filter_map(|key| key.strip_prefix(prefix));
+    // There can be very many keys, so they are sent to the host as ranges of their numbers.
     let unique_keys = group_into_ranges(keys_below_prefix);
 
     let mut registers = Vec::new();

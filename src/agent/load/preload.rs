@@ -39,6 +39,7 @@ pub(in crate::agent) async fn preload(
 /// Writes a filler value of `size` bytes, with up to [`PUT_ATTEMPTS`] attempts. Repeating is safe even if an attempt has taken
 /// effect, because key and value are the same.
 async fn put_with_retries(client: &EtcdClient, key: String, size: u64) -> Result<(), EtcdError> {
+    // The conversion cannot fail on a 64-bit machine.
     let value = vec![b'.'; usize::try_from(size).unwrap_or(0)];
     let mut attempt = 1;
     loop {

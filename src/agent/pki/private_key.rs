@@ -9,7 +9,9 @@ const DER_INTEGER: u8 = 0x02;
 const DER_OCTET_STRING: u8 = 0x04;
 const DER_SEQUENCE: u8 = 0x30;
 /// In the first byte of a length, this bit says that the others count the bytes of the length.
-const DER_LONG_LENGTH: u8 = 0x80;
+const DER_LONG_LENGTH_FLAG: u8 = 0x80;
+/// The largest length that is encoded as a single byte.
+const DER_MAX_SHORT_LENGTH: u8 = 127;
 
 /// `rsaEncryption` with its NULL, as an `AlgorithmIdentifier` (RFC 8017, A.1).
 const RSA_ALGORITHM: &[u8] = &[
@@ -75,7 +77,7 @@ fn encode_der(tag: u8, content: &[u8]) -> Vec<u8> {
 /// that follow, and those hold the length: 0x1234 gives `[0x82, 0x12, 0x34]`.
 fn encode_der_length(length: usize) -> Vec<u8> {
     if let Ok(short_length) = u8::try_from(length)
-        && short_length < DER_LONG_LENGTH
+        && short_length <= DER_MAX_SHORT_LENGTH
     {
         return vec![short_length];
     }
@@ -85,8 +87,9 @@ fn encode_der_length(length: usize) -> Vec<u8> {
         .into_iter()
         .skip_while(|byte| *byte == 0)
         .collect();
+    // A `usize` has at most 8 bytes, so this conversion cannot fail.
     let byte_count = u8::try_from(bytes.len()).unwrap_or(u8::MAX);
-    bytes.insert(0, DER_LONG_LENGTH | byte_count);
+    bytes.insert(0, DER_LONG_LENGTH_FLAG | byte_count);
     bytes
 }
 

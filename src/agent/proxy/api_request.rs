@@ -116,12 +116,17 @@ fn find_protobuf_field(mut message: &[u8], number: u64) -> Option<&[u8]> {
             return None;
         }
 
-        let length = usize::try_from(take_varint(&mut message)?).ok()?;
-        let content = message.split_off(..length)?;
+        let content = take_length_and_content(&mut message)?;
         if field_number == number {
             return Some(content);
         }
     }
+}
+
+/// Removes a length, and then that many bytes, from the front of `message`. Returns those bytes.
+fn take_length_and_content<'a>(message: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = usize::try_from(take_varint(message)?).ok()?;
+    message.split_off(..length)
 }
 
 /// Removes a protobuf varint from the front of `bytes`, and returns its value. Returns `None` if it is incomplete or

@@ -94,7 +94,7 @@ impl SignedSpec {
             ..wanted.clone()
         };
         let differs_only_in_times = wanted_with_cached_times == self.spec;
-        // A recent certificate expires only a little earlier than a new one would.
+        // Both have the same lifetime, so the distance between their ends is the age of the cached certificate.
         let is_recent = self.spec.not_after + MAX_AGE_FOR_REUSE > wanted.not_after;
         let has_same_ca = self.ca_cert == authority.cert();
 
@@ -129,7 +129,10 @@ impl IssuedCertificates {
 
 impl ApiTls {
     /// Loads the cluster's CA from `ca_dir`. A joining node does not have those files at first, and then the CA that
-    /// the host has sent is used. The node's own files are preferred, because they may be newer than the proxy.
+    /// the host has sent is used. The node's own files are preferred, because the CA may have changed since the
+    /// host sent it.
+    ///
+    /// `issued` is the cache of the certificates that the proxy has already signed.
     pub(super) fn load(
         from_host: Option<&AuthorityFiles>,
         ca_dir: &Path,

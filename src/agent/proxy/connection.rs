@@ -96,21 +96,23 @@ impl OpenCalls {
                 }
                 Some(ended_call) = self.tasks.join_next() => {
                     if let Ok(CallEnd::ServerConnectionBroken(stream)) = ended_call {
+                        // The stream is kept, because dropping it would send kubeadm a reset.
                         self.unanswered_streams.push(stream);
                         return ClosedBy::Server;
                     }
                 }
+                // The only task in this set ends when the connection to the server does.
                 _ = server_connection_task.join_next() => return ClosedBy::Server,
             }
         }
     }
 
-    /// After the connection to the server has ended, gives the calls a short time to end and be reported. The streams of those that got
-    /// no answer are kept, because dropping one would send kubeadm a reset that the server did not send.
+    /// Gives the open calls a short time to end and be reported, after the connection to the server has ended.
     async fn finish_without_server(&mut self) {
         let all_ended = async {
             while let Some(ended_call) = self.tasks.join_next().await {
                 if let Ok(CallEnd::ServerConnectionBroken(stream)) = ended_call {
+                    // Dropping an HTTP/2 stream resets it, which the server did not do. So `self` keeps it.
                     self.unanswered_streams.push(stream);
                 }
             }

@@ -39,9 +39,9 @@ impl CallFault {
         self.method.selects(call) && matches_endpoint
     }
 
-    /// Returns whether this fault changes the matching call with this `number`, counted from 1. It changes `self.times`
-    /// calls in a row, starting with call number `self.nth`.
-    fn changes_call_number(&self, number: u32) -> bool {
+    /// Returns whether this fault disturbs the matching call with this `number`, counted from 1. It disturbs
+    /// `self.times` calls in a row, starting with call number `self.nth`.
+    fn disturbs_nth_call(&self, number: u32) -> bool {
         number >= self.nth && number - self.nth < self.times
     }
 }
@@ -103,7 +103,7 @@ pub(super) struct ActiveFault {
     has_begun_counting: bool,
     matching_calls: u32,
     /// Cancelled when the fault ends.
-    pub(super) removed: CancellationToken,
+    removed: CancellationToken,
 }
 
 impl ActiveFault {
@@ -125,6 +125,14 @@ impl ActiveFault {
 
     pub(super) fn name(&self) -> &str {
         &self.fault.id
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.removed.is_cancelled()
+    }
+
+    pub(super) async fn wait_until_ended(&self) {
+        self.removed.cancelled().await;
     }
 
     pub(super) fn action(&self) -> CallAction {
@@ -182,7 +190,7 @@ impl FaultRules {
 
     /// Returns whether some fault begins to count calls once the server has executed `call`. If so,
     /// [`Self::activate_faults_waiting_for`] must be called before kubeadm gets the answer.
-    pub(super) fn any_waits_for(&self, call: &CallName) -> bool {
+    pub(super) fn is_any_activated_by(&self, call: &CallName) -> bool {
         lock(&self.faults)
             .iter()
             .any(|active| active.waits_for(call))
@@ -209,7 +217,7 @@ impl FaultRules {
     /// A fault disturbs only certain calls, such as the second `MemberAdd` to one member. So each fault has its own count of
     /// the calls that match its method and endpoint. It counts them at one `stage`: when the request arrives, or when the server
     /// has executed it.
-    pub(super) fn count_and_find_faults(
+    pub(super) fn count_call_and_find_faults(
         &self,
         call: &CallName,
         endpoint: &str,
@@ -222,7 +230,7 @@ impl FaultRules {
             }
 
             active.matching_calls = active.matching_calls.saturating_add(1);
-            if active.fault.changes_call_number(active.matching_calls) {
+            if active.fault.disturbs_nth_call(active.matching_calls) {
                 applying.push(active.clone());
             }
         }
@@ -261,7 +269,7 @@ mod tests {
             ("MemberAdd", "b:2379", vec![]),
         ] {
             let applying =
-                rules.count_and_find_faults(&method.into(), endpoint, CallStage::Request);
+                rules.count_call_and_find_faults(&method.into(), endpoint, CallStage::Request);
             let names: Vec<&str> = applying.iter().map(ActiveFault::name).collect();
             assert_eq!(names, expected, "{method} to {endpoint}");
         }
@@ -276,7 +284,7 @@ mod tests {
         });
         let count = || {
             rules
-                .count_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request)
+                .count_call_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request)
                 .len()
         };
 
@@ -291,13 +299,15 @@ mod tests {
     fn a_removed_fault_releases_its_calls_and_changes_no_more() {
         let rules = FaultRules::default();
         rules.add(refuse_member_add("held", 1, 5, &[]));
-        let before = rules.count_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request);
+        let before =
+            rules.count_call_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request);
         assert!(!before[0].removed.is_cancelled());
 
         rules.remove("held");
 
         assert!(before[0].removed.is_cancelled());
-        let after = rules.count_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request);
+        let after =
+            rules.count_call_and_find_faults(&"MemberAdd".into(), "a:2379", CallStage::Request);
         assert!(after.is_empty());
     }
 }

@@ -181,6 +181,7 @@ async fn stream_response(
 
     let sent_headers = respond.send_response(Response::from_parts(head, ()), is_headers_only);
     if is_headers_only {
+        // The headers hold the whole answer, as with most gRPC errors, so the outcome is known even if sending failed.
         return outcome_in_headers;
     }
     match sent_headers {
@@ -200,10 +201,12 @@ async fn stream_body(
     match forward_body(&mut from_server, &mut to_kubeadm).await {
         Ok(trailers) => {
             let outcome = outcome_in_headers.with_trailers(trailers.as_ref());
+            // An error means that kubeadm has gone, which does not change what the server has answered.
             let _ = end_body(trailers, &mut to_kubeadm);
             outcome
         }
         Err(Interruption::KubeadmGaveUp) => {
+            // The trailers still show whether the server has executed the call.
             read_abandoned_response(from_server, outcome_in_headers).await
         }
         Err(Interruption::ServerFailed(error)) => {
@@ -227,7 +230,7 @@ async fn forward_body(
     from_server: &mut RecvStream,
     to_kubeadm: &mut SendStream<Bytes>,
 ) -> Result<Option<HeaderMap>, Interruption> {
-    while let Some(chunk) = next_chunk(from_server, to_kubeadm).await? {
+    while let Some(chunk) = next_chunk_unless_kubeadm_resets(from_server, to_kubeadm).await? {
         let length = chunk.len();
         if send_chunk(chunk, to_kubeadm).await.is_err() {
             return Err(Interruption::KubeadmGaveUp);
@@ -243,7 +246,7 @@ async fn forward_body(
 }
 
 /// Waits for the next chunk of the server's response, or `None` at its end. kubeadm may reset its stream meanwhile.
-async fn next_chunk(
+async fn next_chunk_unless_kubeadm_resets(
     from_server: &mut RecvStream,
     to_kubeadm: &mut SendStream<Bytes>,
 ) -> Result<Option<Bytes>, Interruption> {

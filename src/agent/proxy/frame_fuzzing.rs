@@ -90,6 +90,7 @@ fn choose_faults(byte: u8) -> FaultRules {
             key: FAULT_NAME.into(),
             id: FAULT_NAME.into(),
             method: "MemberAdd".into(),
+            // Calls are counted from the start, and to any endpoint.
             since: None,
             endpoints: Vec::new(),
             nth: 1,

@@ -50,7 +50,8 @@ impl KubeadmCgroup {
     /// own folder from `PATH`, and then executes the real kubeadm.
     fn script(&self) -> String {
         let dir = self.dir.display();
-        // In bash, `${PATH//$folder}` is `PATH` without each occurrence of `$folder`.
+        // `folder` ends with the colon that follows it in `PATH`. The doubled braces give `${PATH//$folder}`, which in
+        // bash is `PATH` without that entry.
         format!(
             "#!/bin/bash\n\
              echo $$ >{dir}/cgroup.procs\n\
@@ -81,7 +82,7 @@ pub(super) fn group_path() -> Option<&'static str> {
 
 /// Returns a value for `PATH` in which the wrapper script comes first, so that `kubeadm` enters its control group when
 /// it starts. Returns `None` while that group does not exist.
-pub(in crate::agent) fn path_with_kubeadm_wrapper(usual_path: &str) -> Option<String> {
+pub(in crate::agent) fn path_with_kubeadm_wrapper_if_proxied(usual_path: &str) -> Option<String> {
     if !Path::new(SCRIPT_DIR).exists() {
         return None;
     }

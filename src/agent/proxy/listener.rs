@@ -48,8 +48,9 @@ pub(in crate::agent) enum ProxyError {
     Cgroup(#[from] KubeadmCgroupError),
 }
 
-/// Runs a proxy for this traffic until `stop` is cancelled: listens on a free port of the loopback address, and redirects kubeadm's
-/// connections there. At the end it removes the redirection and its faults.
+/// Runs a proxy between kubeadm and the servers that `traffic` selects (etcd or the API servers), until `stop` is
+/// cancelled. It listens on a free port of the loopback address, and redirects kubeadm's connections there. At the end
+/// it removes the redirection and its faults.
 pub(in crate::agent) async fn serve(
     traffic: Traffic,
     faults: FaultRules,
@@ -57,7 +58,8 @@ pub(in crate::agent) async fn serve(
     stop: &CancellationToken,
 ) -> Result<(), ProxyError> {
     let server = traffic.server();
-    // kubeadm's connections to an API server are recognised by its cgroup, which exists until this function returns.
+    // Other programs call the API servers too, so kubeadm gets a cgroup of its own, and only that is redirected. The
+    // cgroup exists until this function returns.
     let _kubeadm_cgroup = match server {
         Server::Etcd => None,
         Server::ApiServer => Some(KubeadmCgroup::create()?),
@@ -77,7 +79,7 @@ pub(in crate::agent) async fn serve(
         Err(error) = proxy.accept_connections(&listener) => Err(ProxyError::Accept(error)),
     };
 
-    // The clean-up also runs after an error. The rule is removed first, so that new connections go to the server itself.
+    // The clean-up also runs after an error. The redirection goes first, so that new connections reach the server.
     let removal_result = redirect::remove(&proxy.state.traffic).await;
     proxy.state.faults.remove_all_of(server);
 
@@ -90,6 +92,7 @@ pub(in crate::agent) async fn remove_fault(
     faults: &FaultRules,
     key: &str,
 ) -> Result<(), ProxyError> {
+    // Removing a fault also wakes the calls that it holds. Only a rule in the firewall has to be undone separately.
     for fault in faults.remove(key) {
         if fault.action == CallAction::RefuseConnections {
             redirect::allow_connections(&fault).await?;
@@ -146,16 +149,16 @@ impl Proxy {
         let _ = kubeadm.set_nodelay(true);
 
         let connect_result = connect_without_redirect(address).await;
-        let result = match &self.state.traffic.api_servers {
-            Some(api_servers) => {
-                self.forward_to_api_server(api_servers, kubeadm, connect_result, address)
-                    .await
-            }
-            // This is the proxy for etcd.
-            None => match connect_result {
+        let result = if let Some(api_servers) = &self.state.traffic.api_servers {
+            // A failure to connect is passed on too, because kubeadm must get it as a failed TLS handshake.
+            self.forward_to_api_server(api_servers, kubeadm, connect_result, address)
+                .await
+        } else {
+            // A proxy that has no API servers is the one for etcd.
+            match connect_result {
                 Ok(etcd) => self.forward_to_etcd(kubeadm, etcd, address).await,
                 Err(error) => Err(error),
-            },
+            }
         };
         if let Err(error) = result {
             self.state
@@ -179,12 +182,13 @@ impl Proxy {
         K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        // The first message of the TLS handshake shows what kubeadm expects. It is replayed for whoever answers it.
+        // The first message of the TLS handshake shows what kubeadm expects. Reading takes it out of the stream, so
+        // `replay_before` later puts it back in front.
         let hello = ClientHello::read(&mut kubeadm)
             .await
             .map_err(ConnectionError::KubeadmHandshake)?;
-        let api_server = match connect_result {
-            Ok(api_server) => api_server,
+        let server_stream = match connect_result {
+            Ok(stream) => stream,
             Err(error) => {
                 fail_handshake(&mut kubeadm).await;
                 return Err(error);
@@ -194,18 +198,23 @@ impl Proxy {
         let tls = match self.load_api_tls(api_servers) {
             Ok(tls) => tls,
             Err(error) => {
-                copy_unchanged(hello.replay_before(kubeadm), api_server).await;
+                copy_unchanged(hello.replay_before(kubeadm), server_stream).await;
+                // The connection has worked, but the host must learn why its calls are missing from the record.
                 return Err(ConnectionError::NotRecorded(error));
             }
         };
         if !hello.offers_http2 {
-            copy_unchanged(hello.replay_before(kubeadm), api_server).await;
+            copy_unchanged(hello.replay_before(kubeadm), server_stream).await;
             return Ok(());
         }
 
         let name = hello.expected_name(address);
-        let handshakes =
-            api_connection::make_handshakes(&tls, name, hello.replay_before(kubeadm), api_server);
+        let handshakes = api_connection::make_handshakes(
+            &tls,
+            name,
+            hello.replay_before(kubeadm),
+            server_stream,
+        );
         let (kubeadm_tls, server_tls) = with_handshake_timeout(handshakes).await?;
         forward_calls(kubeadm_tls, server_tls, &address.to_string(), &self.state).await?;
         Ok(())

@@ -79,7 +79,7 @@ pub(super) async fn handle_call(
         name,
         respond,
         context,
-        fault_effect: None,
+        disturbance: None,
     };
     let outcome = call.forward(request).await;
 
@@ -90,11 +90,12 @@ pub(super) async fn handle_call(
         ended: Stamp::now(),
         status_code: outcome.code,
         message: outcome.message,
-        disturbance: call.fault_effect,
+        disturbance: call.disturbance,
     };
     (call.context.proxy.publish)(CallResult::ProxiedCall { call: record });
 
     if outcome.is_connection_broken {
+        // The caller keeps the stream open, so that kubeadm sees its connection end and not a reset of this one call.
         CallEnd::ServerConnectionBroken(call.respond)
     } else {
         CallEnd::Finished
@@ -125,7 +126,7 @@ struct ProxiedCall {
     respond: SendResponse<Bytes>,
     context: CallContext,
     /// What the last fault did to this call, and which fault it was.
-    fault_effect: Option<String>,
+    disturbance: Option<String>,
 }
 
 impl ProxiedCall {
@@ -134,30 +135,31 @@ impl ProxiedCall {
     async fn forward(&mut self, request: Request<RequestBody>) -> Outcome {
         let endpoint = &self.context.endpoint;
         let faults = self.context.proxy.faults.clone();
-        let request_faults = faults.count_and_find_faults(&self.name, endpoint, CallStage::Request);
+        let call_faults =
+            faults.count_call_and_find_faults(&self.name, endpoint, CallStage::Request);
 
         // A fault may change this answer, or may only become active once the server has executed this call.
-        let must_see_answer =
-            faults.may_change_answer(&self.name, endpoint) || faults.any_waits_for(&self.name);
-        if request_faults.is_empty() && !must_see_answer {
+        let must_see_answer = faults.may_change_answer(&self.name, endpoint)
+            || faults.is_any_activated_by(&self.name);
+        if call_faults.is_empty() && !must_see_answer {
             let sender = self.context.sender.clone();
-            forward_streaming(self.name.server(), request, &mut self.respond, sender).await
+            forward_streaming(self.server(), request, &mut self.respond, sender).await
         } else {
-            self.forward_with_faults(request, &request_faults).await
+            self.forward_with_faults(request, &call_faults).await
         }
     }
 
-    /// Forwards a call to the server, and disturbs it on purpose. The `request_faults` were chosen for this call when its request
-    /// arrived. They may refuse the request, hold it back until the fault ends, or delay the answer.
+    /// Forwards a call to the server, and disturbs it on purpose. The `call_faults` were chosen for this call when its
+    /// request arrived. They may refuse the request, hold it back until the fault ends, or delay the answer.
     ///
-    /// The server's answer is read into memory, which is possible because faults only apply to calls with one request and one
-    /// answer.
+    /// The server's answer is read into memory, which is possible because faults only apply to calls with one request
+    /// and one answer.
     async fn forward_with_faults(
         &mut self,
         request: Request<RequestBody>,
-        request_faults: &[ActiveFault],
+        call_faults: &[ActiveFault],
     ) -> Outcome {
-        for fault in request_faults {
+        for fault in call_faults {
             match fault.action() {
                 CallAction::Refuse => {
                     let no_status = None;
@@ -166,12 +168,13 @@ impl ProxiedCall {
                 CallAction::RefuseWith { status } => {
                     return self.refuse(request, fault, Some(status)).await;
                 }
-                CallAction::RefuseConnections => return self.refuse_connections(fault).await,
+                CallAction::RefuseConnections => return self.break_connection(fault).await,
+                // These do not end the call. They are applied below, or to the answer.
                 CallAction::Hold { .. } | CallAction::Delay { .. } | CallAction::DropAnswer => {}
             }
         }
 
-        for fault in faults_that_hold(request_faults, CallStage::Request) {
+        for fault in faults_that_hold(call_faults, CallStage::Request) {
             self.hold_request(fault).await;
             if self.has_kubeadm_given_up().await {
                 let message = format!("{}: kubeadm had given up", self.describe_not_forwarded());
@@ -180,33 +183,37 @@ impl ProxiedCall {
         }
 
         match BufferedResponse::fetch(request, self.context.sender.clone()).await {
-            Ok(response) => self.answer_with_faults(response, request_faults).await,
+            Ok(response) => self.answer_with_faults(response, call_faults).await,
             Err(error) => pass_on_server_error(&error, &mut self.respond),
         }
     }
 
-    fn describe_not_forwarded(&self) -> String {
-        format!("{} did not see it", self.name.server())
+    fn server(&self) -> Server {
+        self.name.server()
     }
 
-    /// Passes the server's response on to kubeadm, and disturbs it on purpose: first faults may delay it, then hold it back, and
-    /// then drop it.
+    fn describe_not_forwarded(&self) -> String {
+        format!("{} did not see it", self.server())
+    }
+
+    /// Passes the server's response on to kubeadm, and disturbs it on purpose. Faults may delay it for a fixed time,
+    /// then hold it back until they end, and then drop it.
     ///
-    /// The faults that delay it are among the `request_faults`, which were chosen when the request arrived. The others are
+    /// The faults that delay it are among the `call_faults`, which were chosen when the request arrived. The others are
     /// only chosen now, because they apply only to calls that the server has executed.
     async fn answer_with_faults(
         &mut self,
         response: BufferedResponse,
-        request_faults: &[ActiveFault],
+        call_faults: &[ActiveFault],
     ) -> Outcome {
-        let outcome = response.outcome(self.name.server());
-        for fault in request_faults {
+        let outcome = response.outcome(self.server());
+        for fault in call_faults {
             if let CallAction::Delay { millis } = fault.action() {
                 self.delay_answer(fault, millis, &outcome).await;
             }
         }
 
-        let answer_faults = self.count_answer_and_find_faults(&outcome);
+        let answer_faults = self.choose_answer_faults(&outcome);
         for fault in faults_that_hold(&answer_faults, CallStage::Answer) {
             self.hold_answer(fault, &outcome).await;
         }
@@ -223,15 +230,15 @@ impl ProxiedCall {
 
     /// Returns the faults that must disturb this answer of the server. A fault may be meant for the nth answer only, so
     /// each answer is counted, provided that the server has executed the call.
-    fn count_answer_and_find_faults(&self, outcome: &Outcome) -> Vec<ActiveFault> {
+    fn choose_answer_faults(&self, outcome: &Outcome) -> Vec<ActiveFault> {
         if !outcome.was_executed {
             return Vec::new();
         }
 
         let faults = &self.context.proxy.faults;
         let endpoint = &self.context.endpoint;
-        let applying = faults.count_and_find_faults(&self.name, endpoint, CallStage::Answer);
-        // Some faults only apply to the calls that come after a certain call.
+        let applying = faults.count_call_and_find_faults(&self.name, endpoint, CallStage::Answer);
+        // Some faults begin only after a certain call. They are activated last, so that they do not count that call.
         faults.activate_faults_waiting_for(&self.name);
         applying
     }
@@ -247,16 +254,17 @@ impl ProxiedCall {
         // The request is read to its end first, because an earlier answer would make it fail with another error.
         request.into_body().discard().await;
 
-        // The host is told before kubeadm gets the answer, because kubeadm may then exit at once, which ends the fault.
-        let server = self.name.server();
+        // This is published before kubeadm gets the answer, because kubeadm may then exit, which ends the fault.
+        let server = self.server();
         let call = self.method_and_endpoint();
-        self.report_fault_to_host(
+        self.publish_fault_applied(
             fault,
             format!("{call} was refused and did not reach {server}"),
         );
-        self.record_fault_effect("refused", fault);
+        self.set_disturbance("refused", fault);
 
         let message = format!("refused by joinder's fault {:?}", fault.name());
+        // Sending only fails if kubeadm has already given up on the call.
         let _ = match server {
             Server::Etcd => send_etcd_error(&mut self.respond, status, &message),
             Server::ApiServer => send_api_error(&mut self.respond, status, &message).await,
@@ -264,27 +272,27 @@ impl ProxiedCall {
         Outcome::not_forwarded(&self.describe_not_forwarded())
     }
 
-    /// Breaks this call's connection, and lets the kernel refuse all others until the fault ends.
-    async fn refuse_connections(&mut self, fault: &ActiveFault) -> Outcome {
+    /// Breaks this call's connection, and adds a firewall rule that refuses new ones until the fault ends.
+    async fn break_connection(&mut self, fault: &ActiveFault) -> Outcome {
         let proxy = &self.context.proxy;
         match redirect::refuse_connections(&proxy.traffic, fault.rule()).await {
             Ok(()) => {
                 let call = self.method_and_endpoint();
                 let description =
                     format!("{call} lost its connection, and new connections are refused");
-                self.report_fault_to_host(fault, description);
+                self.publish_fault_applied(fault, description);
             }
             Err(error) => {
                 let reason = format!("new connections cannot be refused: {error}");
                 proxy.report_connection_failure(self.context.endpoint.clone(), reason);
             }
         }
-        if fault.removed.is_cancelled() {
-            // The fault has ended while its rule was being added, so the rule must be removed here.
+        if fault.has_ended() {
+            // The fault has ended while the firewall rule was being added, so that rule must be removed here.
             let _ = redirect::allow_connections(fault.rule()).await;
         }
 
-        self.record_fault_effect("its connection broken", fault);
+        self.set_disturbance("its connection broken", fault);
         Outcome {
             is_connection_broken: true,
             ..Outcome::not_forwarded(&self.describe_not_forwarded())
@@ -296,44 +304,44 @@ impl ProxiedCall {
         let description = format!(
             "{} was held before it reached {}",
             self.method_and_endpoint(),
-            self.name.server()
+            self.server()
         );
-        self.report_fault_to_host(fault, description);
+        self.publish_fault_applied(fault, description);
 
-        fault.removed.cancelled().await;
-        let effect = format!("held before {} saw it", self.name.server());
-        self.record_fault_effect(&effect, fault);
+        fault.wait_until_ended().await;
+        let effect = format!("held before {} saw it", self.server());
+        self.set_disturbance(&effect, fault);
     }
 
     /// Keeps the server's answer from kubeadm for `millis`, or until the fault ends.
     async fn delay_answer(&mut self, fault: &ActiveFault, millis: u64, outcome: &Outcome) {
         tokio::select! {
             () = sleep(Duration::from_millis(millis)) => {}
-            () = fault.removed.cancelled() => {}
+            () = fault.wait_until_ended() => {}
         }
 
         let description = self.describe_answer(outcome, &format!("delayed by {millis} ms"));
-        self.report_fault_to_host(fault, description);
-        self.record_fault_effect("answered late", fault);
+        self.publish_fault_applied(fault, description);
+        self.set_disturbance("answered late", fault);
     }
 
     /// Keeps the server's answer from kubeadm until the fault ends.
     async fn hold_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
-        self.report_fault_to_host(fault, self.describe_answer(outcome, "held"));
+        self.publish_fault_applied(fault, self.describe_answer(outcome, "held"));
 
-        fault.removed.cancelled().await;
-        self.record_fault_effect("its answer held", fault);
+        fault.wait_until_ended().await;
+        self.set_disturbance("its answer held", fault);
     }
 
     /// Sends kubeadm no answer. Waits until kubeadm gives up and resets the stream, or until the fault ends, and then resets it.
     async fn drop_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
-        self.report_fault_to_host(fault, self.describe_answer(outcome, "dropped"));
+        self.publish_fault_applied(fault, self.describe_answer(outcome, "dropped"));
 
         tokio::select! {
             _ = poll_fn(|context| self.respond.poll_reset(context)) => {}
-            () = fault.removed.cancelled() => self.respond.send_reset(Reason::CANCEL),
+            () = fault.wait_until_ended() => self.respond.send_reset(Reason::CANCEL),
         }
-        self.record_fault_effect("its answer dropped", fault);
+        self.set_disturbance("its answer dropped", fault);
     }
 
     /// Whether kubeadm has cancelled the call, or has exited. It waits briefly for that: a fault that kills kubeadm may end before
@@ -349,7 +357,7 @@ impl ProxiedCall {
 
     /// Describes what the server did with the call and what a fault did to the answer. `effect` completes "the answer was …".
     fn describe_answer(&self, outcome: &Outcome, effect: &str) -> String {
-        let server = self.name.server();
+        let server = self.server();
         // A successful answer of etcd has no message to quote.
         let result = if server == Server::Etcd && outcome.was_executed {
             "etcd had carried it out".to_owned()
@@ -363,7 +371,7 @@ impl ProxiedCall {
     }
 
     /// Tells the host that a fault has changed this call.
-    fn report_fault_to_host(&self, fault: &ActiveFault, description: String) {
+    fn publish_fault_applied(&self, fault: &ActiveFault, description: String) {
         (self.context.proxy.publish)(CallResult::FaultApplied {
             key: fault.key().to_owned(),
             description,
@@ -371,8 +379,9 @@ impl ProxiedCall {
         });
     }
 
-    fn record_fault_effect(&mut self, effect: &str, fault: &ActiveFault) {
-        self.fault_effect = Some(format!("{effect} by {:?}", fault.name()));
+    /// Notes what `fault` has done, for the record that is published when the call ends.
+    fn set_disturbance(&mut self, effect: &str, fault: &ActiveFault) {
+        self.disturbance = Some(format!("{effect} by {:?}", fault.name()));
     }
 }
 

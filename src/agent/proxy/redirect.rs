@@ -69,7 +69,8 @@ pub(super) async fn refuse_connections(
     apply_rules(&format!("table {table} {{\n{chain}}}")).await
 }
 
-/// Returns the `nft` action that resets connections to the addresses of these `IP:PORT`s, or, without any, to all.
+/// Returns the `nft` action that resets connections to the IP addresses of the `endpoints`, each given as `IP:PORT`. If
+/// there is no valid endpoint, it resets connections to any address.
 fn format_reject_action(traffic: &Traffic, endpoints: &[String]) -> String {
     let addresses: Vec<String> = endpoints
         .iter()

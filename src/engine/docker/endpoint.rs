@@ -61,7 +61,7 @@ enum ContextError {
 #[derive(Debug, Default)]
 struct Settings {
     host: Option<String>,
-    context: Option<String>,
+    context_from_env: Option<String>,
     config_dir: Option<PathBuf>,
 }
 
@@ -74,7 +74,7 @@ impl Endpoint {
     pub(crate) fn choose() -> Result<Self, EngineError> {
         Settings {
             host: env::var("DOCKER_HOST"),
-            context: env::var("DOCKER_CONTEXT"),
+            context_from_env: env::var("DOCKER_CONTEXT"),
             config_dir: config_dir(),
         }
         .choose()
@@ -235,18 +235,21 @@ impl Settings {
     /// Returns the Docker context that is selected by `DOCKER_CONTEXT`, or else by `docker context use`. Returns
     /// `None` if no context is selected, or if the selected one is the default context.
     fn selected_context(&self) -> Option<Context> {
-        let name = self.context.clone().or_else(|| self.current_context())?;
+        let name = self
+            .context_from_env
+            .clone()
+            .or_else(|| self.context_from_config_file())?;
         if name == DEFAULT_CONTEXT {
             return None;
         }
         Some(Context {
             name,
-            is_from_variable: self.context.is_some(),
+            is_from_variable: self.context_from_env.is_some(),
         })
     }
 
     /// The name that `docker context use` has stored. A configuration that cannot be read is ignored, as `docker` does.
-    fn current_context(&self) -> Option<String> {
+    fn context_from_config_file(&self) -> Option<String> {
         let config = read_json(&self.config_dir.as_ref()?.join("config.json")).ok()?;
         non_empty_text(&config["currentContext"])
     }
@@ -305,7 +308,7 @@ mod tests {
 
         Settings {
             host: host.map(str::to_owned),
-            context: context.map(str::to_owned),
+            context_from_env: context.map(str::to_owned),
             config_dir: Some(dir.path().into()),
         }
         .choose()

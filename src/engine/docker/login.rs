@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use bollard::auth::DockerCredentials;
-use docker_credential::{CredentialRetrievalError, DockerCredential};
+use bollard::auth::DockerCredentials as ApiCredentials;
+use docker_credential::{CredentialRetrievalError, DockerCredential as StoredCredential};
 use http::{HeaderValue, Request};
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -97,7 +97,7 @@ impl Registry {
     pub(super) async fn credentials(
         &self,
         config_dir: &Path,
-    ) -> Result<Option<DockerCredentials>, LoginError> {
+    ) -> Result<Option<ApiCredentials>, LoginError> {
         let config_path = config_dir.join("config.json");
         let (sender, receiver) = oneshot::channel();
 
@@ -118,10 +118,7 @@ impl Registry {
 
     /// Reads this registry's credentials from Docker's `config.json`, or from the credential helper that the file names. Blocks
     /// while the helper runs. `None` if the user is not logged in.
-    fn read_credentials(
-        &self,
-        config_path: PathBuf,
-    ) -> Result<Option<DockerCredentials>, LoginError> {
+    fn read_credentials(&self, config_path: PathBuf) -> Result<Option<ApiCredentials>, LoginError> {
         let contents = match fs::read(&config_path) {
             Ok(contents) => contents,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -136,24 +133,24 @@ impl Registry {
     }
 
     /// Converts a stored credential for Docker's API. Also registers its secrets, so that they are masked in all output.
-    fn to_api_credentials(&self, credential: DockerCredential) -> DockerCredentials {
-        let only_server = DockerCredentials {
+    fn to_api_credentials(&self, credential: StoredCredential) -> ApiCredentials {
+        let only_server = ApiCredentials {
             serveraddress: Some(self.name().to_owned()),
-            ..DockerCredentials::default()
+            ..ApiCredentials::default()
         };
 
         match credential {
-            DockerCredential::IdentityToken(token) => {
+            StoredCredential::IdentityToken(token) => {
                 secret::remember(&token);
-                DockerCredentials {
+                ApiCredentials {
                     identitytoken: Some(token),
                     ..only_server
                 }
             }
-            DockerCredential::UsernamePassword(user, password) => {
+            StoredCredential::UsernamePassword(user, password) => {
                 secret::remember(&password);
                 secret::remember(&format!("{user}:{password}"));
-                DockerCredentials {
+                ApiCredentials {
                     username: Some(user),
                     password: Some(password),
                     ..only_server

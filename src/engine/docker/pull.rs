@@ -51,13 +51,13 @@ impl DockerEngine {
 
         let login_problem = match stored_login {
             Ok(Some(credentials)) => {
-                let Err(error) = self.pull_once(name, Some(credentials), on_progress).await else {
-                    return Ok(());
-                };
-                if !is_login_refusal(&error) {
-                    return Err(error);
+                match self.pull_once(name, Some(credentials), on_progress).await {
+                    Ok(()) => return Ok(()),
+                    Err(error) if is_login_refusal(&error) => {
+                        format!("with your login: {}", mask(&error.message))
+                    }
+                    Err(error) => return Err(error),
                 }
-                format!("with your login: {}", mask(&error.message))
             }
             Ok(None) => "you are not logged in".to_owned(),
             Err(error) => error.to_string(),

@@ -112,16 +112,17 @@ fn unconfined_host_config() -> HostConfig {
             "seccomp=unconfined".into(),
             "apparmor=unconfined".into(),
         ]),
-        // Two empty lists are the API's form of `systempaths=unconfined`. They allow remounting /sys and writing /proc/sys.
+        // By default, Docker hides parts of /proc and /sys or makes them read-only. Empty lists turn that off.
         masked_paths: Some(Vec::new()),
         readonly_paths: Some(Vec::new()),
-        // All devices are allowed, because a nested container can only be given what this one has.
+        // This allows all (`a`) devices of any number (`*:*`) to be read, written and created (`rwm`), because a nested
+        // container can only be given what this one has.
         device_cgroup_rules: Some(vec!["a *:* rwm".into()]),
         // These two override defaults that a daemon may have: starting an init program before systemd, and mapping
         // the container's root to another user.
         init: Some(false),
         userns_mode: Some("host".into()),
-        // The kubelet and systemd must see the same cgroup root.
+        // In a private namespace, the container's own cgroup is the root, for both the kubelet and systemd.
         cgroupns_mode: Some(HostConfigCgroupnsModeEnum::PRIVATE),
         ..Default::default()
     }

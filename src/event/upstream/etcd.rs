@@ -114,9 +114,9 @@ pub enum CallFailure {
     },
 }
 
-/// gRPC codes of calls that had no effect: `InvalidArgument`, `NotFound`, `PermissionDenied`, `ResourceExhausted`,
-/// `FailedPrecondition`, `OutOfRange`, `Unauthenticated`.
-const NO_EFFECT_CODES: [i32; 7] = [3, 5, 7, 8, 9, 11, 16];
+/// gRPC codes of calls that were rejected, and had no effect: `InvalidArgument`, `NotFound`, `PermissionDenied`,
+/// `ResourceExhausted`, `FailedPrecondition`, `OutOfRange`, `Unauthenticated`.
+const REJECTED_REQUEST_CODES: [i32; 7] = [3, 5, 7, 8, 9, 11, 16];
 
 impl CallFailure {
     /// Classifies etcd's answer.
@@ -133,8 +133,10 @@ impl CallFailure {
             Self::NotSent => true,
             Self::NoAnswer => false,
             Self::Refused { code, reason } => {
-                // A learner's refusal is known by its text, because etcd 3.5 gives it the code `Unavailable`.
-                reason == Some(Refusal::UnsupportedByLearner) || NO_EFFECT_CODES.contains(&code)
+                // After an error such as `Unavailable`, a call may still take effect. A learner's refusal has no
+                // effect, but has that code in etcd 3.5, so it is recognised by its reason.
+                reason == Some(Refusal::UnsupportedByLearner)
+                    || REJECTED_REQUEST_CODES.contains(&code)
             }
         }
     }
@@ -142,17 +144,15 @@ impl CallFailure {
     /// Whether the same call to the same member is worth repeating.
     pub fn is_temporary(self) -> bool {
         match self {
-            // Nothing listens there, or the certificates are wrong.
+            // Nothing listens there, or the certificates are wrong. Repeating the call changes neither.
             Self::NotSent => false,
             Self::NoAnswer => true,
             Self::Refused { code, reason } => match reason {
                 Some(Refusal::UnsupportedByLearner) => false,
                 // The other known reasons are states that pass, such as a learner that has not caught up.
                 Some(_) => true,
-                None => {
-                    let is_request_wrong = NO_EFFECT_CODES.contains(&code);
-                    !is_request_wrong
-                }
+                // With one of these codes, etcd has rejected the request itself, and would do so again.
+                None => !REJECTED_REQUEST_CODES.contains(&code),
             },
         }
     }

@@ -68,7 +68,7 @@ fn first_kubeadm_function<'a>(mut stack_trace: impl Iterator<Item = &'a str>) ->
 /// The stream, stdout or stderr, that has the last line that belongs to an error.
 fn find_pipe_with_error(output: &[(Pipe, String)]) -> Option<Pipe> {
     for (pipe, line) in output.iter().rev() {
-        if begins_error(line) || is_source_location(line) || is_in_place_of_stack_trace(line) {
+        if begins_error(line) || is_source_location(line) || is_hint_about_stack_trace(line) {
             return Some(*pipe);
         }
     }
@@ -109,17 +109,18 @@ pub(crate) fn strip_phase(error: &str) -> &str {
     }
 }
 
-/// Finds the line at which kubeadm's error begins, if it is printed as one message, such as
-/// `error execution phase etcd-join: REASON`.
+/// Finds the line at which kubeadm's error begins, if it is printed as one message, such as `error execution phase
+/// etcd-join: REASON`.
 ///
-/// Returns `None` if there is no error, or if it is printed cause by cause, as kubeadm before 1.34 does with `--v=5`.
+/// Returns `None` if there is no error. It also does if `REASON` and `error execution phase etcd-join` are printed as
+/// separate messages, as kubeadm before 1.34 does with `--v=5`.
 fn start_of_single_message(lines: &[&str]) -> Option<usize> {
-    // An error that is printed cause by cause has the line `error execution phase NAME`, without a reason.
-    let is_printed_by_cause = lines.iter().any(|line| names_only_phase(line));
-    if is_printed_by_cause {
+    let has_separate_messages = lines.iter().any(|line| names_only_phase(line));
+    if has_separate_messages {
         return None;
     }
 
+    // kubeadm prints its error at the end, so the last such line counts.
     match lines.iter().rposition(|line| begins_phase_error(line)) {
         Some(start) => Some(start),
         None => start_of_error_without_phase(lines),
@@ -132,7 +133,7 @@ fn start_of_single_message(lines: &[&str]) -> Option<usize> {
 /// begins at the first such line after the log.
 fn start_of_error_without_phase(lines: &[&str]) -> Option<usize> {
     let last_error_line = lines.iter().rposition(|line| begins_error(line))?;
-    let after_log = end_of_log(&lines[..last_error_line]);
+    let after_log = first_line_after_log(&lines[..last_error_line]);
     (after_log..=last_error_line).find(|index| begins_error(lines[*index]))
 }
 
@@ -165,15 +166,15 @@ fn join_causes(lines: &[&str]) -> Option<String> {
     Some(messages.join(": "))
 }
 
-/// The error messages in kubeadm's output that are each followed by a Go stack trace, in the order in which they were printed. The
-/// log before the first of them, and whatever follows the last stack trace, are left out.
+/// Extracts the error messages from output that consists of kubeadm's log, then a message and its Go stack trace, then
+/// the next message and its stack trace, and so on. Whatever follows the last stack trace is left out.
 fn messages_before_stack_traces(lines: &[&str]) -> Vec<String> {
     let Some(first_stack_line) = find_stack_trace_line(lines, 0) else {
         return Vec::new();
     };
 
     let mut messages = Vec::new();
-    let mut message_start = end_of_log(&lines[..first_stack_line]);
+    let mut message_start = first_line_after_log(&lines[..first_stack_line]);
     while let Some(stack_line) = find_stack_trace_line(lines, message_start) {
         // Between two lines of the same stack trace, this slice is empty and adds nothing.
         messages.extend(split_into_messages(&lines[message_start..stack_line]));
@@ -201,6 +202,8 @@ fn split_into_messages(lines: &[&str]) -> Vec<String> {
         return Vec::new();
     };
 
+    // The output does not mark where a message ends. So two lines are taken for two messages, and more lines for one,
+    // unless the last is `error execution phase NAME`.
     let last_line_is_wrapper = lines.len() == 2 || names_only_phase(last_line);
     let messages = if last_line_is_wrapper {
         vec![earlier_lines.join("\n"), (*last_line).to_owned()]
@@ -216,7 +219,7 @@ fn split_into_messages(lines: &[&str]) -> Vec<String> {
 }
 
 /// The index after the last line that is a log entry or a warning.
-fn end_of_log(lines: &[&str]) -> usize {
+fn first_line_after_log(lines: &[&str]) -> usize {
     lines
         .iter()
         .rposition(|line| is_log_entry(line))
@@ -255,17 +258,20 @@ fn names_only_phase(line: &str) -> bool {
     line.starts_with(PHASE_PREFIX) && !line.contains(':')
 }
 
-/// Whether the line at `index` belongs to a Go stack trace, in which a line with a function's name is followed by a
-/// line with its place in the source. A line such as `no stack trace`, which kubeadm prints instead, counts too.
+/// Whether the line at `index` belongs to a Go stack trace, or is a hint such as `no stack trace` that kubeadm prints
+/// instead. A stack trace has two lines for each function, such as `runtime.main` and then, after a tab,
+/// `runtime/proc.go:272`.
 fn is_stack_trace_line(lines: &[&str], index: usize) -> bool {
     let line = lines[index];
     let is_before_location = lines
         .get(index + 1)
         .is_some_and(|next| is_source_location(next));
     let is_one_word = !line.contains(' ');
-    let is_function = is_one_word && (is_before_location || line.starts_with("k8s.io/kubernetes/"));
+    // Kubernetes' own functions are recognised even if no location follows.
+    let is_in_kubernetes = line.starts_with("k8s.io/kubernetes/");
+    let is_function = is_one_word && (is_before_location || is_in_kubernetes);
 
-    is_function || is_source_location(line) || is_in_place_of_stack_trace(line)
+    is_function || is_source_location(line) || is_hint_about_stack_trace(line)
 }
 
 /// Whether the line gives a place in Go or assembly source, as in a stack trace: a tab, then `cmd/kubeadm/app/kubeadm.go:47`.
@@ -281,7 +287,7 @@ fn is_source_location(line: &str) -> bool {
     matches!(extension, Some("go" | "s")) && line_number.parse::<u32>().is_ok()
 }
 
-fn is_in_place_of_stack_trace(line: &str) -> bool {
+fn is_hint_about_stack_trace(line: &str) -> bool {
     HINTS.iter().any(|hint| line.starts_with(hint))
 }
 

@@ -51,8 +51,8 @@ impl LineSplitter {
         excess
     }
 
-    /// Calls `on_line(text, continues)` with the buffered bytes, if there are any, as the end of a line. The line
-    /// ending is left out. Call this at the end of the stream.
+    /// Passes the buffered bytes, if there are any, to `on_line` as the last piece of a line, without the line ending.
+    /// Call this at the end of the stream.
     pub(crate) fn flush(&mut self, mut on_line: impl FnMut(String, bool)) {
         if self.buffer.is_empty() {
             return;

@@ -136,10 +136,12 @@ impl ProcessTree {
     /// SIGTERM would end the clean-up that a shell's `trap` has begun at the first.
     fn send_signal(&self, signal: Signal) {
         let Some(group) = self.group_id_unless_reaped() else {
+            // The program is gone, and its group's id may now belong to other processes.
             signal_each(&self.descendants.find(), signal);
             return;
         };
 
+        // `killpg` signals the program's whole process group. Descendants that have left it are signalled one by one.
         let outside_group = self.descendants.find_outside_group();
         let _ = killpg(group, signal);
         signal_each(&outside_group, signal);

@@ -45,12 +45,12 @@ pub(crate) async fn run(
     run_with_background(program, grace, stop, on_line, no_background_tasks).await
 }
 
-/// Runs a program until it exits or is stopped, and reports each line of its output to `on_line`. Processes that have
-/// to be ended get SIGTERM, and SIGKILL after `grace`. The result lists as `leaked` the processes that outlive the
-/// program, and as `survivors` those that not even SIGKILL ends.
+/// Runs a program until it exits or is stopped. Each line of its output goes to `on_line(pipe, text, continues)`, where
+/// `continues` says that more of a long line follows. Processes that have to be ended get SIGTERM, and SIGKILL after
+/// `grace`.
 ///
-/// Without `background`, leaked processes are ended. With it, they keep running, and tasks in that set discard their
-/// output; a stop then ends only the program's process group.
+/// Without `background`, processes that outlive the program are ended. With it, they keep running, and tasks in that
+/// set discard their output; a stop then ends only the program's process group.
 pub(crate) async fn run_with_background(
     program: &Program,
     grace: Duration,
@@ -61,6 +61,7 @@ pub(crate) async fn run_with_background(
     let must_end_all_descendants = background.is_none();
     let mark = if must_end_all_descendants {
         // They inherit this mark in their environment, so they are found even if they leave the process group.
+        // If no random word can be had, the program runs without a mark.
         random::word(MARK_LENGTH).ok()
     } else {
         None
@@ -78,13 +79,13 @@ pub(crate) async fn run_with_background(
     if result.exit == ProcessExit::Stopped {
         result.survivors = running.shut_down(grace, stop).await;
     } else {
+        // The program has exited by itself, but processes that it has started may still run.
         result.leaked = running.find_leaked_after_exit().await;
-    }
-
-    if !result.leaked.is_empty() {
-        match background {
-            Some(tasks) => running.output.discard_in_background(tasks),
-            None => result.survivors = running.shut_down(grace, stop).await,
+        if !result.leaked.is_empty() {
+            match background {
+                Some(tasks) => running.output.discard_in_background(tasks),
+                None => result.survivors = running.shut_down(grace, stop).await,
+            }
         }
     }
 
@@ -147,10 +148,12 @@ fn spawn(program: &Program, mark: Option<&str>) -> Result<Child, SpawnError> {
         return command.spawn().map_err(SpawnError::Spawn);
     }
 
-    // `command` holds write ends of the pipe. It is dropped on return; otherwise the reader would never see the end.
     let merged = merge_output_streams(&mut command).map_err(SpawnError::Pipe)?;
     let mut child = command.spawn().map_err(SpawnError::Spawn)?;
     child.stdout = Some(merged);
+
+    // `command` still holds write ends of the pipe, which would keep the reader from seeing the end of the output.
+    drop(command);
     Ok(child)
 }
 

@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use gtmpl_ng::{Func, Value, funcs};
 
-use super::ordinary_values::is_ordinary;
+use super::ordinary_values::is_harmless_value;
 use super::replacement::MASK;
 use super::secret_formats::PEM_DASHES;
 use super::secret_names::is_secret_variable;
@@ -51,7 +51,7 @@ pub(crate) fn remember(value: &str) {
 /// is too short or too common to be masked.
 fn spellings(untrimmed: &str) -> Spellings {
     let value = untrimmed.trim();
-    if is_ordinary(value) {
+    if is_harmless_value(value) {
         return Spellings::new();
     }
 
@@ -103,7 +103,7 @@ fn escaped_by_templates(value: &str) -> Vec<String> {
 /// Whether one line of a secret is masked when it appears alone.
 fn is_secret_line(line: &str) -> bool {
     // The first and last line of a PEM block must stay, so that other keys are still recognised.
-    line.len() >= MIN_LINE_LENGTH && !line.starts_with(PEM_DASHES) && !is_ordinary(line)
+    line.len() >= MIN_LINE_LENGTH && !line.starts_with(PEM_DASHES) && !is_harmless_value(line)
 }
 
 /// Masks each secret value that this process knows, the longest first. The result is borrowed if the text has none.

@@ -10,12 +10,12 @@ use serde_json::{Map, Value};
 use super::known_values::{mask_known_secrets, remember};
 use super::mask_text::mask;
 use super::name_value_pairs::find_named_values;
-use super::ordinary_values::is_ordinary;
+use super::ordinary_values::is_harmless_value;
 use super::replacement::MASK;
 use super::secret_names::{is_flag, is_secret_name};
 
-/// Returns a copy of `data` with its secrets masked. Returns `None` if it has no secret, or if masking any of them
-/// would make it an invalid `T`.
+/// Returns a copy of `data` with its secrets masked, or `None` if nothing was masked. A secret stays where a mask would
+/// make the copy an invalid `T`, as in a date.
 pub(crate) fn mask_data<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
     let mut json = serde_json::to_value(data).ok()?;
     let secret_count = mask_all(&mut json);
@@ -25,16 +25,16 @@ pub(crate) fn mask_data<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> 
 
     match serde_json::from_value(json) {
         Ok(masked) => Some(masked),
-        Err(_) => mask_where_type_allows(data, secret_count),
+        // Some mask has made the copy invalid, so each of the secrets is tried separately.
+        Err(_) => mask_secrets_one_by_one(data, secret_count),
     }
 }
 
-/// Returns a copy of `data` in which as many of its `secret_count` secrets are masked as its type allows. Returns
-/// `None` if no secret can be masked.
+/// Returns a copy of `data` with each secret masked whose mask leaves it a valid `T`, or `None` if there is no such
+/// secret. A mask is not valid within a date, an address or the name of an enum variant, for example.
 ///
-/// A secret may by chance also be part of a date, an address or the name of an enum variant. Masking it there would
-/// make the copy an invalid `T`, so the secrets are tried one by one.
-fn mask_where_type_allows<T: Serialize + DeserializeOwned>(
+/// The secrets are identified by their order in the JSON form of `data`, which has `secret_count` of them.
+fn mask_secrets_one_by_one<T: Serialize + DeserializeOwned>(
     data: &T,
     secret_count: usize,
 ) -> Option<T> {
@@ -100,7 +100,7 @@ impl<'a> SecretMasker<'a> {
     }
 
     /// Counts a secret that was just found, and returns whether it is to be masked.
-    fn should_mask_next_secret(&mut self) -> bool {
+    fn count_secret_and_check_selected(&mut self) -> bool {
         let index = self.secret_count;
         self.secret_count += 1;
         match self.selection {
@@ -119,8 +119,7 @@ impl<'a> SecretMasker<'a> {
             }
             // YAML reads a password of digits as a number.
             Value::Number(number) => {
-                let is_known_secret = mask_known_secrets(&number.to_string()) == MASK;
-                if is_known_secret {
+                if is_known_secret(&number.to_string()) {
                     self.replace_secret_if_selected(json, MASK.into());
                 }
             }
@@ -131,7 +130,7 @@ impl<'a> SecretMasker<'a> {
     }
 
     fn replace_secret_if_selected(&mut self, secret: &mut Value, masked: Value) {
-        if self.should_mask_next_secret() {
+        if self.count_secret_and_check_selected() {
             *secret = masked;
         }
     }
@@ -148,8 +147,8 @@ impl<'a> SecretMasker<'a> {
         }
     }
 
-    /// Masks the secrets in the values of a JSON object, and then those in its keys. If `self.selection` names only
-    /// some secrets, the others stay.
+    /// Masks the secrets in the values of a JSON object, and then those in its keys. Secrets are numbered as they are
+    /// found, and only those whose numbers are in `self.selection` are masked.
     fn mask_object(&mut self, map: &mut Map<String, Value>) {
         for value in map.values_mut() {
             self.mask_value(value);
@@ -162,12 +161,17 @@ impl<'a> SecretMasker<'a> {
             .cloned()
             .collect();
         for key in keys_with_secret {
-            if self.should_mask_next_secret() {
+            if self.count_secret_and_check_selected() {
                 let value = map.remove(&key).unwrap_or_default();
                 map.insert(mask(&key).into_owned(), value);
             }
         }
     }
+}
+
+/// Whether the whole text is a secret whose value is known, such as that of an environment variable.
+fn is_known_secret(text: &str) -> bool {
+    mask_known_secrets(text) == MASK
 }
 
 /// The text with its secrets masked. `None` if it has no secret.
@@ -179,6 +183,7 @@ fn masked_if_secret(text: &str) -> Option<String> {
 }
 
 /// The indexes of the arguments of a command line that are secrets because they follow a flag such as `--token`.
+/// Harmless values, such as paths and very short words, are left out.
 fn find_secret_arguments(arguments: &[Value]) -> Vec<usize> {
     let mut indexes = Vec::new();
     for index in 1..arguments.len() {
@@ -186,7 +191,7 @@ fn find_secret_arguments(arguments: &[Value]) -> Vec<usize> {
             && let Some(argument) = arguments[index].as_str()
             && expects_secret_argument(previous)
             && !is_flag(argument)
-            && !is_ordinary(argument)
+            && !is_harmless_value(argument)
         {
             indexes.push(index);
         }

@@ -48,7 +48,8 @@ impl Redactor {
         let mut masked_lines: Vec<String> = Vec::new();
 
         for line in text.split_inclusive('\n') {
-            // If the text begins within a private key, only the `-----END` line shows that the lines above are secret.
+            // A private key is lines of base64 between `-----BEGIN` and `-----END`. If the text begins in the middle of
+            // one, its lines are only recognised at the `-----END`, and are masked afterwards.
             if line_redactor.pem_block.is_unexpected_end_of_key(line) {
                 mask_trailing_base64_lines(&mut masked_lines);
             }
@@ -68,7 +69,7 @@ impl Redactor {
             pem_block: PemBlock::Outside,
             held_back_text: String::new(),
             is_within_masked_secret: false,
-            masks_secret_variables: true,
+            masks_process_secrets: true,
         }
     }
 
@@ -76,7 +77,7 @@ impl Redactor {
     /// of secret variables in place; they are masked later, when the output is published.
     pub fn lines_to_judge(&self) -> LineRedactor<'_> {
         LineRedactor {
-            masks_secret_variables: false,
+            masks_process_secrets: false,
             ..self.lines()
         }
     }
@@ -93,7 +94,7 @@ pub struct LineRedactor<'a> {
     /// Whether the next piece continues a secret that was replaced.
     is_within_masked_secret: bool,
     /// Whether the values of secret variables are replaced too.
-    masks_secret_variables: bool,
+    masks_process_secrets: bool,
 }
 
 impl LineRedactor<'_> {
@@ -106,9 +107,9 @@ impl LineRedactor<'_> {
         let joined = std::mem::take(&mut self.held_back_text) + piece;
         let mut text = joined.as_str();
 
-        // The mask that was returned for the previous piece also stands for the rest of its secret.
+        // The previous piece has ended within a secret, whose mask was returned then. The rest of it is dropped.
         if self.is_within_masked_secret {
-            text = skip_value(text);
+            text = text_after_value(text);
             if text.is_empty() && continues {
                 return String::new();
             }
@@ -116,7 +117,7 @@ impl LineRedactor<'_> {
         }
 
         if continues {
-            self.apply_to_unfinished_line(text)
+            self.redact_and_hold_back_end(text)
         } else {
             self.redact(text)
         }
@@ -133,7 +134,7 @@ impl LineRedactor<'_> {
             return mask_line(line);
         }
 
-        let mut masked = self.mask_known_values(line);
+        let mut masked = self.mask_listed_secrets(line);
         masked = mask_between_key_markers(&masked);
         masked = mask_each_secret_word(&masked);
         for name in SECRET_FIELDS {
@@ -144,8 +145,8 @@ impl LineRedactor<'_> {
 
     /// Masks the secrets whose values are known beforehand: those that this redactor was created with, and optionally
     /// those of the whole process, such as the value of an environment variable `API_TOKEN`.
-    fn mask_known_values(&self, line: &str) -> String {
-        let mut masked = if self.masks_secret_variables {
+    fn mask_listed_secrets(&self, line: &str) -> String {
+        let mut masked = if self.masks_process_secrets {
             mask_known_secrets(line).into_owned()
         } else {
             line.to_owned()
@@ -158,10 +159,10 @@ impl LineRedactor<'_> {
 
     /// Masks the secrets in the front part of a line that will continue, and returns that part. The back part may be
     /// the beginning of a secret, so it is held back until the next piece of the line arrives.
-    fn apply_to_unfinished_line(&mut self, text: &str) -> String {
+    fn redact_and_hold_back_end(&mut self, text: &str) -> String {
         let Some(cut) = self.find_safe_cut(text) else {
-            // Each cut would split a very long secret.
-            return self.mask_whole_piece(text);
+            // A very long secret covers every possible cut, so nothing of this text is shown.
+            return self.replace_piece_with_mask(text);
         };
 
         let (front, back) = text.split_at(cut);
@@ -170,7 +171,7 @@ impl LineRedactor<'_> {
     }
 
     /// Returns the mask for a piece of a line, and remembers whether a key or another secret continues after it.
-    fn mask_whole_piece(&mut self, text: &str) -> String {
+    fn replace_piece_with_mask(&mut self, text: &str) -> String {
         self.pem_block = self.pem_block.after_line(text);
         let has_secret_ended = text.ends_with(ends_value);
         self.is_within_masked_secret = !has_secret_ended;
@@ -180,19 +181,13 @@ impl LineRedactor<'_> {
     /// Finds a position near the end of `text` at which it can be cut without splitting a secret. A cut is safe if both
     /// parts, masked separately, give the same result as the whole text. `None` if no tried position is safe.
     fn find_safe_cut(&self, text: &str) -> Option<usize> {
-        // The cuts are spread evenly between one and two times `HELD_BACK_BYTES` before the end.
-        const BYTES_BETWEEN_CUTS: usize = HELD_BACK_BYTES / CUT_ATTEMPTS;
-
-        // Masking changes the state of a redactor, so all trials use clones.
+        // Masking changes the state of a redactor, so clones are used.
         let masked_whole = self.clone().redact(text);
 
-        for attempt in 0..CUT_ATTEMPTS {
-            let distance_from_end = HELD_BACK_BYTES + attempt * BYTES_BETWEEN_CUTS;
-            let cut = text.floor_char_boundary(text.len().saturating_sub(distance_from_end));
+        for cut in candidate_cuts(text) {
             let (front, back) = text.split_at(cut);
-
-            let mut trial = self.clone();
-            let masked_in_parts = trial.redact(front) + &trial.redact(back);
+            let mut redactor = self.clone();
+            let masked_in_parts = redactor.redact(front) + &redactor.redact(back);
             if masked_in_parts == masked_whole {
                 return Some(cut);
             }
@@ -206,19 +201,26 @@ impl LineRedactor<'_> {
 enum PemBlock {
     Outside,
     PrivateKey,
-    Other,
+    OtherBlock,
 }
 
 impl PemBlock {
     /// Returns the kind of PEM block that a text is in after `line`. `self` is the kind before that line.
     fn after_line(self, line: &str) -> Self {
-        match find_unclosed_pem_block(line) {
-            Some(block) if has_begin_marker_of_key(block) => Self::PrivateKey,
-            Some(_) => Self::Other,
-            None if line.contains(PEM_END) => Self::Outside,
-            // Without this, a key that lacks its `-----END` would hide all later output.
-            None if self == Self::PrivateKey && !may_key_continue_after(line) => Self::Outside,
-            None => self,
+        if let Some(new_block) = find_unclosed_pem_block(line) {
+            return if has_begin_marker_of_key(new_block) {
+                Self::PrivateKey
+            } else {
+                Self::OtherBlock
+            };
+        }
+
+        // A key that lacks its `-----END` must end too, or it would hide all later output.
+        let is_key_cut_off = self == Self::PrivateKey && !may_key_continue_after(line);
+        if line.contains(PEM_END) || is_key_cut_off {
+            Self::Outside
+        } else {
+            self
         }
     }
 
@@ -227,8 +229,8 @@ impl PemBlock {
         self == Self::Outside && has_end_marker_of_key(line) && !has_begin_marker_of_key(line)
     }
 
-    /// Whether `line` is part of a private key in PEM, and so has to be masked entirely. `self` says in which kind of
-    /// PEM block the previous line has ended, if in any.
+    /// Whether `line` is part of a private key in PEM, and so has to be masked entirely. `self` is the state after the
+    /// previous line.
     fn is_private_key_line(self, line: &str) -> bool {
         let trimmed = line.trim();
         match self {
@@ -241,7 +243,7 @@ impl PemBlock {
             // key, which is secret too, has the same form.
             Self::Outside => trimmed.len() == PEM_WIDTH && is_base64(trimmed),
             // Certificates and public keys are not secret.
-            Self::Other => false,
+            Self::OtherBlock => false,
         }
     }
 }
@@ -352,12 +354,23 @@ fn find_field_value(line: &str, name_end: usize) -> Option<Range<usize>> {
 
     let from_value = after_name.trim_start_matches(separates_name_and_value);
     let start = line.len() - from_value.len();
-    let end = line.len() - skip_value(from_value).len();
-    Some(start..end)
+    let length = from_value.find(ends_value).unwrap_or(from_value.len());
+    Some(start..start + length)
+}
+
+/// The positions at which to try cutting `text`, from back to front. They are spread evenly between one and two times
+/// [`HELD_BACK_BYTES`] before its end.
+fn candidate_cuts(text: &str) -> impl Iterator<Item = usize> {
+    const BYTES_BETWEEN_CUTS: usize = HELD_BACK_BYTES / CUT_ATTEMPTS;
+
+    (0..CUT_ATTEMPTS).map(|attempt| {
+        let distance_from_end = HELD_BACK_BYTES + attempt * BYTES_BETWEEN_CUTS;
+        text.floor_char_boundary(text.len().saturating_sub(distance_from_end))
+    })
 }
 
 /// Returns what follows the value with which `text` begins: `, b` for `abc, b`.
-fn skip_value(text: &str) -> &str {
+fn text_after_value(text: &str) -> &str {
     text.trim_start_matches(|c| !ends_value(c))
 }
 

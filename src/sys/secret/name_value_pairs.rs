@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::ordinary_values::is_ordinary;
+use super::ordinary_values::is_harmless_value;
 use super::replacement::MASK;
 use super::secret_names::{NAME_HINTS, is_flag, is_in_capitals, is_secret_name};
 
@@ -80,8 +80,8 @@ fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || c == '-'
 }
 
-/// Rules most texts out quickly. Returns `false` if the text can contain neither a secret's name with a value, nor a URL with a
-/// password.
+/// A quick test for whether the text may contain a secret's name with a value, or a URL with a password. Most texts
+/// fail it, and need no closer look.
 fn may_have_named_value(text: &str) -> bool {
     let has_separator = text
         .bytes()
@@ -90,8 +90,10 @@ fn may_have_named_value(text: &str) -> bool {
         return false;
     }
 
+    // A URL with a password looks like `https://user:password@host`.
+    let may_have_url_password = text.contains('@');
     let lower_case = text.to_ascii_lowercase();
-    text.contains('@') || NAME_HINTS.iter().any(|hint| lower_case.contains(hint))
+    may_have_url_password || NAME_HINTS.iter().any(|hint| lower_case.contains(hint))
 }
 
 /// Finds the position of the password in the part of a URL that follows its scheme: `://user:password@host`.
@@ -128,7 +130,7 @@ fn find_secret_value(name: &str, after_name: &str) -> Option<Range<usize>> {
     }
 
     let pair = NameValuePair::parse(name, after_name)?;
-    if !pair.is_assignment() || is_placeholder(pair.value) || is_ordinary(pair.value) {
+    if !pair.is_assignment() || is_placeholder(pair.value) || is_harmless_value(pair.value) {
         return None;
     }
     Some(pair.value_range)
@@ -152,6 +154,7 @@ impl<'a> NameValuePair<'a> {
         let (separator, after_separator) = split_separator(after_quote)?;
         let range_after_separator = find_leading_value(after_separator)?;
 
+        // The range is relative to the end of the separator, and must be relative to the start of `after_name`.
         let separator_end = after_name.len() - after_separator.len();
         let value_range = shift_range(range_after_separator, separator_end);
         Some(Self {
@@ -213,9 +216,10 @@ fn split_separator(text: &str) -> Option<(Separator, &str)> {
     }
 }
 
-/// Finds the position of the value with which `text` begins, where `text` is what follows `NAME=` or `name: `. If the
-/// value is in quotes, which may be escaped with backslashes, they are not part of the result.
+/// Finds the position of the value with which `text` begins, without its quotes: that of `abc` in `abc def`, in `"abc"`
+/// and in `\"abc\"`. Returns `None` if a blank follows the opening quote.
 fn find_leading_value(text: &str) -> Option<Range<usize>> {
+    // Backslashes are only skipped if they escape a quote.
     let after_backslashes = text.trim_start_matches('\\');
     for quote in QUOTES {
         if let Some(after_quote) = after_backslashes.strip_prefix(quote) {
@@ -236,7 +240,7 @@ fn read_quoted_value(after_quote: &str, quote: char) -> Option<&str> {
     // The closing quote may be escaped, as in `\"abc\"`.
     let value = after_quote[..length].trim_end_matches('\\');
 
-    // In `'TOKEN=' x`, the quote after the name closes a word, and opens no value.
+    // A quote before a blank is a closing one. In `echo 'TOKEN=' x`, the text ` x` is not the value of `TOKEN`.
     if value.starts_with(char::is_whitespace) {
         return None;
     }

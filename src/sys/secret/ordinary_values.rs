@@ -18,7 +18,7 @@ const FILE_EXTENSIONS: [&str; 7] = [".key", ".pem", ".crt", ".conf", ".json", ".
 
 /// Whether a value is not masked although it follows the name of a secret: it is short, consists of common words, is a path or a
 /// digest, or is masked already.
-pub(super) fn is_ordinary(value: &str) -> bool {
+pub(super) fn is_harmless_value(value: &str) -> bool {
     is_too_short(value)
         || value.split('-').all(is_common_word)
         || is_path(value)
@@ -84,7 +84,7 @@ mod tests {
             "ca.key",
             "sha256:0123abcd",
         ] {
-            assert!(is_ordinary(value), "{value}");
+            assert!(is_harmless_value(value), "{value}");
         }
         for value in [
             "hunter2",
@@ -94,7 +94,7 @@ mod tests {
             "two words",
             "12345678",
         ] {
-            assert!(!is_ordinary(value), "{value}");
+            assert!(!is_harmless_value(value), "{value}");
         }
     }
 }

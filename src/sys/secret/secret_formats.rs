@@ -13,7 +13,7 @@ pub(super) const PEM_BEGIN: &str = "-----BEGIN ";
 pub(super) const PEM_END: &str = "-----END ";
 const PEM_BEGIN_IN_BASE64: &str = "LS0tLS1CRUdJTi";
 /// How the first and the last line of a private key end.
-const PRIVATE_KEY_LABEL_END: &str = "PRIVATE KEY-----";
+const PRIVATE_KEY_LABEL: &str = "PRIVATE KEY-----";
 /// Enough base64 for the label in the first line of a PEM block.
 const PEM_LABEL_BASE64_LENGTH: usize = 48;
 
@@ -28,14 +28,15 @@ const MIN_WEB_TOKEN_LENGTH: usize = 40;
 
 /// Masks the bodies of the private keys in PEM that a text of one line or many contains. `None` if there is nothing to mask.
 pub(super) fn mask_private_keys(text: &str) -> Option<String> {
-    if !text.contains(PRIVATE_KEY_LABEL_END) {
+    if !text.contains(PRIVATE_KEY_LABEL) {
         return None;
     }
 
     let masked = if text.contains(PEM_END) {
         mask_between_key_markers(text)
     } else {
-        // The text probably only mentions the first line of a key, so later lines are kept unless they are base64.
+        // There is no `-----END`, as when a message only quotes `-----BEGIN PRIVATE KEY-----`. Masking all that follows
+        // would hide ordinary text, so each line is judged separately.
         text.split_inclusive('\n')
             .map(mask_line_of_unfinished_key)
             .collect()
@@ -102,7 +103,7 @@ fn find_start_of_private_key_body(text: &str) -> Option<usize> {
     let mut offset = 0;
     loop {
         offset += find_pem_body(&text[offset..])?;
-        if text[..offset].ends_with(PRIVATE_KEY_LABEL_END) {
+        if text[..offset].ends_with(PRIVATE_KEY_LABEL) {
             return Some(offset);
         }
     }
@@ -121,6 +122,7 @@ pub(super) fn mask_each_secret_word(line: &str) -> String {
     let mut masked = String::with_capacity(line.len());
     for word_and_separator in line.split_inclusive(ends_word) {
         let word = word_and_separator.trim_end_matches(ends_word);
+        // After a backslash, the word's first letter may belong to an escape such as `\n`.
         let follows_backslash = masked.ends_with('\\');
 
         if let Some(secret) = find_secret_in_word(word, follows_backslash) {
@@ -200,6 +202,15 @@ fn count_token_chars(chars: impl Iterator<Item = char>) -> usize {
 
 /// Whether a PEM block that was encoded in base64 again, as in a kubeconfig, holds a private key. Only its first line is decoded.
 fn is_encoded_private_key(base64: &str) -> bool {
+    let first_line = decode_pem_label(base64);
+    // Any other block counts as a private key, even one that is cut off too early to tell.
+    let is_public = first_line.contains("CERTIFICATE") || first_line.contains("PUBLIC");
+    !is_public
+}
+
+/// Decodes just enough of a PEM block in base64 to show its kind, as in `-----BEGIN CERTIFICATE`. The result is empty
+/// if the base64 is invalid.
+fn decode_pem_label(base64: &str) -> String {
     // base64 can only be decoded in whole groups of characters.
     const GROUP_LENGTH: usize = 4;
 
@@ -212,10 +223,7 @@ fn is_encoded_private_key(base64: &str) -> bool {
     let decoded = STANDARD_NO_PAD
         .decode(&base64[..whole_groups_length])
         .unwrap_or_default();
-    let first_line = String::from_utf8_lossy(&decoded);
-
-    // Certificates are harmless. If the first line is cut off too early to tell, it counts as a key.
-    !first_line.contains("CERTIFICATE") && !first_line.contains("PUBLIC")
+    String::from_utf8_lossy(&decoded).into_owned()
 }
 
 pub(super) fn is_base64_char(c: char) -> bool {

@@ -64,17 +64,17 @@ pub(super) const SECRET_FIELDS: &[&str] = &[
 /// `PUBLIC_KEY` and `PWD` do not.
 pub(super) fn is_secret_variable(name: &str) -> bool {
     let words = split_name(name);
-    if has_harmless_ending(&words) {
+    if names_metadata_or_harmless_key(&words) {
         return false;
     }
 
     words.iter().any(|word| is_secret_word(word)) // `PGPASSWORD`, `TOKEN_FOR_CI`
-        || has_secret_variable_suffix(&words) // `DB_PASS`, `MYSQL_PWD`
+        || has_suffix_like_pass_or_key(&words) // `DB_PASS`, `MYSQL_PWD`
         || last_words_name_secret(&words) // `CLIENT_KEY_DATA`
 }
 
 /// Whether a name only describes a secret, as `TOKEN_FILE` does, or denotes a key that is no secret, as `PUBLIC_KEY`.
-fn has_harmless_ending(words: &[String]) -> bool {
+fn names_metadata_or_harmless_key(words: &[String]) -> bool {
     match words {
         [.., kind, last] if last == "key" => matches!(kind.as_str(), "public" | "pub" | "cache"),
         [.., last] => METADATA_WORDS.contains(&last.as_str()),
@@ -83,7 +83,7 @@ fn has_harmless_ending(words: &[String]) -> bool {
 }
 
 /// Whether a name of at least two words ends with one of [`SECRET_SUFFIXES`]: `MYSQL_PWD`, but not `PWD`.
-fn has_secret_variable_suffix(words: &[String]) -> bool {
+fn has_suffix_like_pass_or_key(words: &[String]) -> bool {
     match words {
         [.., _previous, last] => SECRET_SUFFIXES.contains(&last.as_str()),
         _ => false,
