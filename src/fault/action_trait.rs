@@ -35,9 +35,9 @@ pub(crate) trait FaultAction: Send + Sync {
         false
     }
 
-    /// Does it work on nodes without Kubernetes, which have no shell?
-    fn works_without_shell(&self) -> bool {
-        false
+    /// Does it need a shell in the nodes? Nodes without Kubernetes have no shell.
+    fn needs_shell(&self) -> bool {
+        true
     }
 
     /// For faults that disturb kubeadm's calls: what the proxies do, and to how many calls. Such a fault is not injected in

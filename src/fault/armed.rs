@@ -61,12 +61,13 @@ impl LastingFaults {
 /// Faults that wait for their triggers or are active. [`ArmedFaults::heal`] ends them; if this is dropped, their effects remain.
 pub struct ArmedFaults {
     context: SharedContext,
-    all_proxies: Proxies,
+    /// The proxies of the whole run, which all tasks share.
+    proxy_pool: Proxies,
     /// The proxies that this task uses.
     proxies: BTreeMap<ProxyId, Arc<Proxy>>,
     lifecycles: JoinSet<()>,
     fault_count: usize,
-    verdicts: mpsc::UnboundedReceiver<Judgement>,
+    verdict_receiver: mpsc::UnboundedReceiver<Judgement>,
     step_end: CancellationToken,
     run_end: CancellationToken,
     lasts_until_run_end: bool,
@@ -168,47 +169,47 @@ impl FaultManager {
         self.lasting.lock().await.push(faults);
     }
 
-    /// Heals the fault with this ID that an earlier `fault` task has left active, and returns its verdict. Returns `None` if there is no such
-    /// fault.
+    /// Undoes the fault that an earlier `fault` task has left active, and returns its verdicts. Returns `None` if no
+    /// active fault has this ID.
     pub async fn heal(&self, id: &str) -> Option<Vec<Judgement>> {
-        let armed = {
+        let fault = {
             let mut lasting = self.lasting.lock().await;
             let index = lasting
                 .iter()
-                .position(|faults| faults.is_fault_task_with_id(id))?;
+                .position(|entry| entry.is_fault_task_with_id(id))?;
             lasting.remove(index).into_armed()
         };
-        Some(armed.heal(self).await)
+        Some(fault.heal(self).await)
     }
 
-    /// Heals all faults that are still active at the end of the run.
-    ///
-    /// A fault that is a task of its own only gets its verdict now. Faults with `until: run-end` got theirs when their step ended.
+    /// Undoes all faults that are still active at the end of the run.
     pub async fn heal_remaining(&self) -> FinalHealing {
         let remaining = std::mem::take(&mut *self.lasting.lock().await);
 
         let mut healing = FinalHealing::default();
         for faults in remaining {
             match faults {
+                // No `heal` task has ended this fault, so it has no verdict yet.
                 LastingFaults::OwnTask {
                     armed, task_name, ..
                 } => {
-                    let verdicts = self.heal_fault_task(armed, &task_name).await;
+                    let verdicts = self.heal_and_judge(armed, &task_name).await;
                     healing.verdicts.extend(verdicts);
                 }
+                // These faults got their verdicts when their step ended.
                 LastingFaults::UntilRunEnd(armed) => {
-                    let leftovers = armed.heal_at_run_end().await;
-                    healing.leftovers.extend(leftovers);
+                    let cleanup_failures = armed.heal_at_run_end().await;
+                    healing.leftovers.extend(cleanup_failures);
                 }
             }
         }
         healing
     }
 
-    /// Heals a fault that is a task of its own, and returns its verdicts with that task's index and name.
-    async fn heal_fault_task(&self, armed: ArmedFaults, task_name: &str) -> Vec<TaskVerdict> {
-        let task_index = armed.context.task_index;
-        let judgements = armed.heal(self).await;
+    /// Undoes the fault of a `fault` task, and returns the verdicts on whether it took effect and could be undone.
+    async fn heal_and_judge(&self, fault: ArmedFaults, task_name: &str) -> Vec<TaskVerdict> {
+        let task_index = fault.context.task_index;
+        let judgements = fault.heal(self).await;
         judgements
             .into_iter()
             .map(|judgement| TaskVerdict {
@@ -221,32 +222,32 @@ impl FaultManager {
 }
 
 impl ArmedFaults {
-    /// Creates the state for the faults of one task, with nothing started yet. `all_proxies` has the proxies that
-    /// all tasks share, and `verdicts` will receive one verdict from each fault.
+    /// Creates the state for the faults of one task, with nothing started yet.
     fn new(
         context: SharedContext,
-        all_proxies: Proxies,
+        proxy_pool: Proxies,
         faults: &[Fault],
-        verdicts: mpsc::UnboundedReceiver<Judgement>,
+        verdict_receiver: mpsc::UnboundedReceiver<Judgement>,
     ) -> Self {
-        // the end of the run also ends the step
+        // A child token, because the end of the run also ends the task's step.
         let run_end = CancellationToken::new();
         let step_end = run_end.child_token();
 
         Self {
             context,
-            all_proxies,
+            proxy_pool,
             proxies: BTreeMap::new(),
             lifecycles: JoinSet::new(),
             fault_count: faults.len(),
-            verdicts,
+            verdict_receiver,
             step_end,
             run_end,
             lasts_until_run_end: faults.iter().any(|fault| fault.until == Until::RunEnd),
         }
     }
 
-    /// Sets up the trigger of each fault. With `watch_calls`, also starts all proxies, to record kubeadm's calls.
+    /// Starts to watch for the trigger of each fault. Returns a `Lifecycle` for each, which, once it is run, injects
+    /// and undoes the fault and sends its verdict to `verdict_sender`.
     async fn prepare_faults(
         &mut self,
         faults: &[Fault],
@@ -259,6 +260,7 @@ impl ArmedFaults {
         }
 
         if watch_calls {
+            // kubeadm's calls are only recorded where they pass through a proxy.
             self.start_all_proxies().await?;
         }
         Ok(lifecycles)
@@ -281,15 +283,16 @@ impl ArmedFaults {
         Ok(())
     }
 
-    /// Sets up the trigger of a fault before the step starts, so that nothing is missed. Returns the fault's life cycle, which waits for that
-    /// trigger once it is run.
+    /// Starts to watch for the moment at which a fault is to be injected, so that it is not missed once the step
+    /// starts. The returned `Lifecycle` does the rest when it is run.
     async fn prepare_fault(
         &mut self,
         fault: &Fault,
         verdict_sender: &mpsc::UnboundedSender<Judgement>,
     ) -> Result<Lifecycle, ArmError> {
         let context = self.context.for_fault(&fault.id);
-        let (call_sender, disturbed_calls) = mpsc::unbounded_channel();
+        // Through this channel the proxies report each call of kubeadm that they hold or disturb for this fault.
+        let (call_sender, call_receiver) = mpsc::unbounded_channel();
         let PreparedTrigger { trigger, proxies } =
             self.prepare_trigger(fault, &context, &call_sender).await?;
 
@@ -297,7 +300,7 @@ impl ArmedFaults {
             fault: fault.clone(),
             context,
             trigger,
-            disturbed_calls,
+            call_receiver,
             proxies,
             step_end: self.step_end.clone(),
             run_end: self.run_end.clone(),
@@ -310,23 +313,25 @@ impl ArmedFaults {
     async fn prepare_trigger(
         &mut self,
         fault: &Fault,
-        context: &FaultContext,
+        fault_context: &FaultContext,
         call_sender: &mpsc::UnboundedSender<Occurrence>,
     ) -> Result<PreparedTrigger, ArmError> {
-        let trigger_nodes = select_trigger_nodes(context, fault.on.node.as_ref()).await?;
-        let called_nodes = select_trigger_nodes(context, fault.on.endpoint.as_ref()).await?;
+        // Where the event happens or the call comes from, and where the call goes. `None` means anywhere.
+        let source_nodes = select_trigger_nodes(fault_context, fault.on.node.as_ref()).await?;
+        let called_nodes = select_trigger_nodes(fault_context, fault.on.endpoint.as_ref()).await?;
 
         let Some(cause) = &fault.on.cause else {
+            // A fault that waits for nothing is injected at once.
             return Ok(PreparedTrigger::after(Duration::ZERO));
         };
         match cause {
             TriggerCause::After(delay) => Ok(PreparedTrigger::after(delay.duration())),
             TriggerCause::Call(call) => {
-                // An empty list matches the calls to any member.
-                let called_nodes = called_nodes.unwrap_or_default();
-                let rule = proxy_rule(fault, context, call, &called_nodes);
-                let callers = trigger_nodes.unwrap_or_else(|| self.context.cluster.nodes.clone());
-                let proxies = self.start_proxies_for_call(fault, call, &callers).await?;
+                let all_nodes = &fault_context.shared.cluster.nodes;
+                let callers = source_nodes.as_ref().unwrap_or(all_nodes);
+                let proxies = self.start_proxies_for_call(fault, call, callers).await?;
+
+                let rule = proxy_rule(fault, fault_context, call, called_nodes.as_deref());
                 add_rule_to_proxies(&proxies, &rule, call_sender).await?;
                 Ok(PreparedTrigger {
                     trigger: PendingTrigger::Call,
@@ -334,7 +339,7 @@ impl ArmedFaults {
                 })
             }
             TriggerCause::Event(_) | TriggerCause::Phase(_) | TriggerCause::Line(_) => {
-                let names = trigger_nodes.as_deref().map(node_names);
+                let names = source_nodes.as_deref().map(node_names);
                 let trigger = PendingTrigger::Event {
                     queue: self.context.events.subscribe(),
                     counter: EventCounter::new(cause.clone(), names, fault.on.occurrence()),
@@ -347,14 +352,15 @@ impl ArmedFaults {
         }
     }
 
-    /// Starts and returns the proxies that see `call` on these nodes. If the fault only counts calls `since` another
-    /// call, the proxies that see that other call are started too.
+    /// Starts the proxies through which kubeadm on these nodes makes `call`, and returns them.
     async fn start_proxies_for_call(
         &mut self,
         fault: &Fault,
         call: &CallSelector,
         nodes: &[Arc<Node>],
     ) -> Result<Vec<Arc<Proxy>>, ArmError> {
+        // A trigger such as "`get nodes`, but only after `MemberAdd`" must also see the earlier call, which may go to
+        // the other server.
         if let Some(earlier_call) = &fault.on.since {
             self.start_proxies(earlier_call.server(), nodes).await?;
         }
@@ -390,7 +396,7 @@ impl ArmedFaults {
         let mut starts = Vec::new();
         for node in nodes {
             if self.find_proxy(node, server).is_none() {
-                starts.push(self.all_proxies.start(node, server, cluster, events));
+                starts.push(self.proxy_pool.start(node, server, cluster, events));
             }
         }
 
@@ -416,9 +422,9 @@ impl ArmedFaults {
         self.context.cluster.control_planes().cloned().collect()
     }
 
-    /// Waits until one of this task's proxies fails, and returns the reason. Never returns otherwise. A proxy on a
-    /// node that a fault has stopped does not count.
+    /// Waits until one of this task's proxies fails unexpectedly, and returns the reason. Never returns otherwise.
     pub async fn wait_for_proxy_failure(&self) -> String {
+        // `select_all` panics on an empty list.
         if self.proxies.is_empty() {
             return std::future::pending().await;
         }
@@ -426,12 +432,12 @@ impl ArmedFaults {
         let failures = self
             .proxies
             .values()
-            .map(|proxy| Box::pin(self.wait_for_failure_of(proxy)));
+            .map(|proxy| Box::pin(self.wait_for_unexpected_failure(proxy)));
         let (reason, ..) = select_all(failures).await;
         reason
     }
 
-    async fn wait_for_failure_of(&self, proxy: &Proxy) -> String {
+    async fn wait_for_unexpected_failure(&self, proxy: &Proxy) -> String {
         if let Err(error) = proxy.wait_for_end().await
             && !self.context.is_stopped_by_fault(&proxy.node.name)
         {
@@ -440,15 +446,15 @@ impl ArmedFaults {
         std::future::pending().await
     }
 
-    /// Tells the faults that their step has ended, so that they heal themselves, and returns their verdicts, sorted by name.
-    ///
-    /// If one of them lasts until the end of the run, `manager` keeps them all until then. Otherwise this waits for the healing, and releases
-    /// the proxies.
+    /// Ends the faults of a step that has ended, and returns their verdicts, sorted by name. Faults with
+    /// `until: run-end` get their verdicts too, but stay active.
     pub async fn heal(mut self, manager: &FaultManager) -> Vec<Judgement> {
+        // Each fault runs in a background task, which reacts to this by sending its verdict.
         self.step_end.cancel();
         let judgements = self.collect_verdicts().await;
 
         if self.lasts_until_run_end {
+            // The faults share their proxies, so these are only released when the last fault ends.
             manager.keep_until_run_end(self).await;
         } else {
             self.finish_healing().await;
@@ -456,11 +462,12 @@ impl ArmedFaults {
         judgements
     }
 
-    /// Waits until all faults have healed themselves, releases the proxies, and publishes how healthy etcd is
-    /// afterwards.
+    /// Waits until all faults are undone, and publishes how healthy etcd is afterwards.
     async fn finish_healing(mut self) {
         self.wait_until_healed().await;
-        for reason in self.release_proxies().await {
+        // A proxy that did not stop cleanly may leave behind the `nft` rule that redirects kubeadm's calls to it.
+        let stop_failures = self.release_proxies().await;
+        for reason in stop_failures {
             self.context.events.warn(format!(
                 "the rule of a proxy for kubeadm's calls may still be there: {reason}"
             ));
@@ -493,7 +500,7 @@ impl ArmedFaults {
         let mut judgements = Vec::new();
         let receive_all = async {
             while judgements.len() < self.fault_count
-                && let Some(judgement) = self.verdicts.recv().await
+                && let Some(judgement) = self.verdict_receiver.recv().await
             {
                 judgements.push(judgement);
             }
@@ -506,14 +513,14 @@ impl ArmedFaults {
         judgements
     }
 
-    /// An inconclusive verdict that stands for the faults that have not sent theirs in time.
-    fn judge_missing_verdicts(&self, received: usize) -> Judgement {
+    /// The inconclusive verdict for the case that only `ended_count` of the task's faults have ended in time.
+    fn judge_missing_verdicts(&self, ended_count: usize) -> Judgement {
         let nodes = node_names(&self.context.cluster.nodes).join(", ");
         Judgement {
             name: CheckId::Faults,
             verdict: Verdict::Inconclusive,
             expected: format!("{} faults end", self.fault_count),
-            actual: format!("{received} ended in time on {nodes}"),
+            actual: format!("{ended_count} ended in time on {nodes}"),
             evidence: Vec::new(),
         }
     }
@@ -530,9 +537,7 @@ impl ArmedFaults {
     /// unless a fault has stopped its node.
     async fn release_proxies(&mut self) -> Vec<String> {
         let proxies = std::mem::take(&mut self.proxies);
-        let releases = proxies
-            .values()
-            .map(|proxy| self.all_proxies.release(proxy));
+        let releases = proxies.values().map(|proxy| self.proxy_pool.release(proxy));
         let results = join_all(releases).await;
 
         let mut messages = Vec::new();
@@ -605,37 +610,43 @@ async fn select_trigger_nodes(
     }
 }
 
-/// The rule that tells the proxies what to do with kubeadm's calls of this kind, for a fault that such a call triggers. It applies to calls
-/// to the etcd members on `called_nodes`, or to any member if that is empty. It begins with the `nth` such call, and affects `times` calls.
+/// Tells a proxy which of kubeadm's calls belong to a fault, and what to do with them. For example: refuse three calls
+/// of `MemberAdd` to cp1, beginning with the second.
 fn proxy_rule(
     fault: &Fault,
     context: &FaultContext,
     call: &CallSelector,
-    called_nodes: &[Arc<Node>],
+    called_nodes: Option<&[Arc<Node>]>,
 ) -> CallFault {
-    let disturbance = disturbance_of_trigger_call(fault);
+    let CallDisturbance { action, times } = handling_of_triggering_call(fault);
+    // To a proxy, an empty list means the calls to any etcd member.
+    let endpoints = called_nodes
+        .unwrap_or_default()
+        .iter()
+        .map(|node| SocketAddr::new(node.address, path::ETCD_CLIENT_PORT).to_string())
+        .collect();
+
     CallFault {
+        // Unlike the ID, the key is unique in the whole run.
         key: context.key(),
         id: fault.id.clone(),
         method: call.name(),
         since: fault.on.since.as_ref().map(CallSelector::name),
-        endpoints: called_nodes
-            .iter()
-            .map(|node| SocketAddr::new(node.address, path::ETCD_CLIENT_PORT).to_string())
-            .collect(),
+        endpoints,
         nth: fault.on.occurrence(),
-        times: disturbance.times,
-        action: disturbance.action,
+        times,
+        action,
     }
 }
 
-/// What the proxy does with the call that triggers a fault. Unless the fault itself disturbs calls, the proxy holds the
-/// call until the fault is injected.
-fn disturbance_of_trigger_call(fault: &Fault) -> CallDisturbance {
+/// What a proxy does with the call of kubeadm that triggers a fault. A fault such as `refuse` says that itself. For
+/// any other, such as `kill`, the proxy holds the call until the fault is injected.
+fn handling_of_triggering_call(fault: &Fault) -> CallDisturbance {
     if let Some(disturbance) = fault.call_disturbance() {
         return disturbance;
     }
 
+    // The workflow's `at` says whether to hold the request or its answer.
     let stage = fault.on.at.unwrap_or(CallStage::Request);
     CallDisturbance {
         action: CallAction::Hold { stage },
@@ -643,15 +654,15 @@ fn disturbance_of_trigger_call(fault: &Fault) -> CallDisturbance {
     }
 }
 
-/// Adds the rule to all proxies in parallel. They report each call that it matches to `listener`.
+/// Adds the rule to all proxies in parallel. They report each call that it matches to `subscriber`.
 async fn add_rule_to_proxies(
     proxies: &[Arc<Proxy>],
     rule: &CallFault,
-    listener: &mpsc::UnboundedSender<Occurrence>,
+    subscriber: &mpsc::UnboundedSender<Occurrence>,
 ) -> Result<(), ArmError> {
     let requests = proxies
         .iter()
-        .map(|proxy| proxy.add_rule(rule.clone(), listener.clone()));
+        .map(|proxy| proxy.add_rule(rule.clone(), subscriber.clone()));
     for result in join_all(requests).await {
         result?;
     }

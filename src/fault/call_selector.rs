@@ -126,7 +126,7 @@ pub enum ParseCallError {
     #[error("{0:?} is not a resource; write it as in its URL, such as `configmaps` or `nodes`")]
     InvalidResource(String),
     #[error("write a request as `VERB RESOURCE` or `VERB RESOURCE/NAME`, without a namespace")]
-    MoreThanResourceAndName,
+    NamespaceOrExtraWords,
     #[error("{0:?} is not the name of an object; only its last character may be `*`")]
     InvalidName(String),
     #[error("`{0}` is about all objects of a resource; remove the name")]
@@ -150,9 +150,10 @@ impl FromStr for CallSelector {
             return Ok(Self::Etcd(parse_etcd_method(text)?));
         };
 
+        // A request is two words, `VERB RESOURCE/NAME`, but `ApiRequest::parse` also accepts more.
         let word_count = text.split_whitespace().count();
         if word_count > 2 {
-            return Err(ParseCallError::MoreThanResourceAndName);
+            return Err(ParseCallError::NamespaceOrExtraWords);
         }
         check_request(&request)?;
         Ok(Self::Api(request))
@@ -175,12 +176,15 @@ fn parse_etcd_method(text: &str) -> Result<EtcdMethod, ParseCallError> {
     Err(ParseCallError::UnknownCall(text.to_owned()))
 }
 
+/// Checks a request to the API server, which is either about a resource (`get nodes/cp2`) or a plain URL
+/// (`get /healthz`).
 fn check_request(request: &ApiRequest) -> Result<(), ParseCallError> {
     let verb = request.verb.as_str();
     if !VERBS.contains(&verb) {
         return Err(ParseCallError::UnknownVerb(verb.to_owned()));
     }
-    if request.resource.starts_with('/') {
+    let is_plain_url = request.resource.starts_with('/');
+    if is_plain_url {
         return check_url(verb, &request.resource);
     }
 
@@ -191,12 +195,14 @@ fn check_request(request: &ApiRequest) -> Result<(), ParseCallError> {
     Ok(())
 }
 
+/// Checks the `NAME` in `VERB RESOURCE/NAME`, such as `cp2` in `get nodes/cp2`.
 fn check_object_name(verb: &str, name: &str) -> Result<(), ParseCallError> {
-    if matches!(verb, "list" | "deletecollection") {
+    let is_about_all_objects = matches!(verb, "list" | "deletecollection");
+    if is_about_all_objects {
         return Err(ParseCallError::NameOfCollection(verb.to_owned()));
     }
     if has_namespace(name) {
-        return Err(ParseCallError::MoreThanResourceAndName);
+        return Err(ParseCallError::NamespaceOrExtraWords);
     }
     if !is_name_or_prefix(name) {
         return Err(ParseCallError::InvalidName(name.to_owned()));

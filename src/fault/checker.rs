@@ -27,7 +27,7 @@ pub(crate) struct StepActivity {
     /// Are phases of kubeadm reported?
     pub(crate) reports_phases: bool,
     /// The nodes on which kubeadm runs; `None` if that is not certain.
-    pub(crate) kubeadm_on: Option<BTreeSet<NumberedNode>>,
+    pub(crate) kubeadm_nodes: Option<BTreeSet<NumberedNode>>,
 }
 
 impl StepActivity {
@@ -37,8 +37,16 @@ impl StepActivity {
         records_api_calls: true,
         records_output: true,
         reports_phases: true,
-        kubeadm_on: None,
+        kubeadm_nodes: None,
     };
+
+    /// Whether kubeadm may make this call during the step, in a way that joinder records.
+    fn includes_call(&self, call: &CallSelector) -> bool {
+        match call {
+            CallSelector::Etcd(method) => self.etcd_calls.contains(method),
+            CallSelector::Api(_) => self.records_api_calls,
+        }
+    }
 
     /// Another kubeadm than the known ones may make other calls. Steps whose calls are not recorded stay as they are.
     pub(crate) fn allow_any_etcd_call(&mut self) {
@@ -80,7 +88,7 @@ impl FaultChecker<'_> {
     ) {
         let Some(activity) = activity else {
             if !faults.is_empty() {
-                report_step_without_faults(step_key, list_path, findings);
+                report_faults_not_allowed(step_key, list_path, findings);
             }
             return;
         };
@@ -90,7 +98,7 @@ impl FaultChecker<'_> {
             let earlier = &faults[..index];
 
             check_id_is_unique(&fault.id, earlier, &path.key("id"), findings);
-            if let Some(reason) = self.reason_never_triggered(&fault.on, step_key, activity) {
+            if let Some(reason) = self.why_never_triggered(&fault.on, step_key, activity) {
                 findings.report(
                     &path.key("on"),
                     format!("the fault is never triggered: {reason}"),
@@ -109,6 +117,7 @@ impl FaultChecker<'_> {
         path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
+        // `until: run-end` adds nothing here: without `until`, a fault that no task heals lasts that long anyway.
         if fault.until == Until::RunEnd {
             findings.report_with_help(
                 &path.key("until"),
@@ -116,7 +125,7 @@ impl FaultChecker<'_> {
                 "remove `until`",
             );
         }
-        // Such a fault needs no `on`, but keys such as `nth` mean nothing without something to wait for.
+        // `on` may be left out. If it is there, it must say what to wait for, and not only where or how often.
         let has_trigger_keys = fault.on != Trigger::default();
         if has_trigger_keys && fault.on.cause.is_none() {
             findings.report(
@@ -130,8 +139,8 @@ impl FaultChecker<'_> {
         self.check_fault(fault, &no_kubeadm, other_faults, path, findings);
     }
 
-    /// Checks the keys `id`, `on`, `until` and `do` of one fault, and that it does not hide one of `other_faults`, which may be active at the
-    /// same time.
+    /// Checks the keys `id`, `on`, `until` and `do` of one fault, and that it does not conflict with one of
+    /// `other_faults`, which may be active at the same time.
     fn check_fault<'f>(
         &self,
         fault: &Fault,
@@ -144,7 +153,7 @@ impl FaultChecker<'_> {
         self.check_trigger(fault, &path.key("on"), findings);
         check_until(fault, &path.key("until"), findings);
 
-        if let Some(other) = other_faults.find(|other| self.hide_each_other(fault, other)) {
+        if let Some(other) = other_faults.find(|other| self.are_in_conflict(fault, other)) {
             let message = format!(
                 "the fault {:?} affects the same thing at the same time, so one would hide the other",
                 other.id
@@ -156,7 +165,7 @@ impl FaultChecker<'_> {
             );
         }
 
-        self.check_nodes_are_on(fault, &path.key("do"), findings);
+        self.check_nodes_have_power(fault, &path.key("do"), findings);
         self.check_action(fault, activity, &path.key("do"), findings);
     }
 
@@ -167,7 +176,7 @@ impl FaultChecker<'_> {
     }
 
     /// Reports a fault on a process or a disk of a node that an earlier task has turned off.
-    fn check_nodes_are_on(&self, fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
+    fn check_nodes_have_power(&self, fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
         for target in fault.action.implementation().targets() {
             if target.is_inside_node()
                 && let Some(other) = self.find_fault_keeping_off(&target.nodes, fault)
@@ -188,20 +197,18 @@ impl FaultChecker<'_> {
             .find(|fault| self.keeps_any_off(fault, nodes))
     }
 
-    /// Whether the `fault` of an earlier `fault` task certainly keeps one of these nodes turned off.
+    /// Whether a fault that an earlier task has left active certainly keeps one of these nodes turned off.
     fn keeps_any_off(&self, fault: &Fault, nodes: &Selector) -> bool {
         let action = fault.action.implementation();
-        let starts_at_once = fault.on.cause.is_none();
-        // A fault that is a task of its own has no step, so the default `until` means that it lasts until `heal`.
-        let lasts_until_healed = fault.until == Until::StepEnd;
-        if !(action.turns_nodes_off() && starts_at_once && lasts_until_healed) {
-            return false;
-        }
+        // With a trigger the fault may not have begun yet, and with an `until` it may be over.
+        let is_certainly_active = fault.on.is_immediate() && fault.until == Until::default();
 
-        let targets = action.targets();
-        targets
-            .iter()
-            .any(|target| self.have_common_node(&target.nodes, nodes))
+        is_certainly_active
+            && action.turns_nodes_off()
+            && action
+                .targets()
+                .iter()
+                .any(|target| self.have_common_node(&target.nodes, nodes))
     }
 
     /// Checks a fault's `on`: its selectors must select nodes, and its keys must fit each other and the fault's action.
@@ -214,18 +221,20 @@ impl FaultChecker<'_> {
             self.check_selects_nodes(nodes, &path.key("endpoint"), findings);
         }
 
-        check_keys_for_calls(trigger, path, findings);
+        check_call_only_keys(trigger, path, findings);
         match &trigger.cause {
             Some(TriggerCause::Line(text)) => check_line(text, &path.key("line"), findings),
             Some(TriggerCause::Phase(phase)) => check_phase(phase, &path.key("phase"), findings),
-            Some(TriggerCause::After(_)) => check_keys_with_delay(trigger, path, findings),
+            Some(TriggerCause::After(_)) => check_no_node_or_nth(trigger, path, findings),
             Some(TriggerCause::Call(_) | TriggerCause::Event(_)) | None => {}
         }
-        if fault.call_disturbance().is_some() {
-            check_trigger_of_disturbance(fault, path, findings);
+        let acts_on_kubeadm_calls = fault.call_disturbance().is_some();
+        if acts_on_kubeadm_calls {
+            check_is_triggered_by_call(fault, path, findings);
         }
     }
 
+    /// Reports a selector that is invalid or selects no node.
     fn check_selects_nodes(
         &self,
         selector: &Selector,
@@ -245,12 +254,12 @@ impl FaultChecker<'_> {
     fn check_action(
         &self,
         fault: &Fault,
-        activity: &StepActivity,
+        kubeadm_activity: &StepActivity,
         do_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
         let action = fault.action.implementation();
-        if self.topology.is_etcd_only() && !action.works_without_shell() {
+        if self.topology.is_etcd_only() && action.needs_shell() {
             let help = "use `pause` with `what: node`, or a task with `member: {stop: …}`";
             findings.report_with_help(
                 do_path,
@@ -259,15 +268,16 @@ impl FaultChecker<'_> {
             );
         }
 
-        let path = do_path.key(fault.action.key());
+        // For example `do.kill`.
+        let action_path = do_path.key(fault.action.key());
         for target in action.targets() {
-            self.check_target(&target, &path.key(target.nodes_key), findings);
+            self.check_target(&target, &action_path.key(target.nodes_key), findings);
         }
 
         let context = CheckContext {
-            path,
+            path: action_path,
             fault,
-            activity,
+            activity: kubeadm_activity,
             topology: self.topology,
         };
         action.check(&context, findings);
@@ -296,7 +306,7 @@ impl FaultChecker<'_> {
 
     /// Explains why a fault's trigger cannot occur during a step. Returns `None` if it may occur. `step_key` names the step, such as `join`,
     /// and `activity` says what kubeadm does in it.
-    fn reason_never_triggered(
+    fn why_never_triggered(
         &self,
         trigger: &Trigger,
         step_key: &str,
@@ -307,74 +317,86 @@ impl FaultChecker<'_> {
         };
         match cause {
             TriggerCause::After(_) => None,
-            TriggerCause::Event(_) => self.reason_no_member(trigger),
-            TriggerCause::Call(call) => self.reason_no_call(call, trigger, step_key, activity),
-            TriggerCause::Line(_) => self.reason_no_line(trigger, step_key, activity),
-            TriggerCause::Phase(_) => self.reason_no_phase(trigger, step_key, activity),
+            // All such events happen to etcd members.
+            TriggerCause::Event(_) => self.why_nodes_have_no_etcd(trigger),
+            TriggerCause::Call(call) => {
+                self.why_awaited_calls_never_come(call, trigger, step_key, activity)
+            }
+            TriggerCause::Line(_) => self.why_output_is_never_seen(trigger, step_key, activity),
+            TriggerCause::Phase(_) => self.why_phases_are_never_seen(trigger, step_key, activity),
         }
     }
 
-    /// Explains why kubeadm will not make the trigger's `call`, or the earlier call that its `since` names.
-    fn reason_no_call(
+    /// A fault's trigger waits for a `call` of kubeadm, and with `since` for an earlier call first. Explains why one
+    /// of them cannot come, or returns `None` if both may.
+    fn why_awaited_calls_never_come(
         &self,
         call: &CallSelector,
         trigger: &Trigger,
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
-        if let Some(reason) = self.reason_never_called(call, trigger, step_key, activity) {
+        if let Some(reason) = self.why_kubeadm_never_makes(call, trigger, step_key, activity) {
             return Some(reason);
         }
         let earlier_call = trigger.since.as_ref()?;
-        self.reason_never_called(earlier_call, trigger, step_key, activity)
+        self.why_kubeadm_never_makes(earlier_call, trigger, step_key, activity)
     }
 
-    /// Explains why no line of kubeadm will be seen on the trigger's nodes during a step. Returns `None` if one may be.
-    fn reason_no_line(
+    /// For a fault that waits for a line of kubeadm's output: explains why the step shows no such output on the nodes
+    /// that `trigger` selects. Returns `None` if it may.
+    fn why_output_is_never_seen(
         &self,
         trigger: &Trigger,
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
+        // The phases are read from the output, so a step that reports them also records that.
         let is_output_recorded = activity.reports_phases || activity.records_output;
         if !is_output_recorded {
             return Some(format!(
                 "kubeadm's output is not recorded during `{step_key}`"
             ));
         }
-        self.reason_no_kubeadm(trigger, step_key, activity)
+        self.why_nodes_run_no_kubeadm(trigger, step_key, activity)
     }
 
     /// Explains why a trigger that needs an etcd member cannot occur, if it is limited to workers.
-    fn reason_no_member(&self, trigger: &Trigger) -> Option<String> {
+    fn why_nodes_have_no_etcd(&self, trigger: &Trigger) -> Option<String> {
         let is_on_workers = self.selects_only_workers(trigger.node.as_ref())
             || self.selects_only_workers(trigger.endpoint.as_ref());
         is_on_workers.then(|| "workers have no etcd member".into())
     }
 
-    /// Explains why kubeadm will not make this call on the trigger's nodes during a step. Returns `None` if it may. `step_key` names
-    /// the step, and `activity` says what kubeadm does in it.
-    fn reason_never_called(
+    /// Explains why kubeadm will not make this call during the step, on the nodes that `trigger` selects. Returns
+    /// `None` if it may.
+    fn why_kubeadm_never_makes(
         &self,
         call: &CallSelector,
         trigger: &Trigger,
         step_key: &str,
         activity: &StepActivity,
     ) -> Option<String> {
-        let can_see_call = match call {
-            CallSelector::Etcd(method) => activity.etcd_calls.contains(method),
-            CallSelector::Api(_) => activity.records_api_calls,
-        };
-        if !can_see_call {
+        if !activity.includes_call(call) {
             return Some(format!("kubeadm does not call {call} in `{step_key}`"));
         }
-        if call.server() == Server::ApiServer {
-            return self.reason_no_kubeadm(trigger, step_key, activity);
+        match call.server() {
+            Server::ApiServer => self.why_nodes_run_no_kubeadm(trigger, step_key, activity),
+            Server::Etcd => self.why_nodes_never_call_etcd(trigger, step_key, activity),
         }
-        if let Some(reason) = self.reason_no_member(trigger) {
+    }
+
+    /// Explains why kubeadm cannot call etcd between the nodes that the trigger selects. Returns `None` if it may.
+    fn why_nodes_never_call_etcd(
+        &self,
+        trigger: &Trigger,
+        step_key: &str,
+        activity: &StepActivity,
+    ) -> Option<String> {
+        if let Some(reason) = self.why_nodes_have_no_etcd(trigger) {
             return Some(reason);
         }
-        if self.never_calls_etcd_on(trigger.node.as_ref(), activity) {
+        if !self.may_call_etcd_on(trigger.node.as_ref(), activity) {
             return Some(format!(
                 "no kubeadm that calls etcd runs on these nodes in this `{step_key}`"
             ));
@@ -382,9 +404,9 @@ impl FaultChecker<'_> {
         None
     }
 
-    /// Explains why no phase of kubeadm will be reported on the trigger's nodes during a step. Returns `None` if one may be. `step_key` names
-    /// the step, and `activity` says what kubeadm does in it.
-    fn reason_no_phase(
+    /// For a fault that waits for a phase of kubeadm: explains why the step shows no phases on the nodes that
+    /// `trigger` selects. Returns `None` if it may.
+    fn why_phases_are_never_seen(
         &self,
         trigger: &Trigger,
         step_key: &str,
@@ -395,10 +417,10 @@ impl FaultChecker<'_> {
                 "phases of kubeadm are not reported during `{step_key}`"
             ));
         }
-        self.reason_no_kubeadm(trigger, step_key, activity)
+        self.why_nodes_run_no_kubeadm(trigger, step_key, activity)
     }
 
-    fn reason_no_kubeadm(
+    fn why_nodes_run_no_kubeadm(
         &self,
         trigger: &Trigger,
         step_key: &str,
@@ -412,30 +434,29 @@ impl FaultChecker<'_> {
         None
     }
 
-    /// Whether it is certain that kubeadm calls etcd on no selected node during the step. A missing selector stands for
-    /// all nodes.
-    fn never_calls_etcd_on(&self, selector: Option<&Selector>, activity: &StepActivity) -> bool {
-        let Some(mut callers) = activity.kubeadm_on.clone() else {
+    /// Whether kubeadm may call etcd on one of the selected nodes during the step. A missing selector stands for all
+    /// nodes.
+    fn may_call_etcd_on(&self, selector: Option<&Selector>, activity: &StepActivity) -> bool {
+        let Some(mut callers) = activity.kubeadm_nodes.clone() else {
             // It is not known yet where kubeadm will run.
-            return false;
+            return true;
         };
         // kubeadm only calls etcd on control planes.
         callers.retain(|node| node.role == Role::ControlPlane);
-        if callers.is_empty() {
-            return true;
-        }
 
-        self.known_selection(selector)
-            .is_some_and(|selected| selected.is_disjoint(&callers))
+        match self.known_selection(selector) {
+            Some(selected) => selected.iter().any(|node| callers.contains(node)),
+            None => !callers.is_empty(),
+        }
     }
 
     /// Is it certain that kubeadm runs on no selected node?
     fn never_runs_kubeadm_on(&self, selector: Option<&Selector>, activity: &StepActivity) -> bool {
-        let Some(kubeadm_on) = &activity.kubeadm_on else {
+        let Some(kubeadm_nodes) = &activity.kubeadm_nodes else {
             return false;
         };
         self.known_selection(selector)
-            .is_some_and(|selected| selected.is_disjoint(kubeadm_on))
+            .is_some_and(|selected| selected.is_disjoint(kubeadm_nodes))
     }
 
     fn selects_only_workers(&self, selector: Option<&Selector>) -> bool {
@@ -451,45 +472,43 @@ impl FaultChecker<'_> {
     }
 
     /// Whether one of two faults would hide the effect of the other.
-    ///
-    /// A fault can disturb a range of kubeadm's calls, such as the second to fourth `MemberAdd`. Two such faults conflict if they are
-    /// about the same calls and their ranges overlap. Any others conflict if they affect the same thing at the same time.
-    fn hide_each_other(&self, a: &Fault, b: &Fault) -> bool {
-        if let Some(range_a) = disturbed_occurrences(a)
-            && let Some(range_b) = disturbed_occurrences(b)
+    fn are_in_conflict(&self, a: &Fault, b: &Fault) -> bool {
+        if let Some(range_a) = disturbed_call_numbers(a)
+            && let Some(range_b) = disturbed_call_numbers(b)
         {
+            // Both faults disturb a range of kubeadm's calls, such as the second to fourth `MemberAdd`.
             let ranges_overlap = range_a.start < range_b.end && range_b.start < range_a.end;
-            ranges_overlap && self.are_triggered_by_same_calls(&a.on, &b.on)
+            ranges_overlap && self.may_count_same_calls(&a.on, &b.on)
         } else {
-            self.affect_same_target(a, b)
+            self.affect_same_target_at_once(a, b)
         }
     }
 
-    /// Whether two triggers count the same calls of kubeadm, so that "the third call" can mean the same one for both.
-    fn are_triggered_by_same_calls(&self, a: &Trigger, b: &Trigger) -> bool {
+    /// Whether two triggers count the same calls of kubeadm, so that "the third call" can be the same call for both.
+    fn may_count_same_calls(&self, a: &Trigger, b: &Trigger) -> bool {
         let Some(call_a) = a.call() else { return false };
         let Some(call_b) = b.call() else { return false };
-        // The third `get nodes` need not be the third `get nodes/cp2`, so `nth` is only comparable for equal selectors.
-        let are_counts_comparable = call_a == call_b || (a.nth.is_none() && b.nth.is_none());
+        // `get nodes` includes `get nodes/cp2`, but the third of one need not be the third of the other.
+        let both_take_first_call = a.nth.is_none() && b.nth.is_none();
+        let match_same_call = call_a == call_b || (both_take_first_call && call_a.overlaps(call_b));
+        let start_counting_together = a.since == b.since;
+        let share_caller = self.optional_selectors_overlap(a.node.as_ref(), b.node.as_ref());
+        let share_called_member =
+            self.optional_selectors_overlap(a.endpoint.as_ref(), b.endpoint.as_ref());
 
-        call_a.overlaps(call_b)
-            && are_counts_comparable
-            && a.since == b.since
-            && self.optional_selectors_overlap(a.node.as_ref(), b.node.as_ref())
-            && self.optional_selectors_overlap(a.endpoint.as_ref(), b.endpoint.as_ref())
+        match_same_call && start_counting_together && share_caller && share_called_member
     }
 
     /// Whether both faults affect the same process, file or network link on the same node at the same time.
-    fn affect_same_target(&self, a: &Fault, b: &Fault) -> bool {
+    fn affect_same_target_at_once(&self, a: &Fault, b: &Fault) -> bool {
+        if ends_before(a, b) || ends_before(b, a) {
+            return false;
+        }
+
         let mut targets_a = a.action.implementation().targets();
         let mut targets_b = b.action.implementation().targets();
-
-        // With different triggers, a brief effect such as a restart is not taken for a conflict. Only effects that last
-        // until they are healed count.
         if !have_same_trigger(a, b) {
-            if ends_before(a, b) || ends_before(b, a) {
-                return false;
-            }
+            // A brief effect, such as a restart, is only taken for a conflict if both faults start together.
             targets_a.retain(|target| target.lasts_until_healed);
             targets_b.retain(|target| target.lasts_until_healed);
         }
@@ -529,7 +548,7 @@ impl FaultChecker<'_> {
     }
 }
 
-fn report_step_without_faults(step_key: &str, path: &KeyPath, findings: &mut Findings<'_>) {
+fn report_faults_not_allowed(step_key: &str, path: &KeyPath, findings: &mut Findings<'_>) {
     let message = format!("no fault can be injected during `{step_key}`");
     let help = "put it into a task with init, join, reset, upgrade, certs, repair, restart, scale, exec, copy, cmd, wait, group, member or advise";
     findings.report_with_help(path, message, help);
@@ -558,8 +577,9 @@ fn check_id(id: &str, path: &KeyPath, findings: &mut Findings<'_>) {
     }
 }
 
-/// Reports the keys `endpoint`, `at` and `since` of a trigger that is not the kind of call that they need.
-fn check_keys_for_calls(trigger: &Trigger, path: &KeyPath, findings: &mut Findings<'_>) {
+/// Checks that a trigger has `endpoint`, `at` and `since` only together with `call`, and `endpoint` only if that call
+/// goes to etcd.
+fn check_call_only_keys(trigger: &Trigger, path: &KeyPath, findings: &mut Findings<'_>) {
     let Some(call) = trigger.call() else {
         if trigger.endpoint.is_some() || trigger.at.is_some() {
             findings.report(path, "`endpoint` and `at` need a `call`");
@@ -598,7 +618,7 @@ fn check_phase(phase: &str, path: &KeyPath, findings: &mut Findings<'_>) {
     }
 }
 
-fn check_keys_with_delay(trigger: &Trigger, path: &KeyPath, findings: &mut Findings<'_>) {
+fn check_no_node_or_nth(trigger: &Trigger, path: &KeyPath, findings: &mut Findings<'_>) {
     if trigger.node.is_some() || trigger.nth.is_some() {
         findings.report(path, "`node` and `nth` have no effect with `after`");
     }
@@ -606,7 +626,7 @@ fn check_keys_with_delay(trigger: &Trigger, path: &KeyPath, findings: &mut Findi
 
 /// A fault that disturbs calls, such as `dropAnswer`, must be triggered by a call. It cannot also hold that call with
 /// `at`.
-fn check_trigger_of_disturbance(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
+fn check_is_triggered_by_call(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
     if fault.on.call().is_none() || fault.on.at.is_some() {
         let message = format!(
             "`{}` is triggered by a `call`, without `at`",
@@ -618,7 +638,9 @@ fn check_trigger_of_disturbance(fault: &Fault, path: &KeyPath, findings: &mut Fi
 
 /// Reports an `until` that has no effect because the fault has nothing to undo, or that would end the fault at once.
 fn check_until(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
-    if fault.until != Until::StepEnd && !fault.action.implementation().needs_healing() {
+    let has_custom_end = fault.until != Until::default();
+    let has_nothing_to_undo = !fault.action.implementation().needs_healing();
+    if has_custom_end && has_nothing_to_undo {
         findings.report_with_help(
             path,
             "this has no effect: nothing is undone when the fault ends",
@@ -631,7 +653,7 @@ fn check_until(fault: &Fault, path: &KeyPath, findings: &mut Findings<'_>) {
 }
 
 /// Which occurrences of its call a fault disturbs, counted from 1; `None` if it does not disturb calls.
-fn disturbed_occurrences(fault: &Fault) -> Option<Range<u32>> {
+fn disturbed_call_numbers(fault: &Fault) -> Option<Range<u32>> {
     let disturbance = fault.call_disturbance()?;
     let first = fault.on.occurrence();
     Some(first..first.saturating_add(disturbance.times))

@@ -46,9 +46,11 @@ impl EventCounter {
         }
     }
 
-    /// Explains what happened instead of the trigger: too few occurrences, or other phases of kubeadm. Returns `None` if there is nothing to add.
+    /// For a fault that was never injected: explains what happened instead of what it waited for. Returns `None` if
+    /// there is nothing to add.
     pub(super) fn explain_missing_trigger(&self) -> Option<String> {
-        if !self.count_by_node.is_empty() {
+        let has_occurred = !self.count_by_node.is_empty();
+        if has_occurred {
             return Some(self.explain_too_few_occurrences());
         }
         match &self.cause {
@@ -88,7 +90,7 @@ impl EventCounter {
         event: &Event,
         cluster: &ClusterState,
     ) -> Option<Occurrence> {
-        self.remember_phase(event);
+        self.remember_phase_for_explanation(event);
 
         let MatchingEvent { node, description } = self.match_event(event, cluster)?;
         if !self.counts_on(&node) {
@@ -101,13 +103,14 @@ impl EventCounter {
             return None;
         }
         Some(Occurrence {
+            // An event is not a call of kubeadm.
             calling_node: None,
             description,
         })
     }
 
     /// The phases are listed in the explanation if the awaited phase never comes.
-    fn remember_phase(&mut self, event: &Event) {
+    fn remember_phase_for_explanation(&mut self, event: &Event) {
         if let Event::KubeadmPhase { phase, .. } = event
             && !self.entered_phases.contains(phase)
         {
@@ -125,9 +128,11 @@ impl EventCounter {
             TriggerCause::Event(TriggerEvent::LeaderChanged) => {
                 self.match_leader_change(event, cluster)
             }
+            // The other kinds are steps in the life of an etcd member, such as its promotion.
             TriggerCause::Event(awaited) => match_milestone(*awaited, event, cluster),
             TriggerCause::Line(text) => match_line(text, event),
             TriggerCause::Phase(awaited) => match_phase(awaited, event),
+            // Calls are counted by the proxies in the nodes, and a delay is only a timer.
             TriggerCause::Call(_) | TriggerCause::After(_) => None,
         }
     }
@@ -156,6 +161,7 @@ impl EventCounter {
     }
 }
 
+/// Matches an event that says that an etcd member has reached the `awaited` step of its life, such as its promotion.
 fn match_milestone(
     awaited: TriggerEvent,
     event: &Event,
@@ -164,7 +170,13 @@ fn match_milestone(
     let Event::MemberMilestone { id, milestone, .. } = event else {
         return None;
     };
-    let subject = describe_awaited_milestone(awaited, *milestone)?;
+    let subject = match (awaited, milestone) {
+        (TriggerEvent::LearnerAnnounced, MemberMilestone::Announced) => "the learner",
+        (TriggerEvent::MemberStarted, MemberMilestone::Started) => "the start of the member",
+        (TriggerEvent::LearnerPromoted, MemberMilestone::Promoted) => "the promotion",
+        (TriggerEvent::MemberRemoved, MemberMilestone::Removed) => "the removal of the member",
+        _ => return None,
+    };
 
     let node = node_of_member(cluster, *id);
     Some(MatchingEvent {
@@ -193,22 +205,6 @@ fn match_phase(awaited: &str, event: &Event) -> Option<MatchingEvent> {
             node: node.clone(),
             description: format!("phase {phase} on {node}"),
         }),
-        _ => None,
-    }
-}
-
-/// Names a milestone of a member for a description, if it is the one that the trigger waits for.
-fn describe_awaited_milestone(
-    awaited: TriggerEvent,
-    reached: MemberMilestone,
-) -> Option<&'static str> {
-    match (awaited, reached) {
-        (TriggerEvent::LearnerAnnounced, MemberMilestone::Announced) => Some("the learner"),
-        (TriggerEvent::MemberStarted, MemberMilestone::Started) => Some("the start of the member"),
-        (TriggerEvent::LearnerPromoted, MemberMilestone::Promoted) => Some("the promotion"),
-        (TriggerEvent::MemberRemoved, MemberMilestone::Removed) => {
-            Some("the removal of the member")
-        }
         _ => None,
     }
 }

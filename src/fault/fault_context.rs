@@ -74,8 +74,8 @@ impl FaultContext {
     }
 
     /// The fault's name for tables and files in nodes.
-    pub(super) fn name_in_nodes(&self) -> String {
-        name_in_nodes(&self.key())
+    pub(super) fn unique_safe_name(&self) -> String {
+        unique_safe_name(&self.key())
     }
 
     /// The nodes that a selector selects now; an error if it selects no node.
@@ -94,7 +94,7 @@ pub(super) fn node_names(nodes: &[Arc<Node>]) -> Vec<String> {
 
 /// Turns a fault's key into a name for nft tables and files: only letters, digits and `_`. Eight digits of the key's hash keep the names of
 /// different keys apart.
-fn name_in_nodes(key: &str) -> String {
+fn unique_safe_name(key: &str) -> String {
     let safe: String = key
         .chars()
         .map(|c| if c.is_ascii_alphanumeric() { c } else { '_' })
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_name_in_nodes_is_valid_for_nft_and_unique_for_each_fault() {
-        let name = name_in_nodes("3/split-brain");
+        let name = unique_safe_name("3/split-brain");
         assert!(name.starts_with("joinder_3_split_brain_"), "{name}");
         let keys = [
             "3/split_brain",
@@ -118,7 +118,11 @@ mod tests {
             &format!("3/{}", "x".repeat(60)),
             &format!("3/{}y", "x".repeat(60)),
         ];
-        let names: BTreeSet<String> = keys.into_iter().map(name_in_nodes).chain([name]).collect();
+        let names: BTreeSet<String> = keys
+            .into_iter()
+            .map(unique_safe_name)
+            .chain([name])
+            .collect();
         assert_eq!(names.len(), 6, "{names:?}");
         assert!(
             names.iter().all(|name| name.len() < 60

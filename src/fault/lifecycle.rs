@@ -28,9 +28,8 @@ pub(super) enum PendingTrigger {
 }
 
 impl PendingTrigger {
-    /// Waits until the trigger occurs. `calls` receives the calls that the proxies have matched for this fault.
-    ///
-    /// Never returns if the source of the calls or events has closed; the caller also waits for the end of the step.
+    /// Waits for the moment at which the fault is to be injected. If that is a call of kubeadm, the proxy that
+    /// intercepts it in the node reports it through `calls`.
     async fn wait(
         &mut self,
         calls: &mut mpsc::UnboundedReceiver<Occurrence>,
@@ -50,6 +49,7 @@ impl PendingTrigger {
 
         match occurrence {
             Some(occurrence) => occurrence,
+            // The channel has closed, so the moment will never come. The caller stops waiting when the step ends.
             None => std::future::pending().await,
         }
     }
@@ -78,7 +78,7 @@ pub(super) struct Lifecycle {
     pub(super) context: FaultContext,
     pub(super) trigger: PendingTrigger,
     /// Calls that the proxies have held or disturbed for this fault.
-    pub(super) disturbed_calls: mpsc::UnboundedReceiver<Occurrence>,
+    pub(super) call_receiver: mpsc::UnboundedReceiver<Occurrence>,
     /// The proxies that have a rule for this fault.
     pub(super) proxies: Vec<Arc<Proxy>>,
     pub(super) step_end: CancellationToken,
@@ -94,7 +94,7 @@ impl Lifecycle {
         let events = &self.context.shared.events;
         let occurrence_before_step_end = tokio::select! {
             biased;
-            occurrence = self.trigger.wait(&mut self.disturbed_calls, events) => Some(occurrence),
+            occurrence = self.trigger.wait(&mut self.call_receiver, events) => Some(occurrence),
             () = self.step_end.cancelled() => None,
         };
         let Some(occurrence) = occurrence_before_step_end else {
@@ -102,9 +102,11 @@ impl Lifecycle {
             return;
         };
 
+        // A fault such as `refuse` acts on kubeadm's calls, so the proxies that intercept those have injected it
+        // already. Any other, such as `kill`, still has to be injected.
         let is_injected_by_proxies = self.fault.call_disturbance().is_some();
         if is_injected_by_proxies {
-            self.follow_disturbed_calls(occurrence).await;
+            self.follow_fault_in_proxies(occurrence).await;
         } else {
             self.inject_prove_and_heal(&occurrence).await;
         }
@@ -127,107 +129,104 @@ impl Lifecycle {
         self.send_verdict(Verdict::Fail, outcome, proxy_errors.as_ref());
     }
 
-    /// Runs a fault that disturbs kubeadm's calls, from the first such call to the healing and the verdict.
-    ///
-    /// The proxies do the injecting, so each disturbed call is a proof, and removing their rules heals the fault.
-    async fn follow_disturbed_calls(&mut self, first_call: Occurrence) {
+    /// Follows a fault that the proxies in the nodes apply to kubeadm's calls, such as `refuse`, from the first
+    /// affected call until the fault is undone. Its verdict lists the affected calls.
+    async fn follow_fault_in_proxies(&mut self, first_call: Occurrence) {
         self.report_first_disturbed_call(&first_call);
-        let mut proofs = vec![first_call.description];
 
         let step_end = self.step_end.clone();
         let time_or_step_end = wait_for_time_or_step_end(self.fault.until, &step_end);
-        self.collect_proofs_until(time_or_step_end, &mut proofs)
-            .await;
+        let mut affected_calls = vec![first_call.description];
+        affected_calls.extend(self.report_affected_calls_until(time_or_step_end).await);
+        let outcome = affected_calls.join("; ");
 
         let outlasts_step = self.fault.until == Until::RunEnd && !self.run_end.is_cancelled();
         if outlasts_step {
             // The step needs its verdict now, long before the healing.
             let no_heal_errors = None;
-            self.send_verdict(Verdict::Pass, proofs.join("; "), no_heal_errors);
+            self.send_verdict(Verdict::Pass, outcome, no_heal_errors);
 
             let run_end = self.run_end.clone();
-            self.collect_proofs_until(run_end.cancelled(), &mut proofs)
-                .await;
+            self.report_affected_calls_until(run_end.cancelled()).await;
             let heal_errors = self.remove_proxy_rules().await.err();
             self.report_healing(heal_errors.as_ref());
         } else {
             let heal_errors = self.remove_proxy_rules().await.err();
             self.report_healing(heal_errors.as_ref());
-            self.send_verdict(Verdict::Pass, proofs.join("; "), heal_errors.as_ref());
+            self.send_verdict(Verdict::Pass, outcome, heal_errors.as_ref());
         }
     }
 
-    /// Publishes each call that the proxies disturb, and adds its description to `proofs`, until `end` completes.
-    async fn collect_proofs_until(
-        &mut self,
-        end: impl Future<Output = ()>,
-        proofs: &mut Vec<String>,
-    ) {
+    /// Publishes each call of kubeadm that the fault affects, until `end` completes. Returns their descriptions.
+    async fn report_affected_calls_until(&mut self, end: impl Future<Output = ()>) -> Vec<String> {
+        let mut descriptions = Vec::new();
         let mut end = pin!(end);
         loop {
             tokio::select! {
-                biased;
-                Some(call) = self.disturbed_calls.recv() => {
-                    self.report_proof(call.calling_node.as_deref(), &call.description);
-                    proofs.push(call.description);
-                }
-                () = &mut end => return,
-            }
+                            // Calls that are already queued are taken before the end, so that they are not lost.
+            biased;
+            Some(call) = self.call_receiver.recv() => {
+                                self.report_evidence(call.calling_node.as_deref(), &call.description);
+                                descriptions.push(call.description);
+                            }
+                            () = &mut end => return descriptions,
+                        }
         }
     }
 
-    /// Publishes that a call of kubeadm has triggered the fault, and that call as its first proof.
+    /// Publishes that a call of kubeadm has started the fault, and that this call is evidence of its effect.
     fn report_first_disturbed_call(&self, call: &Occurrence) {
         let calling_node = call.calling_node.as_deref();
         let status = FaultStatus::Triggered {
             trigger: format!("a call of kubeadm on {}", calling_node.unwrap_or_default()),
             began: Stamp::now(),
+            // Such a fault only affects kubeadm's calls: no etcd member goes down, and no process or network is
+            // interrupted.
             down_nodes: Vec::new(),
             lasts_until_healed: false,
             interrupts: false,
         };
         self.report_status_on(calling_node, status);
-        self.report_proof(calling_node, &call.description);
+        self.report_evidence(calling_node, &call.description);
     }
 
-    /// Injects a triggered fault, looks for proof that it took effect, heals it at its end, and sends its verdict: a pass with a proof,
-    /// and inconclusive without one.
+    /// Injects a fault, looks for evidence that it took effect, undoes it at its end, and sends its verdict.
     async fn inject_prove_and_heal(&self, trigger: &Occurrence) {
         let calling_node = trigger.calling_node.as_deref();
         let action = self.fault.action.implementation();
 
         let began = Stamp::now();
         let injection = action.inject(&self.context).await;
-        // If a call has triggered the fault, a proxy has held the call until now. Removing the rule lets the call
-        // continue.
+        // If the fault has waited for a call of kubeadm, a proxy has held that call back until now. Let it continue.
         let proxy_errors = self.remove_proxy_rules().await.err();
 
-        let guard = match injection {
-            Ok(guard) => guard,
+        let injected = match injection {
+            Ok(injected) => injected,
             Err(error) => {
                 self.report_inject_error(&error, calling_node, proxy_errors.as_ref());
                 return;
             }
         };
-        self.report_injection(guard.as_ref(), trigger, began);
+        self.report_injection(injected.as_ref(), trigger, began);
 
-        let proof = self.prove_during_step(guard.as_ref(), calling_node).await;
-        self.heal_and_send_verdict(guard.as_ref(), proof, proxy_errors)
+        let evidence = self
+            .find_evidence_during_step(injected.as_ref(), calling_node)
+            .await;
+        self.heal_and_send_verdict(injected.as_ref(), evidence, proxy_errors)
             .await;
     }
 
-    /// Heals an injected fault through its `guard`, and sends its verdict: a pass with a `proof` that it took effect, and inconclusive without
-    /// one. A fault that lasts until the end of the run gets its verdict first, and is healed then.
-    ///
-    /// `proxy_errors` are from removing the fault's rules from the proxies. They count as a failed healing.
+    /// Undoes an injected fault, and sends its verdict: a pass if there is `evidence` that it took effect, and
+    /// otherwise inconclusive. `proxy_errors` are earlier failures to clean up the proxies, and turn the verdict into
+    /// a failure.
     async fn heal_and_send_verdict(
         &self,
-        guard: &dyn Guard,
-        proof: Option<String>,
+        injected: &dyn Guard,
+        evidence: Option<String>,
         proxy_errors: Option<NodeErrors>,
     ) {
-        let (verdict, outcome) = match proof {
-            Some(proof) => (Verdict::Pass, proof),
+        let (verdict, outcome) = match evidence {
+            Some(evidence) => (Verdict::Pass, evidence),
             None => (
                 Verdict::Inconclusive,
                 "it was injected, but there is no evidence that it took effect".to_owned(),
@@ -235,21 +234,27 @@ impl Lifecycle {
         };
 
         if self.fault.until == Until::RunEnd {
-            // the step needs its verdict now, long before the healing
+            // The step needs its verdict now, but the fault is only undone when the run ends.
             self.send_verdict(verdict, outcome, proxy_errors.as_ref());
             self.run_end.cancelled().await;
-            let heal_errors = guard.heal().await.err();
+            let heal_errors = injected.heal().await.err();
             self.report_healing(heal_errors.as_ref());
         } else {
-            let heal_errors = guard.heal().await.err();
+            let heal_errors = injected.heal().await.err();
             self.report_healing(heal_errors.as_ref());
-            self.send_verdict(verdict, outcome, heal_errors.or(proxy_errors).as_ref());
+            // The verdict names one failure, and a fault that is still in effect matters more than a proxy.
+            let cleanup_errors = heal_errors.or(proxy_errors);
+            self.send_verdict(verdict, outcome, cleanup_errors.as_ref());
         }
     }
 
     /// Waits until the fault's time is up or its step ends, and returns the proof that the fault took effect, if there is one. The proof is
     /// looked for at the start and, if that finds nothing, again at the end.
-    async fn prove_during_step(&self, guard: &dyn Guard, node: Option<&str>) -> Option<String> {
+    async fn find_evidence_during_step(
+        &self,
+        guard: &dyn Guard,
+        node: Option<&str>,
+    ) -> Option<String> {
         let early_proof = self.prove(guard, node).await;
         wait_for_time_or_step_end(self.fault.until, &self.step_end).await;
 
@@ -261,7 +266,7 @@ impl Lifecycle {
 
     async fn prove(&self, guard: &dyn Guard, node: Option<&str>) -> Option<String> {
         let proof = guard.proof().await?;
-        self.report_proof(node, &proof);
+        self.report_evidence(node, &proof);
         Some(proof)
     }
 
@@ -287,23 +292,25 @@ impl Lifecycle {
         self.report_status(FaultStatus::Armed);
     }
 
-    /// Publishes that the fault was injected, with the nodes whose etcd members it takes down, and whether it interrupts a process or the
-    /// network.
-    fn report_injection(&self, guard: &dyn Guard, trigger: &Occurrence, began: Stamp) {
-        let outage = guard.outage();
+    /// Publishes that the fault was injected, what triggered it, and which etcd members it takes down.
+    fn report_injection(&self, injected: &dyn Guard, trigger: &Occurrence, began: Stamp) {
+        let etcd_outage = injected.outage();
         let targets = self.fault.action.implementation().targets();
         let status = FaultStatus::Triggered {
             trigger: trigger.description.clone(),
             began,
-            down_nodes: outage.nodes,
-            lasts_until_healed: outage.lasts_until_healed,
+            down_nodes: etcd_outage.nodes,
+            lasts_until_healed: etcd_outage.lasts_until_healed,
             interrupts: targets.iter().any(Target::is_process_or_network),
         };
         self.report_status_on(trigger.calling_node.as_deref(), status);
     }
 
-    /// Publishes why the fault could not be injected, and sends its verdict: inconclusive if the fault does not apply to this cluster or
-    /// machine, and otherwise failed.
+    /// Publishes why the fault could not be injected, and sends its verdict: inconclusive if the fault does not apply
+    /// to this cluster or machine, and otherwise failed.
+    ///
+    /// If the fault has waited for a call of kubeadm, `calling_node` made that call, and `proxy_errors` are failures
+    /// to let it continue.
     fn report_inject_error(
         &self,
         error: &InjectError,
@@ -323,7 +330,7 @@ impl Lifecycle {
         }
     }
 
-    fn report_proof(&self, calling_node: Option<&str>, proof: &str) {
+    fn report_evidence(&self, calling_node: Option<&str>, proof: &str) {
         let proof = proof.to_owned();
         self.report_status_on(calling_node, FaultStatus::Confirmed { proof });
     }

@@ -193,13 +193,14 @@ impl Guard for SignalledProcesses {
         }
     }
 
-    /// Polls the nodes until all of them show the signal's effect. Returns `None` if they do not within the signal's timeout.
+    /// Polls the nodes until all of them show the signal's effect, and describes it, as in "etcd on cp2 (process 12)
+    /// is paused". Returns `None` if that takes too long.
     async fn proof(&self) -> Option<String> {
         let wait_options = WaitOptions::without_stop(self.signal.effect_timeout, POLL_INTERVAL);
         let result = wait(self.component.as_str(), &wait_options, || async {
             match self.describe_effects().await {
                 Some(effects) => Attempt::Done(effects),
-                None => Attempt::NotYet(String::new()),
+                None => Attempt::NotYet("the signal shows no effect yet".to_owned()),
             }
         })
         .await;
@@ -237,8 +238,9 @@ async fn signal_when_running(
     let wait_result = wait(component.as_str(), &wait_options, || async {
         match signal_on_nodes(nodes, component, signal).await {
             Ok(signalled) if signalled.is_empty() && may_be_restarting => {
-                Attempt::NotYet(String::new())
+                Attempt::NotYet("no such process runs".to_owned())
             }
+            // An error ends the wait too.
             signal_result => Attempt::Done(signal_result),
         }
     })

@@ -58,14 +58,14 @@ pub(super) struct Proxies(Arc<Mutex<BTreeMap<ProxyId, Slot>>>);
 type Slot = Arc<tokio::sync::Mutex<Option<SharedProxy>>>;
 
 struct SharedProxy {
-    users: usize,
+    user_count: usize,
     proxy: Arc<Proxy>,
     /// Follows the proxy's replies, until this is dropped.
     _background_task: JoinSet<()>,
 }
 
 /// Where disturbed calls are reported, by the key of their rule.
-type Listeners = Arc<Mutex<BTreeMap<String, mpsc::UnboundedSender<Occurrence>>>>;
+type Subscribers = Arc<Mutex<BTreeMap<String, mpsc::UnboundedSender<Occurrence>>>>;
 
 /// The proxy on one node.
 pub(super) struct Proxy {
@@ -74,7 +74,7 @@ pub(super) struct Proxy {
     stop: CancellationToken,
     /// `None` while it runs; an error if it was not stopped on purpose.
     end_result: watch::Receiver<Option<Result<(), ProxyError>>>,
-    listeners: Listeners,
+    subscribers: Subscribers,
 }
 
 impl Proxies {
@@ -97,7 +97,7 @@ impl Proxies {
         if let Some(shared) = slot.as_mut()
             && !shared.proxy.has_ended()
         {
-            shared.users += 1;
+            shared.user_count += 1;
             return Ok(shared.proxy.clone());
         }
 
@@ -121,8 +121,8 @@ impl Proxies {
             return Ok(());
         }
 
-        shared.users -= 1;
-        if shared.users > 0 {
+        shared.user_count -= 1;
+        if shared.user_count > 0 {
             return Ok(());
         }
 
@@ -134,8 +134,8 @@ impl Proxies {
 }
 
 impl SharedProxy {
-    /// Lets the node's agent start a proxy, with one user. A background task publishes what the proxy reports,
-    /// and records how it ends.
+    /// Lets the node's agent start a proxy, and counts the caller as its first user. A background task publishes what
+    /// the proxy reports, and records how it ends.
     async fn start(
         node: &Arc<Node>,
         server: Server,
@@ -155,14 +155,14 @@ impl SharedProxy {
             server,
             stop: CancellationToken::new(),
             end_result,
-            listeners: Listeners::default(),
+            subscribers: Subscribers::default(),
         });
 
         let reporter = CallReporter {
             server,
             node: node.name.clone(),
             events: events.clone(),
-            listeners: proxy.listeners.clone(),
+            subscribers: proxy.subscribers.clone(),
             published_notes: Vec::new(),
         };
         let stop = proxy.stop.clone();
@@ -174,7 +174,7 @@ impl SharedProxy {
         });
 
         Ok(Self {
-            users: 1,
+            user_count: 1,
             proxy,
             _background_task: background_task,
         })
@@ -253,13 +253,13 @@ impl Proxy {
         }
     }
 
-    /// Tells the proxy to disturb those calls of kubeadm that match the rule. Each one is reported to `listener`.
+    /// Tells the proxy to disturb those calls of kubeadm that match the rule. Each one is reported to `subscriber`.
     pub(super) async fn add_rule(
         &self,
         rule: CallFault,
-        listener: mpsc::UnboundedSender<Occurrence>,
+        subscriber: mpsc::UnboundedSender<Occurrence>,
     ) -> Result<(), AgentError> {
-        lock(&self.listeners).insert(rule.key.clone(), listener);
+        lock(&self.subscribers).insert(rule.key.clone(), subscriber);
 
         let request = Call::AddFault { fault: rule };
         self.node.agent().request(request, REQUEST_TIMEOUT).await?;
@@ -286,7 +286,7 @@ struct CallReporter {
     server: Server,
     node: String,
     events: Bus,
-    listeners: Listeners,
+    subscribers: Subscribers,
     /// Notes that were published. kubeadm retries many times, and each is published only once.
     published_notes: Vec<String>,
 }
@@ -351,9 +351,9 @@ impl CallReporter {
 
     /// Tells the fault whose rule has this key that the proxy has disturbed a call.
     fn notify_fault(&self, rule_key: &str, description: String) {
-        if let Some(listener) = lock(&self.listeners).get(rule_key) {
+        if let Some(subscriber) = lock(&self.subscribers).get(rule_key) {
             // The fault may have ended in the meantime.
-            let _ = listener.send(Occurrence {
+            let _ = subscriber.send(Occurrence {
                 calling_node: Some(self.node.clone()),
                 description,
             });

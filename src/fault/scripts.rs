@@ -34,8 +34,9 @@ pub(super) enum ScriptFailure {
 }
 
 impl Scripts {
-    /// Runs the `inject` script with these arguments in one node after the other, and returns the guard that proves and heals the fault. If
-    /// the script fails in a node, the fault is healed in all nodes so far.
+    /// Runs the `inject` script with these arguments in one node after the other. Returns a guard with which the
+    /// caller can verify the fault's effect and undo it. If the script fails in a node, the fault is undone in all
+    /// nodes so far.
     pub(super) async fn inject_on(
         self,
         nodes: Vec<Arc<Node>>,
@@ -51,8 +52,9 @@ impl Scripts {
         for node in nodes {
             // Remember the node first, so that it is healed even if the script fails halfway.
             guard.nodes.push(node.clone());
-            if let Err(error) = guard.run_script(&node, self.inject).await {
-                return Err(heal_after_failure(&guard, self.classify_error(error)).await);
+            if let Err(error) = guard.run_script(&node, guard.scripts.inject).await {
+                let inject_error = guard.scripts.classify_error(error);
+                return Err(heal_after_failure(&guard, inject_error).await);
             }
         }
         Ok(guard)
@@ -116,12 +118,11 @@ impl Guard for ScriptGuard {
     }
 }
 
-/// Runs a script in a node that prints evidence of a fault's effect, and returns that text after the node's name. Returns `None` if the
-/// script fails, times out, or prints nothing.
-///
-/// Standard error is ignored, because a pipeline succeeds even if its first command only prints an error.
+/// Runs a script in a node that prints evidence of a fault's effect, and returns that text after the node's name.
+/// Returns `None` if the script fails, times out, or prints nothing.
 pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Option<String> {
     let mut process = node.agent().run(shell_argv(script, args));
+    // Only standard output is read, so that an error message is not taken for evidence.
     let Ok(Some(stdout)) = timeout(COMMAND_TIMEOUT, read_stdout(&mut process)).await else {
         return None;
     };
@@ -164,6 +165,7 @@ pub(super) struct LocalOutput {
 #[cfg(test)]
 pub(super) fn run_locally(script: &str, args: &[&str]) -> LocalOutput {
     let output = std::process::Command::new("sh")
+        // The word after the script becomes its `$0`.
         .args(["-c", script, "joinder"])
         .args(args)
         .output()

@@ -91,6 +91,11 @@ pub enum TriggerCause {
 }
 
 impl Trigger {
+    /// Whether the fault waits for nothing, and so is injected at once.
+    pub(super) fn is_immediate(&self) -> bool {
+        self.cause.is_none()
+    }
+
     /// The call that triggers the fault, if any.
     pub(super) fn call(&self) -> Option<&CallSelector> {
         match &self.cause {
@@ -126,26 +131,26 @@ impl Trigger {
         format!("{cause}{occurrence}{since}{stage}")
     }
 
-    /// For example ` when kubeadm on cp2 calls MemberAdd`. Empty for a fault that is injected immediately.
+    /// Says what the fault waits for, such as ` when kubeadm on cp2 calls MemberAdd`. Empty if it waits for nothing.
     fn describe_cause(&self) -> String {
         let Some(cause) = &self.cause else {
             return String::new();
         };
-        let on_nodes = match &self.node {
-            Some(nodes) => format!(" on {nodes}"),
+        let on_node = match &self.node {
+            Some(selector) => format!(" on {selector}"),
             None => String::new(),
         };
-        let to_members = match &self.endpoint {
-            Some(nodes) => format!(" to {nodes}"),
+        let to_endpoint = match &self.endpoint {
+            Some(selector) => format!(" to {selector}"),
             None => String::new(),
         };
 
         match cause {
             TriggerCause::After(delay) => format!(" {delay} after the step's start"),
-            TriggerCause::Call(call) => format!(" when kubeadm{on_nodes} calls {call}{to_members}"),
-            TriggerCause::Line(text) => format!(" when kubeadm{on_nodes} prints {text:?}"),
-            TriggerCause::Event(event) => format!(" when {}{on_nodes}", event.description()),
-            TriggerCause::Phase(phase) => format!(" when kubeadm{on_nodes} enters phase {phase}"),
+            TriggerCause::Call(call) => format!(" when kubeadm{on_node} calls {call}{to_endpoint}"),
+            TriggerCause::Line(text) => format!(" when kubeadm{on_node} prints {text:?}"),
+            TriggerCause::Event(event) => format!(" when {}{on_node}", event.description()),
+            TriggerCause::Phase(phase) => format!(" when kubeadm{on_node} enters phase {phase}"),
         }
     }
 

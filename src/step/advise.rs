@@ -27,9 +27,11 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 #[serde(deny_unknown_fields)]
 pub struct Advise {
     /// The expected answer.
-    pub is: Advised,
+    #[serde(rename = "is")]
+    pub expected_answer: Advised,
     /// With `no`: text that the reasons must contain, such as the name of a rule. Default: any reason.
-    pub because: Option<String>,
+    #[serde(rename = "because")]
+    pub expected_reason: Option<String>,
     /// How long it may take until this is the answer.
     #[serde(default = "default_within")]
     pub within: DurationSpec,
@@ -63,7 +65,7 @@ impl RunStep for Advise {
     }
 
     fn check(&self, path: &KeyPath, _: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        if self.because.is_some() && self.is == Advised::Yes {
+        if self.expected_reason.is_some() && self.expected_answer == Advised::Yes {
             findings.report(
                 &path.key("because"),
                 "`because` can only be used with `is: \"no\"`; remove it",
@@ -112,21 +114,21 @@ impl RunStep for Advise {
 
 impl Advise {
     fn describe_expected_advice(&self) -> String {
-        let answer = self.is.as_str();
-        match &self.because {
+        let answer = self.expected_answer.as_str();
+        match &self.expected_reason {
             Some(reason) => format!("{answer} because of {reason:?}"),
             None => answer.to_owned(),
         }
     }
 
-    /// Whether the advice has the expected answer, and contains the text of `because` if the step has one.
+    /// Whether the advice has the expected answer, and the expected reason if the step names one.
     fn is_met_by(&self, advice: &Advice) -> bool {
-        let expected_answer = match self.is {
+        let expected_answer = match self.expected_answer {
             Advised::Yes => Answer::Yes,
             Advised::No => Answer::No,
         };
         let has_expected_reason = self
-            .because
+            .expected_reason
             .as_deref()
             .is_none_or(|reason| advice.summary().contains(reason));
 
@@ -164,8 +166,8 @@ mod tests {
             (Advised::No, Some("connected"), Answer::No, false),
         ] {
             let step = Advise {
-                is,
-                because: because.map(str::to_owned),
+                expected_answer: is,
+                expected_reason: because.map(str::to_owned),
                 within: default_within(),
             };
             let advice = advice_on_learner_limit(answer);

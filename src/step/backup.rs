@@ -6,10 +6,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::etcdctl::run_etcdctl;
-use super::member::named_or_answering_voter;
+use super::member::selected_node_or_answering_voter;
 use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
-    for_each_node, with_prefix,
+    for_each_node, prefixed_or_empty,
 };
 use crate::event::Operation;
 use crate::sys::clock::Stamp;
@@ -42,17 +42,18 @@ impl RunStep for Backup {
     fn describe(&self) -> String {
         format!(
             "save etcd's data{}",
-            with_prefix(" via ", self.via.as_ref())
+            prefixed_or_empty(" via ", self.via.as_ref())
         )
     }
 
     /// Records in the planned `cluster` that a later `restore` has a backup, and checks that `via` names a joined control plane.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         cluster.has_backup = true;
-        if let Some(node) = &self.via {
+        if let Some(selector) = &self.via {
+            let message_for_workers = "workers have no etcd";
             cluster.check_joined_control_planes(
-                node,
-                "workers have no etcd",
+                selector,
+                message_for_workers,
                 &path.key("via"),
                 findings,
             );
@@ -62,12 +63,12 @@ impl RunStep for Backup {
     /// Saves a snapshot of etcd on one control plane, and copies the file to all others.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
-        // The backup has all writes from before `began`, because the default `source` has caught up when it is chosen.
-        // Only a lagging member that `via` names can lack some.
+        // The checks of a later restore take the backup to have all writes up to this time. So it is read before the
+        // member is chosen, which by default is one that has caught up.
         let began = Stamp::now();
-        let source = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
+        let source = selected_node_or_answering_voter(&cluster, self.via.as_ref()).await?;
 
-        // The member's container can only write to its data folder.
+        // etcdctl runs in etcd's container, which can only write to its data folder. The file is moved from there.
         let snapshot = format!("{}/backup.db", source.layout().await?.etcd_data_dir());
         run_etcdctl(&source, &["snapshot", "save", &snapshot]).await?;
         source

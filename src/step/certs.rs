@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
-    contains_node, for_each_node, select_at_least_one_node, with_prefix,
+    contains_node, for_each_node, prefixed_or_empty, select_at_least_one_node,
 };
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, Topology, url_host};
@@ -58,19 +58,20 @@ impl RunStep for Certs {
     fn describe(&self) -> String {
         format!(
             "renew the certificates{}",
-            with_prefix(" of ", self.nodes.as_ref())
+            prefixed_or_empty(" of ", self.nodes.as_ref())
         )
     }
 
-    /// A fault can wait for the calls of `kubeadm certs renew` to the API server.
+    /// Says what `kubeadm certs renew` does that joinder can observe, and on which nodes.
     fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
-        let kubeadm_on = match &self.nodes {
+        let kubeadm_nodes = match &self.nodes {
             Some(selector) => topology.select(selector).certain_nodes(),
+            // By default it runs on the control planes that have joined, which are only known at run time.
             None => None,
         };
         Some(StepActivity {
             records_api_calls: true,
-            kubeadm_on,
+            kubeadm_nodes,
             ..StepActivity::default()
         })
     }

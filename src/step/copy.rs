@@ -76,15 +76,15 @@ impl TryFrom<String> for Location {
             return Ok(Self::Local(text.into()));
         }
 
-        if path.starts_with('/') {
-            let selector = parse_nodes(nodes).map_err(LocationError::InvalidSelector)?;
-            return Ok(Self::Nodes(selector, path.to_owned()));
+        let is_absolute = path.starts_with('/');
+        match parse_nodes(nodes) {
+            Ok(selector) if is_absolute => Ok(Self::Nodes(selector, path.to_owned())),
+            // `cp2:hosts` is more likely a mistake than the name of a local file.
+            Ok(_) => Err(LocationError::RelativePath(path.to_owned())),
+            // In `pc2:/etc/hosts`, the nodes are mistyped.
+            Err(error) if is_absolute => Err(LocationError::InvalidSelector(error)),
+            Err(_) => Ok(Self::Local(text.into())),
         }
-        // `cp2:hosts` is more likely a mistake than the name of a local file.
-        if parse_nodes(nodes).is_ok() {
-            return Err(LocationError::RelativePath(path.to_owned()));
-        }
-        Ok(Self::Local(text.into()))
     }
 }
 
@@ -137,7 +137,7 @@ impl RunStep for Copy {
         }
     }
 
-    /// Brings the source to this machine if it is in a node, and then copies it into each target node.
+    /// Copies the source to the target, by way of this machine.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = context.cluster()?;
         // A copy from one node to others goes through this folder.
@@ -145,10 +145,10 @@ impl RunStep for Copy {
             TempDir::new().map_err(|error| copy_error(&self.from, &self.to, error))?;
 
         let source = self
-            .copy_to_this_machine(context, &cluster, staging_dir.path())
+            .download_if_in_node(context, &cluster, staging_dir.path())
             .await?;
         let Location::Nodes(selector, target_path) = &self.to else {
-            // The target is on this machine, so the copy is complete.
+            // A download goes straight to a target on this machine, so the copy is complete.
             return Ok(());
         };
 
@@ -173,9 +173,8 @@ impl RunStep for Copy {
 }
 
 impl Copy {
-    /// Downloads the source if it is in a node: to the target if that is on this machine, and otherwise into
-    /// `staging_dir`. Returns where the source is on this machine.
-    async fn copy_to_this_machine(
+    /// Returns where the source is on this machine, after downloading it if it is in a node.
+    async fn download_if_in_node(
         &self,
         context: &CaseContext,
         cluster: &Cluster,
@@ -218,13 +217,14 @@ impl Copy {
     }
 }
 
-/// Reports a source whose selector does not select exactly one node.
+/// Reports a source whose selector selects no node, or more than one.
 fn check_single_source(
     selector: &Selector,
     topology: &Topology,
     path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
+    // This reports an empty selection.
     let selected = check_selector(selector, topology, EmptySelection::Never, path, findings);
     let count = selected.nodes.len();
     if count > 1 {

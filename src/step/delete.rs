@@ -50,8 +50,10 @@ pub(crate) async fn delete_cluster(context: &mut CaseContext, stop: &Stop) -> Re
         observer.stop().await;
     }
     if let Some(cluster) = context.cluster.take() {
+        // A process that waits for a disk which a fault has slowed down cannot be killed.
         lift_disk_limits(&cluster).await;
     }
+    // Forget the extra cluster in which Cluster API runs. Its container is removed with the others.
     context.management = None;
 
     let labels = [format!("{}={}", label::RUN, context.run_id)];
@@ -80,7 +82,7 @@ pub(crate) async fn delete_cluster(context: &mut CaseContext, stop: &Stop) -> Re
     }
 }
 
-/// Undoes the fault that slows disks down, because a process that waits for its disk cannot be killed.
+/// Undoes the fault that slows disks down.
 async fn lift_disk_limits(cluster: &Cluster) {
     for node in &cluster.nodes {
         // An error means that the node is down already.

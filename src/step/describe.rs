@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 /// The value after its prefix, such as ` of cp2`; empty if there is no value.
-pub(super) fn with_prefix(prefix: &str, value: Option<impl Display>) -> String {
+pub(super) fn prefixed_or_empty(prefix: &str, value: Option<impl Display>) -> String {
     match value {
         Some(value) => format!("{prefix}{value}"),
         None => String::new(),

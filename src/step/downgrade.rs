@@ -14,10 +14,11 @@ use super::etcdctl::run_etcdctl;
 use super::member::{
     first_answering_voter, has_started_member, replace_etcd_binary, start_etcd_again, stop_etcd,
 };
-use super::versions::check_etcd_version;
+use super::versions::parse_etcd_version_or_report;
 use super::{
     CaseContext, Ending, ImageNeed, NotYet, PlannedCluster, Prerequisite, Result, RunStep,
-    StepError, TaskContext, contains_node, list_members, select_at_least_one_node, with_prefix,
+    StepError, TaskContext, contains_node, list_members, prefixed_or_empty,
+    select_at_least_one_node,
 };
 use crate::cluster::node::{Node, Role};
 use crate::cluster::{Cluster, EmptySelection, Topology, check_selector, etcd_tag, member_status};
@@ -70,18 +71,18 @@ impl RunStep for Downgrade {
     }
 
     fn image_needs(&self, topology: &Topology) -> Vec<ImageNeed<'_>> {
-        // With Kubernetes the kubelet starts the older etcd, from an image that the nodes must have already.
         if topology.is_etcd_only() {
             vec![ImageNeed::Etcd {
                 version: self.version(),
             }]
         } else {
+            // joinder adds no image here: the kubelet starts the older etcd from one that is still in the node.
             Vec::new()
         }
     }
 
     fn describe(&self) -> String {
-        let nodes = with_prefix(" of ", self.nodes.as_ref());
+        let nodes = prefixed_or_empty(" of ", self.nodes.as_ref());
         if self.cancel {
             format!("cancel the downgrade, start etcd{nodes} as {}", self.to)
         } else {
@@ -101,6 +102,7 @@ impl RunStep for Downgrade {
         };
 
         let Some(nodes) = &self.nodes else {
+            // Without `nodes`, all members are restarted.
             cluster.record_etcd_version(Some(&target.to_string()));
             return;
         };
@@ -138,60 +140,60 @@ impl RunStep for Downgrade {
 }
 
 impl Downgrade {
-    /// Lets all members convert their data, and restarts the selected members in the older version. `via` gets the
-    /// requests.
+    /// Lets all etcd members convert their data to the older format, and restarts the selected ones in the older
+    /// version. etcdctl runs on `etcdctl_node`.
     async fn downgrade(
         &self,
         context: &mut CaseContext,
         cluster: &Cluster,
         voters: &[Voter],
-        via: &Node,
+        etcdctl_node: &Node,
         stop: &Stop,
     ) -> Result<()> {
-        let candidates = self.voters_with_other_version(voters);
-        if candidates.is_empty() {
+        let still_newer = self.voters_not_in_target_version(voters);
+        if still_newer.is_empty() {
             self.note_nothing_to_restart(context);
             return Ok(());
         }
-        let to_restart = self.plan_restarts(&candidates, cluster).await?;
+        let to_restart = self.select_for_restart(&still_newer, cluster).await?;
 
-        self.enable_downgrade(via).await?;
+        self.enable_downgrade(etcdctl_node).await?;
         self.wait_for_conversion(context, voters, stop).await?;
-        self.record_version(context, cluster).await?;
+        self.use_version_for_later_joins(context, cluster).await?;
         self.restart_members(context, &to_restart, stop).await
     }
 
-    /// Cancels an earlier downgrade by a request to `via`, and restarts the selected members in the version from before
-    /// it.
+    /// Cancels an earlier downgrade, and restarts the selected members in the newer version, which is this step's
+    /// target. etcdctl runs on `etcdctl_node`.
     async fn cancel_downgrade(
         &self,
         context: &mut CaseContext,
         cluster: &Cluster,
         voters: &[Voter],
-        via: &Node,
+        etcdctl_node: &Node,
         stop: &Stop,
     ) -> Result<()> {
-        run_etcdctl(via, &["downgrade", "cancel"]).await?;
+        run_etcdctl(etcdctl_node, &["downgrade", "cancel"]).await?;
 
-        let candidates = self.voters_with_other_version(voters);
-        if candidates.is_empty() {
+        let downgraded = self.voters_not_in_target_version(voters);
+        if downgraded.is_empty() {
             self.note_nothing_to_restart(context);
             return Ok(());
         }
-        let to_restart = self.plan_restarts(&candidates, cluster).await?;
+        let to_restart = self.select_for_restart(&downgraded, cluster).await?;
 
-        self.record_version(context, cluster).await?;
+        self.use_version_for_later_joins(context, cluster).await?;
         self.restart_members(context, &to_restart, stop).await?;
 
-        // Once all members run the newer version again, they convert their data back. etcd refuses another downgrade until then.
-        let all_run_newer_version = to_restart.len() == candidates.len();
-        if all_run_newer_version {
+        // If no member was left out, they now convert their data back. etcd refuses another downgrade until then.
+        let restarted_all = to_restart.len() == downgraded.len();
+        if restarted_all {
             self.wait_for_conversion(context, voters, stop).await?;
         }
         Ok(())
     }
 
-    fn voters_with_other_version<'a>(&self, voters: &'a [Voter]) -> Vec<&'a Voter> {
+    fn voters_not_in_target_version<'a>(&self, voters: &'a [Voter]) -> Vec<&'a Voter> {
         voters
             .iter()
             .filter(|voter| voter.status.version != self.version())
@@ -217,16 +219,17 @@ impl Downgrade {
             .map_or(version, |(minor, _patch)| minor)
     }
 
-    /// Parses the step's key `to`, and checks that the members can get to that version of etcd from the one that they run after the
-    /// earlier tasks. Returns the version, or `None` after it has reported a mistake.
+    /// Parses the step's key `to`, and checks that the members can get to that version of etcd, by a downgrade or by
+    /// cancelling one. Returns `None` after it has reported a mistake.
     fn check_target_version(
         &self,
         path: &KeyPath,
         cluster: &PlannedCluster,
         findings: &mut Findings<'_>,
     ) -> Option<Version> {
-        let target = check_etcd_version(&self.to, path, findings)?;
+        let target = parse_etcd_version_or_report(&self.to, path, findings)?;
 
+        // With Kubernetes, the older etcd must work with the flags and images that kubeadm has set up.
         let has_kubernetes = !cluster.topology.is_etcd_only();
         if has_kubernetes && !check_can_run_as_static_pod(&target, cluster, path, findings) {
             return None;
@@ -246,7 +249,7 @@ impl Downgrade {
 
     /// Returns those of the `candidates` that the step selects, in the order of their restarts. Fails if a control
     /// plane among them lacks the image of the target version.
-    async fn plan_restarts<'a>(
+    async fn select_for_restart<'a>(
         &self,
         candidates: &[&'a Voter],
         cluster: &Cluster,
@@ -319,7 +322,11 @@ impl Downgrade {
 
     /// Makes the target version the cluster's version of etcd, in kubeadm's configuration and in `context`, so that nodes that
     /// join later start that version.
-    async fn record_version(&self, context: &mut CaseContext, cluster: &Cluster) -> Result<()> {
+    async fn use_version_for_later_joins(
+        &self,
+        context: &mut CaseContext,
+        cluster: &Cluster,
+    ) -> Result<()> {
         let tag = etcd_tag(self.version());
         if !cluster.is_etcd_only() {
             set_etcd_image_tag(cluster, Some(&tag)).await?;
@@ -346,15 +353,16 @@ impl Downgrade {
         Ok(())
     }
 
-    /// Restarts one member in the target version with the same data, and waits until it knows a leader. A node with only etcd
-    /// gets another binary; a control plane gets another image tag in its static pod manifest.
+    /// Restarts one etcd member in the target version with the same data, and waits until it serves in that version.
     async fn restart_member(&self, context: &CaseContext, node: &Node, stop: &Stop) -> Result<()> {
         let version = self.version();
         if node.role == Role::Etcd {
+            // This node has no Kubernetes, so joinder replaces the binary and starts it.
             stop_etcd(node, Ending::Stop).await?;
             replace_etcd_binary(context, node, version).await?;
             start_etcd_again(context, node, stop).await?;
         } else {
+            // The kubelet restarts etcd when the image in its manifest changes.
             node.run_script(SET_TAG_IN_MANIFEST, &[&etcd_tag(version)], COMMAND_TIMEOUT)
                 .await?;
         }
@@ -372,8 +380,8 @@ fn is_before_3_6(version: &Version) -> bool {
     (version.major, version.minor) < (3, 6)
 }
 
-/// Checks that cancelling a downgrade does not go to an older minor version. Returns true if so; otherwise reports the mistake
-/// and returns false.
+/// Cancelling a downgrade takes the members up again, from `running` to `target`. Returns whether that is possible,
+/// and reports a `target` with an older minor version.
 fn check_can_cancel(
     running: &Version,
     target: &Version,

@@ -14,8 +14,10 @@ exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl "$@" 2>&1"#;
 
 /// Runs etcdctl in a node against the node's own member, and returns its output.
 pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
+    // kubeadm's configuration may have moved etcd's address and certificates; the node's layout says where they are.
     let access = node.etcd_access().with_layout(&node.layout().await?);
     let endpoint = format!("https://{}", access.address);
+    // `etcd_access` always names a certificate.
     let cert = access.cert.unwrap_or_default();
 
     let mut all_args = args.to_vec();
@@ -38,7 +40,7 @@ async fn find_and_run_etcdctl(node: &Node, args: &[&str]) -> Result<String, Agen
     match node.role {
         Role::Etcd => {
             let argv = [&["etcdctl"], args].concat();
-            // Without a prefix, `extract_error` can find the line that begins with `Error: `.
+            // Errors get no prefix, because the caller looks for etcdctl's own line that begins with `Error: `.
             let error_prefix = "";
             node.run_with_error_prefix(&argv, error_prefix, COMMAND_TIMEOUT)
                 .await

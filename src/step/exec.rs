@@ -301,8 +301,8 @@ impl<'a> OutputSearch<'a> {
         self.forget_old_output();
     }
 
-    /// Keeps only as much output as the longest text needs, because that text may have begun already and end in a later
-    /// line.
+    /// Shortens `recent_output` to the length of the longest text that is searched for. A match can span lines, so
+    /// that much must be kept for the next line.
     fn forget_old_output(&mut self) {
         let all_texts = self.required.iter().chain(&self.forbidden);
         let longest_length = all_texts

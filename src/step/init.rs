@@ -51,7 +51,7 @@ impl RunStep for Init {
         Some(StepActivity {
             records_api_calls: true,
             reports_phases: true,
-            kubeadm_on: Some([FIRST_CONTROL_PLANE].into()),
+            kubeadm_nodes: Some([FIRST_CONTROL_PLANE].into()),
             ..StepActivity::default()
         })
     }
@@ -70,6 +70,7 @@ impl RunStep for Init {
         cluster.record_joins(&[FIRST_CONTROL_PLANE].into());
     }
 
+    /// Creates the nodes unless an earlier task did, and initializes the cluster on them.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         // A fast cluster saves time by creating its other nodes while kubeadm runs on the first.
         let needs_nodes = context.cluster.is_none();
@@ -78,6 +79,7 @@ impl RunStep for Init {
             return finish_init(context, &cluster, task.stop).await;
         }
 
+        // This returns the existing nodes if there are any.
         let cluster = create_cluster(context, task.stop).await?;
         context.start_observer(&cluster);
 
@@ -91,7 +93,8 @@ impl RunStep for Init {
     }
 }
 
-/// Creates the first control plane, and then the other nodes while `kubeadm init` runs, which leaves processors idle.
+/// Creates the first control plane, and runs `kubeadm init` on it while the other nodes are created. That saves time,
+/// because kubeadm mostly waits.
 async fn create_nodes_during_init(context: &mut CaseContext, stop: &Stop) -> Result<Arc<Cluster>> {
     let partial = PartialCluster::create(&context.create_options(&context.topology, stop)).await?;
     let first_node_only = remember_cluster(context, partial.cluster.clone());
@@ -102,6 +105,7 @@ async fn create_nodes_during_init(context: &mut CaseContext, stop: &Stop) -> Res
     let create_other_nodes = async {
         let result = partial.complete(&options).await;
         if result.is_err() {
+            // Without the other nodes, kubeadm need not go on.
             init_stop.soft.cancel();
         }
         result
@@ -112,8 +116,8 @@ async fn create_nodes_during_init(context: &mut CaseContext, stop: &Stop) -> Res
     // An error of the creation is returned first: it has stopped kubeadm, whose error is then only a consequence.
     let cluster = remember_cluster(context, creation_result?);
     if let Some(observer) = &mut context.observer {
-        let other_nodes = &cluster.nodes[1..];
-        for node in other_nodes {
+        // The observer already has the first node.
+        for node in cluster.nodes.iter().skip(1) {
             observer.add_node(node);
         }
     }
@@ -121,13 +125,15 @@ async fn create_nodes_during_init(context: &mut CaseContext, stop: &Stop) -> Res
     Ok(cluster)
 }
 
-/// Runs `kubeadm init` on the first control plane, adds the node to the load balancer, and inspects the result.
+/// Runs `kubeadm init` on the first control plane, adds the node to the load balancer, records its files and
+/// processes, and waits until it has its range of pod addresses.
 async fn init_first_control_plane(
     context: &CaseContext,
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<()> {
-    // If the load balancer fails, this token ends kubeadm without stopping the whole run.
+    // kubeadm gets a stop of its own, which `run_init_behind_load_balancer` fires on a failure without stopping the
+    // run.
     let init_stop = stop.child();
     let kubeadm = KubeadmContext::new(context, cluster, &init_stop)?;
     let first = cluster.first_node();
@@ -154,6 +160,8 @@ async fn run_init_behind_load_balancer(
     config: &str,
     step_stop: &Stop,
 ) -> Result<()> {
+    // kubeadm and the wait both end on this token. It is a child of `step_stop`, so cancelling it does not stop the
+    // step.
     let stop_both = &kubeadm.runner.stop.soft;
     let run_init = async {
         let result = run_init_phases(kubeadm, cluster, config).await;
@@ -171,7 +179,8 @@ async fn run_init_behind_load_balancer(
     };
     let (init_result, load_balancer_result) = tokio::join!(run_init, add_to_load_balancer);
 
-    // Report the error that came first. If kubeadm was stopped although the step was not, the load balancer has failed.
+    // Report the error that came first. If kubeadm was stopped although the step was not, the failure of the load
+    // balancer has stopped it.
     let load_balancer_failed_first =
         was_kubeadm_stopped(&init_result) && !step_stop.soft.is_cancelled();
     if load_balancer_failed_first {

@@ -141,6 +141,7 @@ fn cluster_settings(cluster: &Cluster, overrides: &KubeadmOverrides) -> ClusterS
         network: cluster.network.options,
         secrets: cluster.secrets.clone(),
         external_etcd: cluster.external_etcd.clone(),
+        // The option `--patience` multiplies all time limits, for slow machines.
         timeout_factor: patience_factor(),
         kubeadm_overrides: overrides.clone(),
     }

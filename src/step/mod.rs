@@ -103,6 +103,6 @@ pub(crate) use versions::kubernetes_minor;
 pub use wait::{State, Wait, WaitFor};
 
 use condition::NotYet;
-use describe::with_prefix;
+use describe::prefixed_or_empty;
 use kubeadm_context::KubeadmContext;
 use selected_nodes::{Concurrency, contains_node, for_each_node, select_at_least_one_node};

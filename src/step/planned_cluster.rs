@@ -49,24 +49,27 @@ pub(crate) struct PlannedCluster {
     /// Nodes that will have joined or tried to.
     pub(super) tried_to_join: BTreeSet<NumberedNode>,
     /// The control planes' versions of Kubernetes, if the file names them.
-    pub(super) kubernetes_versions: BTreeMap<NumberedNode, String>,
+    pub(super) control_plane_versions: BTreeMap<NumberedNode, String>,
     /// The etcd versions whose images the nodes have; the members run the last one. `None` is a version that the file does not name.
     etcd_versions: Vec<Option<String>>,
 }
 
 impl PlannedCluster {
-    /// The planned cluster before the first task: no node is created yet. Its versions of Kubernetes and etcd are those that the
-    /// workflow names in `spec`; others stay unknown.
+    /// The planned cluster before the first task: no node is created yet, and its versions are those of `spec`.
     pub(crate) fn new(topology: &Topology, spec: &ClusterSpec) -> Self {
         let mut cluster = Self {
             topology: topology.clone(),
-            kubernetes_versions: named_control_plane_versions(topology, spec),
+            control_plane_versions: named_control_plane_versions(topology, spec),
             ..Self::default()
         };
 
-        // With Kubernetes, the default version of etcd is that of the node image, which is not known before the run.
-        let default_etcd = topology.is_etcd_only().then_some(default_versions::ETCD);
-        cluster.record_etcd_version(spec.etcd.version.as_deref().or(default_etcd));
+        let etcd_version = match spec.etcd.version.as_deref() {
+            Some(version) => Some(version),
+            None if topology.is_etcd_only() => Some(default_versions::ETCD),
+            // With Kubernetes, the node image decides, so the version is not known before the run.
+            None => None,
+        };
+        cluster.record_etcd_version(etcd_version);
         cluster
     }
 
@@ -120,8 +123,8 @@ impl PlannedCluster {
         };
     }
 
-    /// Checks that a selector names only control planes that have joined. If it selects workers, `message_for_workers` is
-    /// reported.
+    /// Checks that a selector selects at least one node, and only control planes that have joined. If it selects
+    /// workers, `message_for_workers` is reported.
     pub(super) fn check_joined_control_planes(
         &self,
         nodes: &Selector,
@@ -137,13 +140,14 @@ impl PlannedCluster {
         }
     }
 
-    /// Reports nodes that no earlier task has let join.
+    /// Reports nodes that no earlier task has tried to join. Whether a join succeeds is only known at run time.
     pub(super) fn check_joined(
         &self,
         nodes: &BTreeSet<NumberedNode>,
         path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
+        // A missing `init` is reported elsewhere, and nodes without Kubernetes never join.
         if !self.is_initialized() || self.topology.is_etcd_only() {
             return;
         }
@@ -180,10 +184,8 @@ impl PlannedCluster {
         }
     }
 
-    /// Reports it if the cluster at this point lacks what a step needs. `key` is the step's name in the workflow.
-    ///
-    /// Returns false if the step can never run on this kind of cluster, so that its other checks are pointless. Returns true
-    /// otherwise, also if only an earlier `create` or `init` is missing.
+    /// Reports what the cluster lacks for the step that the workflow calls `key`. Returns whether the cluster is of
+    /// the right kind for it, such as one with Kubernetes; if not, further checks of the step are pointless.
     pub(crate) fn check_prerequisite(
         &self,
         prerequisite: Prerequisite,

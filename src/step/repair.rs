@@ -12,11 +12,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::member::{ChangeRequest, first_answering_voter, voter_to_ask_about};
-use super::reset::{delete_node_object, remove_backend_and_reset};
+use super::reset::{delete_node_object, leave_load_balancer_and_reset};
 use super::residue::{find_join_residue, find_member, residue_of};
 use super::{
     CaseContext, Concurrency, PlannedCluster, Prerequisite, Result, RunStep, StepError,
-    TaskContext, for_each_node, list_members, with_prefix,
+    TaskContext, for_each_node, list_members, prefixed_or_empty,
 };
 use crate::agent::MemberChange;
 use crate::cluster::node::{Node, Role};
@@ -62,7 +62,7 @@ impl RunStep for Repair {
     }
 
     fn describe(&self) -> String {
-        let nodes = with_prefix(" of ", self.nodes.as_ref());
+        let nodes = prefixed_or_empty(" of ", self.nodes.as_ref());
         format!("remove the remains of failed joins{nodes}")
     }
 
@@ -70,8 +70,7 @@ impl RunStep for Repair {
         Some(StepActivity::ANY)
     }
 
-    /// Checks the selector, and records in the planned `cluster` that the selected nodes may join again. The first control plane
-    /// stays, because it never joined.
+    /// Checks the selector, and records in the planned `cluster` that the selected nodes no longer count as joined.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let selected = match &self.nodes {
             Some(selector) => check_selector(
@@ -85,6 +84,7 @@ impl RunStep for Repair {
         };
 
         for node in &selected.nodes {
+            // A repair only undoes joins, and the first control plane was set up by `init`.
             if *node != FIRST_CONTROL_PLANE {
                 cluster.joined.remove(node);
             }
@@ -148,6 +148,8 @@ impl Repair {
         Ok(())
     }
 
+    /// Undoes the failed join of one node after the other. With `keep_unused_learner`, an etcd member that was added
+    /// but never ran stays, for the node's next join to reuse.
     async fn repair_each(
         &self,
         context: &CaseContext,
@@ -164,7 +166,7 @@ impl Repair {
                 if self.keep_unused_learner && has_unused_learner(cluster, node).await {
                     reset_but_keep_learner(context, cluster, node, stop).await
                 } else {
-                    repair_node(context, cluster, node, stop).await
+                    undo_join(context, cluster, node, stop).await
                 }
             },
         )
@@ -172,13 +174,15 @@ impl Repair {
     }
 }
 
+/// Undoes a node's join, but leaves its never started member (a learner) in etcd, where the next `kubeadm join` reuses
+/// it.
 async fn reset_but_keep_learner(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    remove_backend_and_reset(context, cluster, node, stop).await?;
+    leave_load_balancer_and_reset(context, cluster, node, stop).await?;
     delete_node_object(context, cluster, node).await?;
     context.events.note(format!(
         "repaired {}: kubeadm reset; its unused learner is left to kubeadm",
@@ -187,19 +191,22 @@ async fn reset_but_keep_learner(
     Ok(())
 }
 
-/// Whether the node has a learner in etcd that has certainly never run. False if that cannot be found out.
+/// Whether the node was added to etcd as a learner (a member without a vote), but its etcd has certainly never run.
+/// False if that cannot be found out.
 async fn has_unused_learner(cluster: &Cluster, node: &Node) -> bool {
-    let Ok(via) = voter_to_ask_about(cluster, node).await else {
+    let Ok(voter) = voter_to_ask_about(cluster, node).await else {
         return false;
     };
-    let members = list_members(&via).await;
+    let members = list_members(&voter).await;
     let layout = node.layout().await;
     let Ok(members) = members else { return false };
     let Ok(layout) = layout else { return false };
 
-    // A learner gets its name when it has started. With a manifest, it may be starting right now.
-    let residue = find_join_residue(&members, &node.name, Some(node.address));
-    residue == Residue::UnnamedLearner && layout.etcd_manifest.is_empty()
+    // A learner gets its name when it has started.
+    let left_in_etcd = find_join_residue(&members, &node.name, Some(node.address));
+    // Without a manifest, the kubelet cannot be starting etcd right now.
+    let lacks_manifest = layout.etcd_manifest.is_empty();
+    left_in_etcd == Residue::UnnamedLearner && lacks_manifest
 }
 
 fn has_failed_join(context: &CaseContext, node: &Node) -> bool {
@@ -211,14 +218,14 @@ fn has_failed_join(context: &CaseContext, node: &Node) -> bool {
 
 /// Undoes a node's join, so that it can join again. A worker is only reset. A control plane also loses its etcd member and its
 /// Node object.
-pub(super) async fn repair_node(
+pub(super) async fn undo_join(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
     if node.role == Role::Worker {
-        remove_backend_and_reset(context, cluster, node, stop).await?;
+        leave_load_balancer_and_reset(context, cluster, node, stop).await?;
         context.events.note(format!(
             "repaired {}: kubeadm reset; a worker leaves nothing in etcd",
             node.name
@@ -237,30 +244,30 @@ async fn repair_control_plane(
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    let via = voter_to_ask_about(cluster, node).await?;
-    let members_before = list_members(&via)
+    let contacted_node = voter_to_ask_about(cluster, node).await?;
+    let members_before = list_members(&contacted_node)
         .await
         .map_err(|error| repair_error(node, error))?;
     let member = find_member(&members_before, &node.name, Some(node.address));
 
-    // Remove a voter before the reset: `kubeadm reset` may delete its data but leave it in the member list, and a dead
-    // voter can cost the quorum (workflows/bugs/reset-takes-quorum.yaml).
-    let mut removed_voter_id = None;
+    // Remove a voting member before the reset. `kubeadm reset` may delete its data but leave it listed, and etcd needs
+    // a majority of the listed voters to work (workflows/bugs/reset-takes-quorum.yaml).
+    let mut removed_before_reset = None;
     if let Some(voter) = member
         && !voter.is_learner
     {
         check_quorum_without(node, cluster, &members_before).await?;
-        remove_member(&via, voter, &node.name, stop).await?;
-        removed_voter_id = Some(voter.id);
+        remove_member(&contacted_node, voter, &node.name, stop).await?;
+        removed_before_reset = Some(voter.id);
     }
 
     let reset_report = reset_if_running(context, cluster, node, stop).await?;
     // `kubeadm reset` may leave a learner behind, and a node that does not run cannot be reset at all.
-    let leftover_id = remove_member_if_listed(&via, node, stop).await?;
+    let removed_after_reset = remove_member_if_listed(&contacted_node, node, stop).await?;
     delete_node_object(context, cluster, node).await?;
 
-    let removed_id = leftover_id.or(removed_voter_id);
-    let etcd_report = describe_member_removal(member, removed_id, &via);
+    let removed_id = removed_after_reset.or(removed_before_reset);
+    let etcd_report = describe_member_removal(member, removed_id, &contacted_node);
     context.events.note(format!(
         "repaired {}: {reset_report}; {etcd_report}",
         node.name
@@ -282,22 +289,20 @@ async fn remove_member_if_listed(via: &Node, node: &Node, stop: &Stop) -> Result
     Ok(Some(member.id))
 }
 
-/// Says what a repair has done with a node's etcd member, for example "removed its voter ID from etcd via NODE".
-///
-/// `removed_id` is set if joinder has removed the member, by a request to `via`. If not, `kubeadm reset` has removed
-/// `member_before`.
+/// Says what has become of a node's etcd member in a repair. The text follows one about the node's `kubeadm reset`.
 fn describe_member_removal(
     member_before: Option<&Member>,
-    removed_id: Option<MemberId>,
-    via: &Node,
+    removed_by_joinder: Option<MemberId>,
+    contacted_node: &Node,
 ) -> String {
     let learner_or_voter = residue_of(member_before).as_str();
-    match removed_id {
+    match removed_by_joinder {
         Some(id) => format!(
             "removed its {learner_or_voter} {id} from etcd via {}",
-            via.name
+            contacted_node.name
         ),
         None if member_before.is_none() => "it had no member in etcd".to_owned(),
+        // "That" is `kubeadm reset`.
         None => format!("that also removed its {learner_or_voter} from etcd"),
     }
 }
@@ -316,7 +321,7 @@ async fn reset_if_running(
             "its container {problem}, so nothing could be reset"
         ))
     } else {
-        remove_backend_and_reset(context, cluster, node, stop).await?;
+        leave_load_balancer_and_reset(context, cluster, node, stop).await?;
         Ok("kubeadm reset".to_owned())
     }
 }
@@ -369,25 +374,28 @@ fn member_id(members: &[Member], node: &Node) -> Option<MemberId> {
     Member::find_for_node(members, &node.name, node.address).map(|member| member.id)
 }
 
-/// Removes the learners whose nodes do not exist, and returns their number.
+/// Removes those learners (etcd members without a vote) whose nodes no longer exist, and returns their number.
 async fn remove_orphaned_learners(
     context: &CaseContext,
     cluster: &Cluster,
     stop: &Stop,
 ) -> Result<usize> {
-    let via = first_answering_voter(cluster).await?;
-    let mut orphans = list_members(&via)
+    let voter = first_answering_voter(cluster).await?;
+    let members = list_members(&voter)
         .await
         .map_err(|error| StepError::failed("cannot repair etcd", error))?;
-    orphans.retain(|member| member.is_learner && !has_node(cluster, member));
+    let orphans: Vec<&Member> = members
+        .iter()
+        .filter(|member| member.is_learner && !has_node(cluster, member))
+        .collect();
 
     for orphan in &orphans {
-        remove_member(&via, orphan, &orphan.label(), stop).await?;
+        remove_member(&voter, orphan, &orphan.label(), stop).await?;
         context.events.note(format!(
             "repaired: removed orphaned learner {} ({}) from etcd via {}",
             orphan.label(),
             orphan.peer_urls.join(", "),
-            via.name
+            voter.name
         ));
     }
     Ok(orphans.len())
@@ -409,7 +417,7 @@ async fn remove_member(via: &Node, member: &Member, label: &str, stop: &Stop) ->
         description: format!("remove {label} via {}", via.name),
         change: MemberChange::Remove { id: member.id },
         retry_for: REMOVAL_RETRY_TIME,
-        // If etcd's answer gets lost, it is enough to know that this member was listed before.
+        // If etcd's answer gets lost, the removal counts as done when this member is no longer listed.
         members_before: Some(std::slice::from_ref(member)),
     };
     request.send(stop).await?;

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::repair::repair_node;
+use super::repair::undo_join;
 use super::scale::{add_and_join_nodes, delete_container};
 use super::{
     CaseContext, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
@@ -89,7 +89,7 @@ impl RunStep for Replace {
         }
 
         for node in &nodes {
-            repair_node(context, &cluster, node, task.stop).await?;
+            undo_join(context, &cluster, node, task.stop).await?;
         }
 
         // Copy the topology now: `delete_container` removes the nodes from it, and the new nodes take the same places.
@@ -107,7 +107,8 @@ impl RunStep for Replace {
 /// Succeeds if the node's container is stopped, paused or removed, and fails if it runs.
 async fn check_not_running(node: &Node) -> Result<()> {
     let is_running = match node.container_problem().await {
-        Ok(problem) => problem.is_none(),
+        Ok(None) => true,
+        Ok(Some(_stopped_or_paused)) => false,
         Err(error) if error.has_kind(EngineErrorKind::NotFound) => false,
         Err(error) => return Err(error.into()),
     };

@@ -26,7 +26,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 const DELETE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Prints something if etcd has written data here.
-const HAS_ETCD_DATA: &str = r#"[ ! -e "$1/member" ] || echo yes"#;
+const PRINT_YES_IF_ETCD_DATA: &str = r#"[ ! -e "$1/member" ] || echo yes"#;
 
 const DELETE_NODE: &str = r#"kubectl --kubeconfig "$1" --server "$2" --request-timeout 10s delete node "$3" --ignore-not-found --timeout 30s 2>&1"#;
 
@@ -61,19 +61,20 @@ impl RunStep for Reset {
         format!("kubeadm reset of {}", self.nodes)
     }
 
-    /// A fault can wait for the calls and phases of `kubeadm reset` on the selected nodes.
+    /// Says what `kubeadm reset` does that joinder can observe, and on which nodes.
     fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.nodes);
         Some(StepActivity {
             etcd_calls: &[EtcdMethod::MemberList, EtcdMethod::MemberRemove],
             records_api_calls: true,
             reports_phases: true,
-            kubeadm_on: selected.certain_nodes(),
+            // `None` for a selector such as `leader`, whose nodes are only known at run time.
+            kubeadm_nodes: selected.certain_nodes(),
             ..StepActivity::default()
         })
     }
 
-    /// Checks the selector, and records in the planned `cluster` that the selected nodes may join again.
+    /// Checks the selector, and records in the planned `cluster` that the selected nodes no longer count as joined.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let selected = check_selector(
             &self.nodes,
@@ -123,23 +124,24 @@ fn note_network_leftovers(context: &CaseContext, nodes: &[Arc<Node>]) {
     ));
 }
 
-/// Removes one node from the cluster: load balancer, `kubeadm reset`, etcd member, Node object. kubeadm does not delete that object, and
-/// refuses to join a node whose object is still Ready.
+/// Takes a node out of the load balancer, resets it, and deletes its Node object.
 pub(super) async fn remove_from_cluster(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    remove_backend_and_reset(context, cluster, node, stop).await?;
+    leave_load_balancer_and_reset(context, cluster, node, stop).await?;
     if node.role == Role::ControlPlane && cluster.external_etcd.is_none() {
+        // `kubeadm reset` removes the etcd member, but only warns if it cannot.
         check_member_removed(context, cluster, node).await?;
     }
+    // kubeadm does not delete the object, and refuses to join a node whose object is still Ready.
     delete_node_object(context, cluster, node).await
 }
 
 /// Removes a node from the load balancer, and runs `kubeadm reset` on it.
-pub(super) async fn remove_backend_and_reset(
+pub(super) async fn leave_load_balancer_and_reset(
     context: &CaseContext,
     cluster: &Cluster,
     node: &Node,
@@ -174,6 +176,7 @@ fn check_not_listed(
         return Ok(());
     };
 
+    // A learner is a member without a vote, and has no name until it starts.
     if member.is_learner && !member.has_started() {
         context.events.note(format!(
             "kubeadm reset on {} left its unnamed learner {}, according to {peer_name}; the next join from {} reuses it, and until then no other learner can be added",
@@ -182,16 +185,14 @@ fn check_not_listed(
         return Ok(());
     }
 
-    let leftover = format!(
+    let left_behind = format!(
         "its etcd member, according to {peer_name}; remove it with `etcdctl member remove` on {peer_name}"
     );
-    Err(leftover_error(node, &leftover))
+    Err(reset_left_behind_error(node, &left_behind))
 }
 
-/// Decides the result of a reset of `node` when no other control plane (`peers`) has returned a member list.
-///
-/// If no peer has etcd data, as after a reset of all nodes, the cluster is gone and the reset has succeeded. Otherwise it fails:
-/// the peers' data may still list the member, because kubeadm only warns if it cannot remove it.
+/// Decides whether a reset of `node` has succeeded when the other control planes (`peers`) do not answer. It has if
+/// their etcd data is gone too, as after a reset of all nodes.
 async fn check_no_peer_has_data(
     context: &CaseContext,
     node: &Node,
@@ -208,11 +209,12 @@ async fn check_no_peer_has_data(
         note_cluster_is_gone(context, node, "etcd member");
         return Ok(());
     }
-    let leftover = format!(
+    // kubeadm only warns if it cannot remove the member, so the data of these peers may still list it.
+    let left_behind = format!(
         "possibly its etcd member: there is no quorum that could remove it ({} did not answer); restart other members first",
         peers_with_data.join(", ")
     );
-    Err(leftover_error(node, &leftover))
+    Err(reset_left_behind_error(node, &left_behind))
 }
 
 /// Whether the node has a data folder of etcd. Also true if the node cannot be checked.
@@ -220,7 +222,8 @@ async fn may_have_etcd_data(context: &CaseContext, node: &Node) -> bool {
     let Ok(layout) = node.layout().await else {
         return true;
     };
-    // The folder in kubeadm's configuration is preferred, because a stopped member has no manifest that names it.
+    // `layout` takes the folder from etcd's manifest, which a stopped member lacks. So kubeadm's configuration is
+    // preferred.
     let configured = context
         .kubeadm_overrides
         .cluster_setting("/etcd/local/dataDir");
@@ -229,7 +232,7 @@ async fn may_have_etcd_data(context: &CaseContext, node: &Node) -> bool {
         .unwrap_or(layout.etcd_data_dir());
 
     match node
-        .run_script(HAS_ETCD_DATA, &[data_dir], QUERY_TIMEOUT)
+        .run_script(PRINT_YES_IF_ETCD_DATA, &[data_dir], QUERY_TIMEOUT)
         .await
     {
         Ok(output) => !output.trim().is_empty(),
@@ -254,22 +257,27 @@ pub(super) async fn delete_node_object(
     Ok(())
 }
 
-/// Runs `kubectl delete node` for `node` on the control plane `via`, against the API server of `via`.
-async fn delete_node_object_via(via: &Node, cluster: &Cluster, node: &Node) -> Result<()> {
+/// Runs `kubectl delete node` for `node` on another control plane, against the API server there.
+async fn delete_node_object_via(
+    control_plane: &Node,
+    cluster: &Cluster,
+    node: &Node,
+) -> Result<()> {
     let object_name = cluster
         .node_object_name(node)
         .await
-        .map_err(|error| leftover_error(node, &format!("its Node object: {error}")))?;
+        .map_err(|error| reset_left_behind_error(node, &format!("its Node object: {error}")))?;
 
-    let port = via.layout().await?.api_port();
-    let server = format!("https://{}", SocketAddr::new(via.address, port));
-    via.run_script(
-        DELETE_NODE,
-        &[path::ADMIN_CONF, &server, &object_name],
-        DELETE_TIMEOUT,
-    )
-    .await
-    .map_err(|error| leftover_error(node, &format!("its Node object: {error}")))?;
+    let port = control_plane.layout().await?.api_port();
+    let server = format!("https://{}", SocketAddr::new(control_plane.address, port));
+    control_plane
+        .run_script(
+            DELETE_NODE,
+            &[path::ADMIN_CONF, &server, &object_name],
+            DELETE_TIMEOUT,
+        )
+        .await
+        .map_err(|error| reset_left_behind_error(node, &format!("its Node object: {error}")))?;
     Ok(())
 }
 
@@ -280,9 +288,9 @@ fn other_control_planes<'a>(cluster: &'a Cluster, node: &Node) -> Vec<&'a Arc<No
         .collect()
 }
 
-fn leftover_error(node: &Node, leftover: &str) -> StepError {
+fn reset_left_behind_error(node: &Node, left_behind: &str) -> StepError {
     StepError::Failed(format!(
-        "kubeadm reset on {} has left {leftover}",
+        "kubeadm reset on {} has left {left_behind}",
         node.name
     ))
 }

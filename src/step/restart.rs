@@ -154,7 +154,10 @@ impl Restart {
         let began = Stamp::now();
         let restart = async {
             match self.what {
-                Part::Node => self.restart_container(node, context, stop).await,
+                Part::Node => {
+                    let how_it_ended = self.restart_container(node, context, stop).await?;
+                    Ok(format!("container {} {how_it_ended}, and", node.name))
+                }
                 _ => self.restart_process(node, context, stop).await,
             }
         };
@@ -173,8 +176,7 @@ impl Restart {
         Ok(())
     }
 
-    /// Stops or kills the node's container, and starts it again. Returns a text such as "container NODE has exited with
-    /// code 0, and", to which the caller adds "is running again".
+    /// Stops or kills the node's container, and starts it again. Returns a text about how it ended.
     async fn restart_container(
         &self,
         node: &Node,
@@ -191,7 +193,7 @@ impl Restart {
         if node.role == Role::Etcd {
             start_etcd_again(context, node, stop).await?;
         }
-        Ok(format!("container {} {how_it_ended}, and", node.name))
+        Ok(how_it_ended.to_string())
     }
 
     /// Restarts the process that the step names, and returns its label for messages, such as "etcd of NODE". On a node with only

@@ -13,7 +13,7 @@ use super::etcdctl::extract_error;
 use super::reset::delete_node_object;
 use super::{
     CaseContext, Concurrency, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError,
-    TaskContext, contains_node, for_each_node, select_at_least_one_node, with_prefix,
+    TaskContext, contains_node, for_each_node, prefixed_or_empty, select_at_least_one_node,
 };
 use crate::agent::node_layout::{API_SERVER_MANIFEST_NAME, ETCD_MANIFEST_NAME, NodeLayout};
 use crate::cluster::node::{Node, path};
@@ -32,7 +32,7 @@ const RESTORED_DATA_DIR: &str = "/var/lib/etcd-restored";
 /// Where the node has the backup that it gets. Its own one is not touched: this one may turn out to be damaged.
 const BACKUP_COPY: &str = "/var/lib/etcd-restore.db";
 /// Where the manifests are while etcd and the API server must not run.
-const HELD_MANIFESTS_DIR: &str = "/etc/kubernetes/held";
+const DISABLED_MANIFESTS_DIR: &str = "/etc/kubernetes/held";
 /// Where etcd's image is mounted.
 const IMAGE_ROOT: &str = "/run/etcd-image";
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,7 +41,7 @@ const UNPACK_TIMEOUT: Duration = Duration::from_mins(2);
 const EFFECT_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Prints what a control plane has: an etcd member, and a backup of this time.
-const INSPECT: &str = r#"if [ -e /etc/kubernetes/manifests/etcd.yaml ] || [ -e "$2/etcd.yaml" ]; then echo member; fi
+const PRINT_MEMBER_AND_BACKUP_TIME: &str = r#"if [ -e /etc/kubernetes/manifests/etcd.yaml ] || [ -e "$2/etcd.yaml" ]; then echo member; fi
 if [ -e "$1" ]; then stat -c %Y "$1"; fi"#;
 /// Prints a manifest of the node, also while it is held.
 const PRINT_MANIFEST: &str = r#"cat "/etc/kubernetes/manifests/$2" "$1/$2" 2>/dev/null || true"#;
@@ -114,8 +114,8 @@ pub struct Restore {
     #[serde(default = "default_bump_revision")]
     pub bump_revision: bool,
     /// Restore although other members still run. There are then two clusters with different data.
-    #[serde(default)]
-    pub r#unsafe: bool,
+    #[serde(default, rename = "unsafe")]
+    pub allows_other_members: bool,
 }
 
 fn default_bump_revision() -> bool {
@@ -128,13 +128,14 @@ impl RunStep for Restore {
     }
 
     fn describe(&self) -> String {
-        let nodes = with_prefix(" of ", self.nodes.as_ref());
+        let nodes = prefixed_or_empty(" of ", self.nodes.as_ref());
+        // Raising the revisions is the default, so only its absence is mentioned.
         let revisions = if self.bump_revision {
             ""
         } else {
             ", with the old revisions"
         };
-        let other_members = if self.r#unsafe {
+        let other_members = if self.allows_other_members {
             ", even if other members run"
         } else {
             ""
@@ -173,8 +174,8 @@ impl RunStep for Restore {
             .iter()
             .filter(|other| !contains_node(&nodes, &other.node.name))
             .collect();
-        let restores_all_members = !unselected.iter().any(|other| other.has_member);
-        if !restores_all_members && !self.r#unsafe {
+        let leaves_out_members = unselected.iter().any(|other| other.has_member);
+        if leaves_out_members && !self.allows_other_members {
             return Err(members_left_out_error(&unselected));
         }
 
@@ -188,13 +189,14 @@ impl RunStep for Restore {
         procedure.unpack_backup(&backup, self.bump_revision).await?;
         procedure.stop_etcd_and_api_servers().await?;
 
-        if restores_all_members {
+        if !leaves_out_members {
             // This tells joinder's checks that the writes since the backup are gone on purpose.
             context.events.publish(Event::Restored {});
         }
         procedure.start_with_restored_data().await?;
 
-        if restores_all_members {
+        if !leaves_out_members {
+            // The other control planes have no etcd member, and must join again.
             procedure.forget_control_planes(&unselected).await?;
         }
         procedure.restart_clients().await
@@ -257,6 +259,7 @@ async fn inspect_control_planes(
 /// counts as having neither.
 async fn inspect_control_plane(context: &CaseContext, node: &Arc<Node>) -> Result<ControlPlane> {
     if let Some(problem) = node.container_problem().await? {
+        // This node is not restored, so it keeps etcd's data from before the restore.
         context.events.warn(format!(
             "{} {problem}; never start it again as it is: it has the old data",
             node.name
@@ -268,14 +271,18 @@ async fn inspect_control_plane(context: &CaseContext, node: &Arc<Node>) -> Resul
         });
     }
 
-    // A node with a member and a backup prints, for example, "member\n1767225600\n".
+    // The script prints the line `member` if the node has one, and the Unix time of its backup if it has one.
     let output = node
-        .run_script(INSPECT, &[BACKUP_FILE, HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
+        .run_script(
+            PRINT_MEMBER_AND_BACKUP_TIME,
+            &[BACKUP_FILE, DISABLED_MANIFESTS_DIR],
+            COMMAND_TIMEOUT,
+        )
         .await?;
     Ok(ControlPlane {
         node: node.clone(),
         has_member: output.contains("member"),
-        backup_time: output.lines().find_map(|line| line.parse().ok()),
+        backup_time: output.lines().find_map(|line| line.parse::<u64>().ok()),
     })
 }
 
@@ -303,7 +310,7 @@ async fn read_layout(node: &Node) -> Result<NodeLayout> {
 }
 
 async fn read_manifest(node: &Node, name: &str) -> Result<String> {
-    let args = [HELD_MANIFESTS_DIR, name];
+    let args = [DISABLED_MANIFESTS_DIR, name];
     Ok(node
         .run_script(PRINT_MANIFEST, &args, COMMAND_TIMEOUT)
         .await?)
@@ -335,14 +342,16 @@ struct UnpackOptions {
 }
 
 impl UnpackOptions {
+    /// The flags of `etcdutl snapshot restore` for one member.
     fn snapshot_restore_flags<'a>(&'a self, member: &'a RestoredMember) -> Vec<&'a str> {
         let mut flags = vec!["--name", &member.name];
         flags.extend(["--initial-cluster", &self.initial_cluster]);
         flags.extend(["--initial-cluster-token", &self.cluster_token]);
         flags.extend(["--initial-advertise-peer-urls", &member.peer_url]);
         if self.bump_revision {
-            // Without this, clients of the API server could take the restored objects for newer ones than those in
-            // their caches.
+            // A restore turns etcd's revision counter back, which would confuse clients that have cached later
+            // revisions. So raise it, and mark the earlier revisions as compacted, which makes those clients read
+            // everything again.
             flags.extend(["--bump-revision", REVISION_BUMP, "--mark-compacted"]);
         }
         flags
@@ -357,10 +366,12 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
     let layout = read_layout(node).await?;
     let member = RestoredMember::new(node, &layout);
     let cluster_ca = layout.actual_path(path::CLUSTER_CA);
+    // The script finds etcd's image in the manifest, which may be disabled, and mounts it at `IMAGE_ROOT` to get
+    // etcdutl. It searches the backup for the CA, to refuse one of another cluster.
     let mut args = vec![
         BACKUP_COPY,
         RESTORED_DATA_DIR,
-        HELD_MANIFESTS_DIR,
+        DISABLED_MANIFESTS_DIR,
         IMAGE_ROOT,
         &cluster_ca,
     ];
@@ -376,13 +387,14 @@ async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -
     }
 }
 
-/// Moves the restored data into etcd's data folder, and puts etcd's manifest back, so that the kubelet starts it.
+/// Moves the restored data into etcd's data folder, deletes the copy of the backup, and puts etcd's manifest back, so
+/// that the kubelet starts it.
 async fn replace_data_and_start_etcd(node: &Node) -> Result<()> {
     let layout = read_layout(node).await?;
     let args = [
         RESTORED_DATA_DIR,
         BACKUP_COPY,
-        HELD_MANIFESTS_DIR,
+        DISABLED_MANIFESTS_DIR,
         layout.etcd_data_dir(),
     ];
     node.run_script(REPLACE_DATA_AND_START_ETCD, &args, COMMAND_TIMEOUT)
@@ -411,7 +423,10 @@ struct RestoreProcedure<'a> {
 impl RestoreProcedure<'_> {
     /// Restores the backup into a new data folder on each node, for a new cluster that consists of these nodes. etcd still runs
     /// on its old data meanwhile, so a damaged backup changes nothing.
+    ///
+    /// `bump_revision` raises etcd's revision counter, which a restore would otherwise turn back.
     async fn unpack_backup(&self, backup: &[u8], bump_revision: bool) -> Result<()> {
+        // etcd's `--initial-cluster` lists all members as `NAME=URL`.
         let mut members = Vec::new();
         for node in self.nodes {
             let member = RestoredMember::new(node, &read_layout(node).await?);
@@ -437,13 +452,19 @@ impl RestoreProcedure<'_> {
     /// Stops etcd and the API server on each node, and waits until their containers are gone.
     async fn stop_etcd_and_api_servers(&self) -> Result<()> {
         let began = Stamp::now();
+        // Publish the stop first, so that the outage is known to be on purpose from its beginning.
         for node in self.nodes {
             self.context
                 .publish_node_change(node, NodeChange::EtcdStopped { began });
         }
 
-        self.run_script(self.nodes, STOP_ETCD_AND_API_SERVER, &[HELD_MANIFESTS_DIR])
-            .await?;
+        // The script moves their manifests into this folder, so that the kubelet does not start them again.
+        self.run_script(
+            self.nodes,
+            STOP_ETCD_AND_API_SERVER,
+            &[DISABLED_MANIFESTS_DIR],
+        )
+        .await?;
         self.wait_on_each_node(
             "no API server and no etcd runs",
             check_etcd_and_api_server_ended,
@@ -470,7 +491,7 @@ impl RestoreProcedure<'_> {
         })
         .await?;
 
-        self.run_script(self.nodes, START_API_SERVER, &[HELD_MANIFESTS_DIR])
+        self.run_script(self.nodes, START_API_SERVER, &[DISABLED_MANIFESTS_DIR])
             .await?;
         self.wait_on_each_node("the API server is ready", async |node| {
             Ok(self.cluster.check_api_server(node).await?)

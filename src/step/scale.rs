@@ -101,6 +101,7 @@ impl RunStep for Scale {
             return;
         }
 
+        // `numbered_nodes` gives the role and number of each node, such as `cp2`.
         let nodes_before = cluster.topology.numbered_nodes();
         let nodes_after = resized.numbered_nodes();
         cluster.topology = resized;
@@ -128,6 +129,8 @@ impl RunStep for Scale {
         if new_nodes.is_empty() {
             return Ok(());
         }
+        // If another process of joinder has created the cluster, this one lacks the token and the certificate key for
+        // joins.
         renew_secrets_if_unknown(context, task.stop).await?;
         add_and_join_nodes(context, resized, &new_nodes, self.order, task.stop).await
     }
@@ -160,8 +163,7 @@ async fn reset_and_delete_node(context: &mut CaseContext, node: &Node, stop: &St
     Ok(())
 }
 
-/// Deletes a node's container, and removes the node from the cluster and the topology in `context`. After the last node there is
-/// no cluster, but that node stays in the topology, from which a later task can create a cluster again.
+/// Deletes a node's container, and removes the node from `context`.
 pub(super) async fn delete_container(context: &mut CaseContext, node: &Node) -> Result<()> {
     if let Some(observer) = &mut context.observer {
         observer.remove_node(&node.name);
@@ -169,6 +171,7 @@ pub(super) async fn delete_container(context: &mut CaseContext, node: &Node) -> 
 
     let remaining = context.cluster()?.without_node(&node.name);
     if remaining.nodes.is_empty() {
+        // The last node stays in the topology, from which a later task can create a cluster again.
         context.cluster = None;
     } else {
         context.cluster = Some(Arc::new(remaining));

@@ -18,7 +18,7 @@ pub(super) fn parse_etcd_version(text: &str) -> Option<Version> {
 }
 
 /// Parses a version of etcd from a workflow. If the text is not such a version, reports that and returns `None`.
-pub(super) fn check_etcd_version(
+pub(super) fn parse_etcd_version_or_report(
     text: &str,
     path: &KeyPath,
     findings: &mut Findings<'_>,

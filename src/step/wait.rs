@@ -8,7 +8,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{
-    CaseContext, NotYet, PlannedCluster, Prerequisite, Result, RunStep, TaskContext, with_prefix,
+    CaseContext, NotYet, PlannedCluster, Prerequisite, Result, RunStep, TaskContext,
+    prefixed_or_empty,
 };
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, Role};
@@ -95,7 +96,7 @@ impl RunStep for Wait {
             WaitFor::Until(state) => state.as_str(),
         };
 
-        let within = with_prefix(", at most ", self.within);
+        let within = prefixed_or_empty(", at most ", self.within);
         match &self.nodes {
             Some(nodes) => format!("wait until {nodes} are {state}{within}"),
             None => format!("wait until all nodes are {state}{within}"),
@@ -163,15 +164,15 @@ impl Wait {
         let cluster = context.cluster()?;
         let selector = match &self.nodes {
             Some(selector) => selector.clone(),
-            None => nodes_that_can_reach(state, &cluster),
+            None => default_nodes_for(state, &cluster),
         };
         let nodes = select_nodes(&cluster, &selector, self.allow_empty).await?;
         if nodes.is_empty() {
             return Ok(());
         }
 
-        // `wait` gives up when no time is left for another check. That is usually just before the task's own timeout,
-        // so the error can show what was seen last.
+        // By default the limit is the task's timeout. `wait` usually gives up just before that, with an error that
+        // shows the last state of the nodes.
         let wait_options = WaitOptions {
             limit: self.within.map_or(task.timeout, DurationSpec::duration),
             interval: POLL_INTERVAL,
@@ -186,7 +187,7 @@ impl Wait {
     }
 }
 
-fn nodes_that_can_reach(state: State, cluster: &Cluster) -> Selector {
+fn default_nodes_for(state: State, cluster: &Cluster) -> Selector {
     match state {
         State::Running | State::Ready => Selector::all(),
         State::Voter if cluster.is_etcd_only() => Selector::all(),

@@ -51,7 +51,8 @@ pub struct BadCertificate {
     /// On which nodes.
     pub nodes: Selector,
     /// Which certificate.
-    pub of: Certificate,
+    #[serde(rename = "of")]
+    pub certificate: Certificate,
     /// What is wrong with it.
     pub flaw: Flaw,
 }
@@ -145,7 +146,7 @@ impl FaultAction for BadCertificate {
     fn describe(&self) -> String {
         format!(
             "replace {}.crt on {} by one that is {}",
-            self.of.file_stem(),
+            self.certificate.file_stem(),
             self.nodes,
             self.flaw.description()
         )
@@ -153,7 +154,7 @@ impl FaultAction for BadCertificate {
 
     fn targets(&self) -> Vec<Target> {
         vec![Target::file(
-            format!("{}.crt", self.of.file_stem()),
+            format!("{}.crt", self.certificate.file_stem()),
             &self.nodes,
         )]
     }
@@ -166,22 +167,22 @@ impl FaultAction for BadCertificate {
         }
 
         let nodes = context.select_nodes(&self.nodes).await?;
-        let mut guard = ReplacedCertificates {
-            certificate: self.of,
+        let mut replaced = ReplacedCertificates {
+            certificate: self.certificate,
             flaw: self.flaw,
             injected_at: Timestamp::now(),
-            // All nodes use the same folder.
+            // All nodes keep their certificates at the same paths, so the layout of one serves for all.
             layout: cluster.first_node().layout().await?,
             originals: Vec::new(),
             control_planes: cluster.control_planes().cloned().collect(),
         };
 
         for node in nodes {
-            if let Err(error) = guard.replace_on(node).await {
-                return Err(heal_after_failure(&guard, error).await);
+            if let Err(error) = replaced.replace_on(node).await {
+                return Err(heal_after_failure(&replaced, error).await);
             }
         }
-        Ok(Box::new(guard))
+        Ok(Box::new(replaced))
     }
 }
 

@@ -93,8 +93,10 @@ impl FaultAction for DiskFull {
         true
     }
 
-    /// Fills the disk on each selected node.
+    /// Fills the disk on each selected node. If the nodes have no separate disk for etcd, mounts a tiny one over its
+    /// data folder instead.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        // The search of etcd's log for "no space left" must skip older lines, which may be from an earlier fault.
         let injected_at = Timestamp::now().to_string();
         let nodes = context.select_nodes(&self.nodes).await?;
         let folder = match self.disk() {
@@ -104,9 +106,9 @@ impl FaultAction for DiskFull {
 
         let mount_points = try_join_all(nodes.iter().map(|node| require_disk(node, &folder))).await;
         let guard = match mount_points {
-            // The mount point is the same in all nodes, so each node's script can take the first one as `$1`.
+            // The script only reads the first mount point, which is the same in all nodes.
             Ok(mount_points) => FILL_DISK.inject_on(nodes, mount_points).await?,
-            // A node has no disk of its own that could be filled. Mount a tiny one over etcd's data folder instead.
+            // `NotApplicable` means that a node has no separate disk for the folder.
             Err(InjectError::NotApplicable(_)) if self.disk() == Disk::Etcd => {
                 MOUNT_SMALL_DISK
                     .inject_on(nodes, vec![injected_at, folder])

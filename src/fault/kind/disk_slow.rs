@@ -76,7 +76,8 @@ impl FaultAction for DiskSlow {
         };
         for node in &guard.nodes {
             if let Err(error) = node.limit_disk(&guard.disk, guard.rate).await {
-                return Err(heal_after_failure(&guard, not_applicable_if_refused(error)).await);
+                let inject_error = not_applicable_if_refused(error);
+                return Err(heal_after_failure(&guard, inject_error).await);
             }
         }
         Ok(Box::new(guard))

@@ -50,7 +50,8 @@ fn describe_end(signalled_pids: &[String], running: &ProcessList) -> Option<Stri
 #[serde(deny_unknown_fields)]
 pub struct Kill {
     /// What to kill.
-    pub what: Component,
+    #[serde(rename = "what")]
+    pub component: Component,
     /// On which nodes.
     pub nodes: Selector,
 }
@@ -58,24 +59,24 @@ pub struct Kill {
 #[async_trait]
 impl FaultAction for Kill {
     fn describe(&self) -> String {
-        format!("kill {}", self.what.describe_on(&self.nodes))
+        format!("kill {}", self.component.describe_on(&self.nodes))
     }
 
     fn targets(&self) -> Vec<Target> {
-        vec![Target::component(self.what, &self.nodes)]
+        vec![Target::component(self.component, &self.nodes)]
     }
 
     fn needs_healing(&self) -> bool {
-        self.what == Component::Node
+        self.component == Component::Node
     }
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
-        if self.what == Component::Node {
+        if self.component == Component::Node {
             return kill_nodes(nodes, context).await;
         }
 
-        let guard = SignalledProcesses::send(KILL, self.what, &nodes).await?;
+        let guard = SignalledProcesses::send(KILL, self.component, &nodes).await?;
         Ok(Box::new(guard))
     }
 }

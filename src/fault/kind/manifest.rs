@@ -74,7 +74,8 @@ pub struct Manifest {
     /// On which nodes.
     pub nodes: Selector,
     /// The static pod.
-    pub of: StaticPod,
+    #[serde(rename = "of")]
+    pub pod: StaticPod,
     /// Another image. Either this or `flag` is required.
     pub image: Option<String>,
     /// A flag to set in its command, `--name=value`.
@@ -98,20 +99,21 @@ string_enum! {
 #[async_trait]
 impl FaultAction for Manifest {
     fn describe(&self) -> String {
+        // `check` has made sure that exactly one of `image` and `flag` is set.
         let change = match &self.image {
             Some(image) => format!("image {image}"),
             None => format!("flag {}", self.flag.as_deref().unwrap_or_default()),
         };
         format!(
             "change the manifest of {} on {} to {change}",
-            self.of.as_str(),
+            self.pod.as_str(),
             self.nodes
         )
     }
 
     fn targets(&self) -> Vec<Target> {
         vec![Target::file(
-            format!("manifest of {}", self.of.as_str()),
+            format!("manifest of {}", self.pod.as_str()),
             &self.nodes,
         )]
     }
@@ -148,10 +150,11 @@ impl FaultAction for Manifest {
     /// Runs the script that changes the manifest on each selected node.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
-        // the scripts get the static pod, a name for their backup files, and the image and the flag, one of which is empty
+        let backup_name = context.unique_safe_name();
+        // Either the image or the flag is empty, and the script changes the other.
         let args = vec![
-            self.of.as_str().to_owned(),
-            context.name_in_nodes(),
+            self.pod.as_str().to_owned(),
+            backup_name,
             self.image.clone().unwrap_or_default(),
             self.flag.clone().unwrap_or_default(),
         ];

@@ -19,6 +19,9 @@ use crate::fault::{
 use crate::text::style::surround_nonempty;
 use crate::workflow::{Findings, Selector};
 
+/// The priority of the chains. Lower numbers run first, and ordinary filters have 0.
+const BEFORE_OTHER_FILTERS: i32 = -300;
+
 /// `$1`: the table; `$2`: its rules.
 const SCRIPTS: Scripts = Scripts {
     inject: r#"command -v nft >/dev/null || { echo "there is no nft in this image"; exit 3; }
@@ -95,6 +98,8 @@ impl FaultAction for Partition {
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let sources = context.select_nodes(&self.from).await?;
         let destinations = context.select_nodes(&self.to).await?;
+        // The outage lists the etcd members that count as down on purpose. If members cannot reach each other, those
+        // are the smaller side, because only the larger one can keep a quorum.
         let outage = if self.blocks_etcd_peers() {
             outage_of_smaller_side(&sources, &destinations)
         } else {
@@ -108,7 +113,7 @@ impl FaultAction for Partition {
             return Err(InjectError::PartitionOfOneNode);
         }
 
-        let table_name = context.name_in_nodes();
+        let table_name = context.unique_safe_name();
         let rules = self.nft_rules(&all_addresses(&destinations, &context.shared.cluster));
         let guard = SCRIPTS
             .inject_on(nodes_with_rules, vec![table_name, rules])
@@ -137,37 +142,44 @@ impl Partition {
         rules
     }
 
-    /// The text of an `nft` chain that stops the packets to or from these addresses. It is named after its `hook`, and
-    /// its priority puts it before the usual filters.
+    /// The text of an nftables chain that stops the packets to or from these addresses, with rules such as
+    /// `oifname != "lo" ip daddr { 10.0.0.3 } counter drop`. `hook` is the place in the kernel at which it filters.
     fn chain(&self, hook: &Hook, addresses: &[IpAddr]) -> String {
         let name = hook.name;
-        let mut chain = format!("chain {name} {{\n type filter hook {name} priority -300\n");
+        let mut chain =
+            format!("chain {name} {{\n type filter hook {name} priority {BEFORE_OTHER_FILTERS}\n");
         for condition in hook.address_conditions(addresses) {
-            for ending in self.rule_endings() {
-                let _ = writeln!(chain, " {condition} {ending}");
+            for verdict in self.packet_verdicts() {
+                let _ = writeln!(chain, " {condition} {verdict}");
             }
         }
         chain + "}\n"
     }
 
-    /// The part of each `nft` rule that follows the addresses, such as `tcp dport { 2380 } counter drop`. It says which
-    /// packets are stopped, and how.
-    fn rule_endings(&self) -> Vec<String> {
-        let ports = surround_nonempty("tcp dport { ", &join_with_commas(&self.ports), " } ");
-        if !self.reject {
-            return vec![format!("{ports}counter drop")];
-        }
+    /// What happens to the packets, in the syntax of nftables. Each text is the part of one rule after its addresses.
+    fn packet_verdicts(&self) -> Vec<String> {
+        // A TCP reset must pass, or the other side would not learn that it is refused.
+        const ACCEPT_RESETS: &str = "tcp flags & rst == rst accept";
 
-        // A reset must pass, or the other side would not learn that it is refused.
-        let mut endings = vec![
-            "tcp flags & rst == rst accept".to_owned(),
-            format!("meta l4proto tcp {ports}counter reject with tcp reset"),
-        ];
-        // Without `ports`, other protocols than TCP are blocked too. They have no reset, so their packets are dropped.
-        if self.ports.is_empty() {
-            endings.push("counter drop".to_owned());
+        let blocks_all_ports = self.ports.is_empty();
+        let ports = join_with_commas(&self.ports);
+        if self.reject && blocks_all_ports {
+            vec![
+                ACCEPT_RESETS.to_owned(),
+                "meta l4proto tcp counter reject with tcp reset".to_owned(),
+                // Other protocols than TCP have no reset.
+                "counter drop".to_owned(),
+            ]
+        } else if self.reject {
+            vec![
+                ACCEPT_RESETS.to_owned(),
+                format!("meta l4proto tcp tcp dport {{ {ports} }} counter reject with tcp reset"),
+            ]
+        } else if blocks_all_ports {
+            vec!["counter drop".to_owned()]
+        } else {
+            vec![format!("tcp dport {{ {ports} }} counter drop")]
         }
-        endings
     }
 }
 
@@ -187,19 +199,18 @@ fn all_addresses(nodes: &[Arc<Node>], cluster: &Cluster) -> Vec<IpAddr> {
 struct Hook {
     name: &'static str,
     /// How a rule refers to the interface that a packet passes.
-    interface_key: &'static str,
+    oifname_or_iifname: &'static str,
     /// How a rule refers to the address of the other node.
-    address_key: &'static str,
+    daddr_or_saddr: &'static str,
 }
 
 impl Hook {
-    /// The conditions that match packets to or from these addresses, one for each IP family among them:
-    /// `oifname != "lo" ip daddr { 10.0.0.3 }`. They spare `lo`, which carries the packets from a node to its own
-    /// address.
+    /// The nftables conditions that match packets to or from these addresses, one for IPv4 and one for IPv6, such as
+    /// `oifname != "lo" ip daddr { 10.0.0.3 }`.
     fn address_conditions(&self, addresses: &[IpAddr]) -> Vec<String> {
         let Self {
-            interface_key,
-            address_key,
+            oifname_or_iifname,
+            daddr_or_saddr,
             ..
         } = self;
         let (ipv4, ipv6): (Vec<IpAddr>, Vec<IpAddr>) =
@@ -209,8 +220,9 @@ impl Hook {
         for (family, addresses) in [("ip", ipv4), ("ip6", ipv6)] {
             if !addresses.is_empty() {
                 let list = join_with_commas(&addresses);
+                // The interface `lo` is spared, because it carries the packets from a node to its own address.
                 conditions.push(format!(
-                    "{interface_key} != \"lo\" {family} {address_key} {{ {list} }}"
+                    "{oifname_or_iifname} != \"lo\" {family} {daddr_or_saddr} {{ {list} }}"
                 ));
             }
         }
@@ -221,22 +233,22 @@ impl Hook {
 /// Packets that the node sends.
 const OUTPUT: Hook = Hook {
     name: "output",
-    interface_key: "oifname",
-    address_key: "daddr",
+    oifname_or_iifname: "oifname",
+    daddr_or_saddr: "daddr",
 };
 
 /// Packets that the node forwards for its pods.
 const FORWARD: Hook = Hook {
     name: "forward",
-    interface_key: "oifname",
-    address_key: "daddr",
+    oifname_or_iifname: "oifname",
+    daddr_or_saddr: "daddr",
 };
 
 /// Packets that the node receives.
 const INPUT: Hook = Hook {
     name: "input",
-    interface_key: "iifname",
-    address_key: "saddr",
+    oifname_or_iifname: "iifname",
+    daddr_or_saddr: "saddr",
 };
 
 /// Returns which etcd members count as down during a partition between these two sides: those on the smaller one, because the larger one

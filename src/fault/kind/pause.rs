@@ -49,7 +49,8 @@ fn describe_pause(signalled_pids: &[String], running: &ProcessList) -> Option<St
 #[serde(deny_unknown_fields)]
 pub struct Pause {
     /// What to pause.
-    pub what: Component,
+    #[serde(rename = "what")]
+    pub component: Component,
     /// On which nodes.
     pub nodes: Selector,
 }
@@ -57,29 +58,29 @@ pub struct Pause {
 impl Pause {
     /// Whether it is certain that this fault pauses the step's kubeadm: the process itself, or a node on which it runs.
     fn pauses_kubeadm(&self, context: &CheckContext<'_>) -> bool {
-        if self.what == Component::Kubeadm {
-            return true;
+        match self.component {
+            Component::Kubeadm => true,
+            Component::Node => {
+                let Some(kubeadm_nodes) = &context.activity.kubeadm_nodes else {
+                    // It is not known yet where kubeadm will run.
+                    return false;
+                };
+                let paused_nodes = context.topology.select(&self.nodes).nodes;
+                paused_nodes.iter().any(|node| kubeadm_nodes.contains(node))
+            }
+            _ => false,
         }
-        if self.what != Component::Node {
-            return false;
-        }
-        let Some(kubeadm_on) = &context.activity.kubeadm_on else {
-            return false;
-        };
-
-        let paused = context.topology.select(&self.nodes);
-        !paused.nodes.is_disjoint(kubeadm_on)
     }
 }
 
 #[async_trait]
 impl FaultAction for Pause {
     fn describe(&self) -> String {
-        format!("pause {}", self.what.describe_on(&self.nodes))
+        format!("pause {}", self.component.describe_on(&self.nodes))
     }
 
     fn targets(&self) -> Vec<Target> {
-        vec![Target::component(self.what, &self.nodes).until_healed()]
+        vec![Target::component(self.component, &self.nodes).until_healed()]
     }
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
@@ -90,16 +91,16 @@ impl FaultAction for Pause {
         }
     }
 
-    fn works_without_shell(&self) -> bool {
-        self.what == Component::Node
+    fn needs_shell(&self) -> bool {
+        self.component != Component::Node
     }
 
     /// Sends SIGSTOP to the process on each selected node, or lets the engine pause the whole nodes. If a node cannot be paused, the others
     /// are resumed.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
-        if self.what != Component::Node {
-            let guard = SignalledProcesses::send(PAUSE, self.what, &nodes).await?;
+        if self.component != Component::Node {
+            let guard = SignalledProcesses::send(PAUSE, self.component, &nodes).await?;
             return Ok(Box::new(guard));
         }
 

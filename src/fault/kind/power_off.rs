@@ -69,6 +69,8 @@ impl FaultAction for PowerOff {
         let mut control_planes = nodes.clone();
         control_planes.retain(|node| node.role == Role::ControlPlane);
 
+        // Writes can only be discarded on a separate disk, so fail before any change if a node has no such disk for
+        // etcd.
         let data_dir = etcd_data_dir(context).await?;
         let disk_checks = control_planes
             .iter()
@@ -82,7 +84,7 @@ impl FaultAction for PowerOff {
         let discard_result = join_results(discards).await;
         let guard = NodesWithoutPower {
             killed: kill_nodes(nodes, context).await?,
-            control_planes,
+            nodes_with_lost_writes: control_planes,
         };
 
         match discard_result {
@@ -94,7 +96,7 @@ impl FaultAction for PowerOff {
 
 struct NodesWithoutPower {
     killed: Box<dyn Guard>,
-    control_planes: Vec<Arc<Node>>,
+    nodes_with_lost_writes: Vec<Arc<Node>>,
 }
 
 #[async_trait]
@@ -103,15 +105,15 @@ impl Guard for NodesWithoutPower {
         self.killed.outage()
     }
 
-    /// The proof is that the containers have exited. It also names the control planes that have lost their unsynced
-    /// writes.
+    /// Describes the evidence that the power was cut: the containers have exited, and some nodes have lost their
+    /// unsynced writes. Returns `None` if the exits cannot be shown.
     async fn proof(&self) -> Option<String> {
         let exit_reports = self.killed.proof().await?;
-        if self.control_planes.is_empty() {
+        if self.nodes_with_lost_writes.is_empty() {
             return Some(exit_reports);
         }
 
-        let names = node_names(&self.control_planes).join(", ");
+        let names = node_names(&self.nodes_with_lost_writes).join(", ");
         Some(format!(
             "{names}: only what had reached the disks is kept; {exit_reports}"
         ))

@@ -35,13 +35,13 @@ pub struct Refuse {
     pub status: Option<u16>,
     /// Instead of an answer, the call's connection breaks. Until the fault ends, each connection of this kubeadm to etcd, or to the API
     /// server, gets "connection refused".
-    #[serde(default)]
-    pub connection: bool,
+    #[serde(default, rename = "connection")]
+    pub refuses_connections: bool,
 }
 
 impl FaultAction for Refuse {
     fn describe(&self) -> String {
-        if self.connection {
+        if self.refuses_connections {
             return "refuse connections".to_owned();
         }
 
@@ -53,7 +53,7 @@ impl FaultAction for Refuse {
     }
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
-        if self.connection && (self.times.is_some() || self.status.is_some()) {
+        if self.refuses_connections && (self.times.is_some() || self.status.is_some()) {
             findings.report_with_help(
                 &context.path.key("connection"),
                 "refused connections have no `status` and no `times`",
@@ -62,15 +62,17 @@ impl FaultAction for Refuse {
             return;
         }
 
+        // etcd and the API server have different error codes. The call that triggers the fault says which one is
+        // meant.
         if let Some(status) = self.status
             && let Some(server) = context.fault.on.called_server()
         {
-            check_is_error_of(server, status, &context.path.key("status"), findings);
+            check_server_has_error_code(server, status, &context.path.key("status"), findings);
         }
     }
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
-        let action = if self.connection {
+        let action = if self.refuses_connections {
             CallAction::RefuseConnections
         } else if let Some(status) = self.status {
             CallAction::RefuseWith { status }
@@ -91,7 +93,12 @@ impl Refuse {
 }
 
 /// Reports a `status` that is not an error code in the protocol of `server`.
-fn check_is_error_of(server: Server, status: u16, path: &KeyPath, findings: &mut Findings<'_>) {
+fn check_server_has_error_code(
+    server: Server,
+    status: u16,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) {
     let (error_codes, protocol) = match server {
         Server::Etcd => (GRPC_ERRORS, "gRPC"),
         Server::ApiServer => (HTTP_ERRORS, "HTTP"),

@@ -52,7 +52,8 @@ fn describe_replacement(signalled_pids: &[String], running: &ProcessList) -> Opt
 #[schemars(rename = "RestartFault")]
 pub struct Restart {
     /// What to restart.
-    pub what: Component,
+    #[serde(rename = "what")]
+    pub component: Component,
     /// On which nodes.
     pub nodes: Selector,
 }
@@ -60,15 +61,15 @@ pub struct Restart {
 #[async_trait]
 impl FaultAction for Restart {
     fn describe(&self) -> String {
-        format!("restart {}", self.what.describe_on(&self.nodes))
+        format!("restart {}", self.component.describe_on(&self.nodes))
     }
 
     fn targets(&self) -> Vec<Target> {
-        vec![Target::component(self.what, &self.nodes)]
+        vec![Target::component(self.component, &self.nodes)]
     }
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
-        if self.what == Component::Kubeadm {
+        if self.component == Component::Kubeadm {
             findings.report_with_help(
                 &context.path.key("what"),
                 "kubeadm cannot be restarted: nothing starts it again",
@@ -81,20 +82,22 @@ impl FaultAction for Restart {
         false
     }
 
-    /// Sends SIGTERM to the process on each selected node, which systemd or the kubelet then restarts, or kills and starts the whole nodes.
+    /// Restarts the process, or the whole node, on each selected node.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
-        if self.what != Component::Node {
-            let guard = SignalledProcesses::send(TERMINATE, self.what, &nodes).await?;
-            return Ok(Box::new(guard));
+        if self.component == Component::Node {
+            context.shared.mark_stopped_by_fault(&nodes);
+            let reports =
+                join_results(nodes.iter().map(|node| restart_node(node, context))).await?;
+            Ok(Box::new(RestartedNodes {
+                names: node_names(&nodes),
+                reports,
+            }))
+        } else {
+            // systemd or the kubelet starts the process again.
+            let terminated = SignalledProcesses::send(TERMINATE, self.component, &nodes).await?;
+            Ok(Box::new(terminated))
         }
-
-        context.shared.mark_stopped_by_fault(&nodes);
-        let reports = join_results(nodes.iter().map(|node| restart_node(node, context))).await?;
-        Ok(Box::new(RestartedNodes {
-            names: node_names(&nodes),
-            reports,
-        }))
     }
 }
 

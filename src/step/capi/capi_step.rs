@@ -14,11 +14,11 @@ use crate::cluster::node::Role;
 use crate::cluster::{Cluster, NumberedNode, Topology, TopologyError};
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::StepActivity;
-use crate::image::default_versions::CLUSTER_API;
+use crate::image::default_versions;
 use crate::step::planned_cluster::Stage;
 use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Result, RunStep, StepError, TaskContext,
-    create_cluster, with_prefix,
+    create_cluster, prefixed_or_empty,
 };
 use crate::sys::stop::Stop;
 use crate::sys::wait::{WaitOptions, sample_until};
@@ -70,7 +70,7 @@ impl RunStep for Capi {
 
     fn image_needs(&self, _: &Topology) -> Vec<ImageNeed<'_>> {
         vec![ImageNeed::ClusterApi {
-            version: self.version(),
+            version: self.version_or_default(),
         }]
     }
 
@@ -100,7 +100,7 @@ impl RunStep for Capi {
             actions.push("wait until all Machines are available".to_owned());
         }
 
-        let version = with_prefix(" ", self.version.as_ref());
+        let version = prefixed_or_empty(" ", self.version.as_ref());
         format!("Cluster API{version}: {}", actions.join(", "))
     }
 
@@ -151,14 +151,15 @@ impl RunStep for Capi {
         }
     }
 
-    /// Writes Cluster API's objects, and then acts as their infrastructure provider, which creates and deletes nodes, until the cluster
-    /// is as the objects ask.
+    /// Tells Cluster API which cluster the step asks for, and then creates and deletes nodes as Cluster API requests
+    /// them, until that cluster is reached.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let began = Instant::now();
         let cluster = create_cluster(context, task.stop).await?;
         context.start_observer(&cluster);
+        // Cluster API itself runs in a second, small cluster.
         let management =
-            ManagementCluster::get_or_create(context, self.version(), task.stop).await?;
+            ManagementCluster::get_or_create(context, self.version_or_default(), task.stop).await?;
         self.write_objects(context, &cluster, &management, task.stop)
             .await?;
 
@@ -170,6 +171,7 @@ impl RunStep for Capi {
         management.save_logs(context).await;
 
         check_finished(progress?, task.stop)?;
+        // Cluster API also has nothing left to do if somebody has deleted the cluster, which is no success.
         if !self.delete {
             check_cluster_object_exists(&management, &cluster.name).await?;
         }
@@ -179,8 +181,10 @@ impl RunStep for Capi {
 
 impl Capi {
     /// The version of the managers.
-    fn version(&self) -> &str {
-        self.version.as_deref().unwrap_or(CLUSTER_API)
+    fn version_or_default(&self) -> &str {
+        self.version
+            .as_deref()
+            .unwrap_or(default_versions::CLUSTER_API)
     }
 
     fn max_surge(&self) -> u8 {
@@ -207,6 +211,8 @@ impl Capi {
             );
         }
 
+        // For `parallel`, joinder copies an existing Machine (Cluster API's object for a node) until there are
+        // `replicas`. So an earlier `capi` step must have created the first.
         let can_add_machines = is_managed && self.replicas.is_some();
         if self.parallel && !can_add_machines {
             findings.report_with_help(
@@ -224,15 +230,16 @@ impl Capi {
         }
     }
 
-    /// Reports a `version` that is invalid, or differs from that of an earlier `capi` step. The first such step records its
-    /// version in `cluster`, because a run has only one set of managers.
+    /// Reports a `version` of Cluster API that is invalid, or differs from that of an earlier `capi` step. A run
+    /// starts Cluster API's controllers ("managers") only once, so the first such step records its version in
+    /// `cluster`.
     fn check_version(
         &self,
         path: &KeyPath,
         cluster: &mut PlannedCluster,
         findings: &mut Findings<'_>,
     ) {
-        let version = self.version();
+        let version = self.version_or_default();
         let version_of_run = cluster
             .cluster_api_version
             .get_or_insert_with(|| version.to_owned());
@@ -249,7 +256,10 @@ impl Capi {
             findings.report_with_help(
                 path,
                 format!("{version:?} is not a version of Cluster API"),
-                format!("write it as in {CLUSTER_API}, or `dev` for a build from a folder"),
+                format!(
+                    "write it as in {}, or `dev` for a build from a folder",
+                    default_versions::CLUSTER_API
+                ),
             );
         }
     }
@@ -278,8 +288,8 @@ impl Capi {
         }
     }
 
-    /// The number of control planes after this step: `replicas`, else the number of Machines so far, else the size of the cluster
-    /// in the workflow.
+    /// The number of control planes after this step. Without the key `replicas` it stays as it is, or is that of the
+    /// workflow's cluster if no node has joined yet.
     fn planned_replicas(&self, cluster: &PlannedCluster) -> u8 {
         if let Some(replicas) = self.replicas {
             return replicas;
@@ -287,7 +297,7 @@ impl Capi {
         if cluster.joined.is_empty() {
             cluster.topology.count_nodes(Role::ControlPlane)
         } else {
-            machine_count(cluster)
+            joined_count(cluster)
         }
     }
 
@@ -318,7 +328,7 @@ impl Capi {
         replicas: u8,
         cluster: &mut PlannedCluster,
     ) -> Result<(), TopologyError> {
-        let existing_count = machine_count(cluster);
+        let existing_count = joined_count(cluster);
         let staying_count = if self.rollout {
             0
         } else {
@@ -327,14 +337,15 @@ impl Capi {
         let joining_count = replicas - staying_count;
         let leaving_count = existing_count - staying_count;
 
+        // The new control planes get nodes of their own, and do not take over those that leave.
         let needed_count = existing_count.saturating_add(joining_count);
         grow_control_planes(&mut cluster.topology, needed_count)?;
         exchange_control_planes(cluster, leaving_count, joining_count);
         Ok(())
     }
 
-    /// Tells Cluster API what the step asks for, through the management cluster in which Cluster API runs. With `delete`, it
-    /// deletes the Cluster object. Otherwise it applies all objects with the step's settings.
+    /// Tells Cluster API what the step asks for, by writing or deleting objects in the `management` cluster, in which
+    /// Cluster API runs.
     async fn write_objects(
         &self,
         context: &CaseContext,
@@ -350,7 +361,7 @@ impl Capi {
                 .await?;
             return Ok(());
         }
-        // Cluster API would create one Machine after the other, so for parallel joins joinder creates them in its place.
+        // Cluster API would create one Machine (its object for a node) after the other, so joinder creates them all.
         if self.parallel {
             management.add_machines(&cluster.name, replicas).await?;
         }
@@ -364,7 +375,8 @@ impl Capi {
         let objects = cluster_objects(context, cluster, &settings, stop)?;
         management.apply(&objects).await?;
 
-        // Cluster API waits until the infrastructure is marked as provisioned. The network and the load balancer exist already.
+        // Cluster API waits until the `JoinderCluster`, which stands for the network and the load balancer, is marked
+        // as provisioned. Both exist already.
         management
             .patch("joindercluster", &cluster.name, &provisioned_status())
             .await
@@ -412,7 +424,7 @@ fn grow_control_planes(topology: &mut Topology, needed_count: u8) -> Result<(), 
     Ok(())
 }
 
-fn machine_count(cluster: &PlannedCluster) -> u8 {
+fn joined_count(cluster: &PlannedCluster) -> u8 {
     u8::try_from(cluster.joined.len()).unwrap_or(u8::MAX)
 }
 
@@ -426,7 +438,7 @@ fn exchange_control_planes(cluster: &mut PlannedCluster, leaving_count: u8, join
         .take(joining_count.into())
         .copied()
         .collect();
-    // `joined` is sorted by number, so the oldest nodes come first.
+    // Under Cluster API only control planes join. `joined` is sorted by number, so the oldest come first.
     let leaving: Vec<NumberedNode> = cluster
         .joined
         .iter()
@@ -440,6 +452,7 @@ fn exchange_control_planes(cluster: &mut PlannedCluster, leaving_count: u8, join
         .retain(|node| !leaving.contains(&node.numbered()));
     cluster.joined.retain(|node| !leaving.contains(node));
     cluster.joined.extend(joining);
+    // `tried_to_join` includes all nodes that have joined.
     cluster.tried_to_join.extend(&cluster.joined);
 }
 

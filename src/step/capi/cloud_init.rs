@@ -61,19 +61,19 @@ pub(super) async fn bootstrap(
         write_file(node, file).await?;
     }
 
-    let load_balancer_stop = kubeadm.stop.child();
+    let stop_waiting = kubeadm.stop.child().soft;
     let run_all_commands = async {
         let result = run_commands(node, &kubeadm, &config.runcmd).await;
         if result.is_err() {
             // The API server will never be ready, so end the wait for it.
-            load_balancer_stop.soft.cancel();
+            stop_waiting.cancel();
         }
         result
     };
     let wait_options = WaitOptions {
         limit: FOREVER,
         interval: API_SERVER_POLL_INTERVAL,
-        stop: load_balancer_stop.soft.clone(),
+        stop: stop_waiting.clone(),
     };
     let add_to_load_balancer = cluster.add_backend_when_ready(node, &wait_options);
 
@@ -104,9 +104,14 @@ async fn write_file(node: &Node, file: &CloudConfigFile) -> Result<()> {
     }
 
     let mode = file.permissions.as_deref().unwrap_or("0644");
-    let contents = STANDARD.encode(&file.content);
-    node.run_script(WRITE_FILE, &[&file.path, mode, &contents], COMMAND_TIMEOUT)
-        .await?;
+    // The contents travel as an argument of the script, which decodes them again.
+    let base64_contents = STANDARD.encode(&file.content);
+    node.run_script(
+        WRITE_FILE,
+        &[&file.path, mode, &base64_contents],
+        COMMAND_TIMEOUT,
+    )
+    .await?;
     Ok(())
 }
 

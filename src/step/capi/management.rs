@@ -279,16 +279,17 @@ impl ManagementCluster {
         u8::try_from(replicas).ok()
     }
 
-    /// Creates all missing Machines at once, as copies of an existing Machine, so that there are `replicas` in total.
-    ///
-    /// It first pauses the Cluster object, so that no controller acts while only some of them exist. The caller ends the pause
-    /// when it applies the Cluster object again.
+    /// Creates all missing Machines (Cluster API's objects for nodes) at once, as copies of an existing one, so that
+    /// there are `replicas` in total.
     pub(super) async fn add_machines(&self, cluster_name: &str, replicas: u8) -> Result<()> {
+        // Pause Cluster API, so that it does not act while only some of the Machines exist. The caller ends the pause
+        // when it applies the Cluster object again.
         self.patch("cluster", cluster_name, &json!({"spec": {"paused": true}}))
             .await?;
 
         let control_planes = self.list(ObjectKind::KubeadmControlPlane).await?;
         let machines = self.list(ObjectKind::Machine).await?;
+        // The `KubeadmControlPlane` creates the first Machine, and has the kubeadm configuration for the copies.
         let control_plane = control_planes.first().ok_or_else(no_machine_error)?;
         let original = machines.first().ok_or_else(no_machine_error)?;
 

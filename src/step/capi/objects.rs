@@ -188,14 +188,16 @@ fn join_config_spec(control_plane: &Value) -> Value {
     spec
 }
 
-/// A new Machine that refers to the `KubeadmConfig` and the `JoinderMachine` with the same `name`. It has the labels
-/// and the owner of `original`, so that the `KubeadmControlPlane` treats it as its own.
+/// A copy of the Machine `original`, Cluster API's object for a node, with another `name`.
 fn machine_like(original: &Value, name: &str) -> Value {
+    // `providerID` names the node of the original. The copy has no node yet.
     let mut spec = without_key(&original["spec"], "providerID");
+    // The copy has a kubeadm configuration and an infrastructure object of its own, both with its name.
     spec["bootstrap"] = json!({"configRef": reference(BOOTSTRAP_API, "KubeadmConfig", name)});
     spec["infrastructureRef"]["name"] = json!(name);
 
     let mut machine = object(CORE_API, "Machine", name, &spec);
+    // With the same labels and owner, Cluster API treats the copy as a Machine that it has created itself.
     copy_metadata(
         original,
         &mut machine,
@@ -229,12 +231,13 @@ fn kubeadm_config_spec(init_yaml: &str) -> Result<Value> {
     let init_config = find_document(&documents, "InitConfiguration");
 
     // Cluster API's fields are those of kubeadm's API v1beta4, which came with Kubernetes 1.31.
-    if !is_newer_than_v1beta3(cluster_config) {
+    if !is_v1beta4_or_newer(cluster_config) {
         return Err(StepError::Failed(
             "`capi` needs Kubernetes 1.31 or newer".into(),
         ));
     }
 
+    // The nodes that join get the same settings as the first.
     let node_settings = node_settings(init_config);
     Ok(json!({
         "format": "cloud-config",
@@ -246,7 +249,7 @@ fn kubeadm_config_spec(init_yaml: &str) -> Result<Value> {
     }))
 }
 
-fn is_newer_than_v1beta3(document: &Value) -> bool {
+fn is_v1beta4_or_newer(document: &Value) -> bool {
     let api_version = document["apiVersion"].as_str();
     api_version.is_some_and(|version| !version.ends_with("v1beta3"))
 }

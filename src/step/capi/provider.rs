@@ -37,7 +37,7 @@ pub(super) struct Provider<'a> {
     /// When the provider first found each Machine that needs a node.
     requested_at: BTreeMap<String, Instant>,
     /// Whether the previous pass found the control plane not initialized yet. False before the first pass.
-    is_awaiting_init: bool,
+    was_uninitialized: bool,
     /// By kind and name of the object.
     last_conditions: BTreeMap<String, Conditions>,
 }
@@ -90,7 +90,8 @@ impl Objects {
         owner["spec"]["bootstrap"]["dataSecretName"].as_str()
     }
 
-    /// Describes what Cluster API still has to do; `None` if it has finished.
+    /// Describes what Cluster API still has to do; `None` if it has finished. It has one Machine object for each node,
+    /// and `replicas` counts the control planes.
     fn remaining_work(&self) -> Option<String> {
         // Nothing is left to do once the Cluster object is gone.
         let cluster = self.clusters.first()?;
@@ -106,6 +107,7 @@ impl Objects {
         };
 
         let replicas = Replicas::of_control_plane(control_plane);
+        // The counts can only be trusted once Cluster API has seen the latest change of the request.
         if is_status_current(control_plane)
             && replicas.are_as_desired()
             && machines == replicas.desired
@@ -161,13 +163,13 @@ impl<'a> Provider<'a> {
             bootstrap_failures: Vec::new(),
             bootstraps_by_machine: BTreeMap::new(),
             requested_at: BTreeMap::new(),
-            is_awaiting_init: false,
+            was_uninitialized: false,
             last_conditions: BTreeMap::new(),
         }
     }
 
-    /// One pass of the infrastructure controller: reads Cluster API's objects, removes the nodes of deleted Machines, and gives
-    /// new Machines a node. Returns whether the cluster is now as the objects ask.
+    /// Reads once which machines Cluster API wants, and removes and creates nodes to match. Returns whether the
+    /// cluster is now as requested.
     pub(super) async fn reconcile(&mut self) -> Result<Progress> {
         self.management.check_managers_run().await?;
         let objects = match Objects::read(self.management).await {
@@ -187,7 +189,6 @@ impl<'a> Provider<'a> {
         self.remove_deleted_machines(&objects).await?;
         self.provision_new_machines(&objects).await?;
 
-        self.collect_bootstrap_failures();
         self.check_bootstrap_failures(&objects).await?;
         self.progress(&objects).await
     }
@@ -210,16 +211,16 @@ impl<'a> Provider<'a> {
         Ok(())
     }
 
-    /// Saves the kubeconfig and starts joinder's clients, if Cluster API has initialized the control plane since the previous
-    /// pass.
+    /// Saves the kubeconfig and starts joinder's clients, if Cluster API has initialized the control plane since the
+    /// previous call.
     async fn finish_init_if_just_initialized(&mut self, objects: &Objects) -> Result<()> {
         let is_initialized = objects.is_control_plane_initialized();
-        if is_initialized && self.is_awaiting_init {
+        if is_initialized && self.was_uninitialized {
             let cluster = self.context.cluster()?;
             finish_init(self.context, &cluster, self.stop).await?;
         }
 
-        self.is_awaiting_init = !is_initialized;
+        self.was_uninitialized = !is_initialized;
         Ok(())
     }
 
@@ -235,14 +236,18 @@ impl<'a> Provider<'a> {
         }
     }
 
-    /// Fails if kubeadm has failed on some Machines and has ended on all, unless a `MachineHealthCheck` exists. Without
-    /// a health check, Cluster API would wait for the failed Machines for ever.
+    /// Fails if kubeadm has failed on a node, and nothing will replace that node.
     async fn check_bootstrap_failures(&mut self, objects: &Objects) -> Result<()> {
-        let is_bootstrapping = !self.running_bootstraps.is_empty();
-        if is_bootstrapping || self.bootstrap_failures.is_empty() {
+        self.collect_bootstrap_failures();
+        if self.bootstrap_failures.is_empty() {
+            return Ok(());
+        }
+        // Wait until kubeadm has ended on all nodes, so that the error lists every failure.
+        if !self.running_bootstraps.is_empty() {
             return Ok(());
         }
 
+        // A health check makes Cluster API replace failed nodes. Without one, it would wait for them for ever.
         let lacks_health_check = self
             .management
             .has_no_objects(ObjectKind::MachineHealthCheck)
@@ -298,9 +303,10 @@ impl<'a> Provider<'a> {
         self.last_conditions.insert(title, current);
     }
 
-    /// Gives the `JoinderMachine` with this name a node, and starts kubeadm there. Does nothing while the step's `delay` for new
-    /// machines is not over, or Cluster API has not written the bootstrap data; a later pass tries again.
+    /// Gives a node to the machine that Cluster API has requested under this name, and starts kubeadm there. Does
+    /// nothing if it is too early; the caller tries again later.
     async fn provision_if_due(&mut self, machine: &str, objects: &Objects) -> Result<()> {
+        // The step can simulate slow hardware. That delay counts from the first call for this machine.
         let requested_at = *self
             .requested_at
             .entry(machine.to_owned())
@@ -308,6 +314,7 @@ impl<'a> Provider<'a> {
         if requested_at.elapsed() < self.provisioning_delay {
             return Ok(());
         }
+        // Cluster API writes the files and commands for the node into a Secret, which may not exist yet.
         let Some(secret) = objects.bootstrap_secret(machine) else {
             return Ok(());
         };
@@ -318,8 +325,10 @@ impl<'a> Provider<'a> {
         self.start_bootstrap(machine, node, bootstrap_data)
     }
 
-    /// Writes the node's name and address into the `JoinderMachine` with this name, and marks it as provisioned.
+    /// Tells Cluster API that the machine it has requested now exists as `node`, by updating its `JoinderMachine`
+    /// object.
     async fn assign_node(&self, machine: &str, node: &Node) -> Result<()> {
+        // The finalizer keeps Kubernetes from deleting the object before joinder has removed the node.
         let spec_patch = json!({
             "metadata": {"finalizers": [FINALIZER]},
             "spec": {"providerID": format!("{PROVIDER_ID_PREFIX}{}", node.name)},
@@ -328,6 +337,7 @@ impl<'a> Provider<'a> {
             .patch(JOINDER_MACHINE, machine, &spec_patch)
             .await?;
 
+        // Kubernetes only changes the status of an object in a request of its own.
         let mut status_patch = provisioned_status();
         status_patch["status"]["addresses"] = json!([
             {"type": "InternalIP", "address": node.address},
@@ -396,23 +406,23 @@ impl<'a> Provider<'a> {
             .map_err(|error| StepError::Failed(error.to_string()))?;
 
         let created = add_nodes(self.context, grown.topology, &grown.new_nodes, self.stop).await?;
-        // `created` has exactly one node.
+        // `add_nodes` returns the one new node, so this error cannot occur.
         created.into_iter().next().ok_or(StepError::NoCluster)
     }
 
-    /// Whether a Machine has this node: according to `objects`, or because its bootstrap was started after those were
-    /// read.
+    /// Whether this node is already given to one of the machines that Cluster API has requested.
     fn belongs_to_machine(&self, node: &Node, objects: &Objects) -> bool {
-        let is_in_objects = objects
+        let is_assigned = objects
             .joinder_machines
             .iter()
             .filter_map(assigned_node_name)
             .any(|name| name == node.name);
-        let has_bootstrap = self
+        // `objects` was read earlier, and lacks the nodes that were given away since then.
+        let has_started_kubeadm = self
             .bootstraps_by_machine
             .values()
             .any(|bootstrap| bootstrap.node_name == node.name);
-        is_in_objects || has_bootstrap
+        is_assigned || has_started_kubeadm
     }
 
     /// Removes the node of a `JoinderMachine` that is being deleted. Then removes the finalizer, so that Kubernetes deletes the

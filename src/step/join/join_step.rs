@@ -19,7 +19,7 @@ use crate::fault::StepActivity;
 use crate::kubeadm::overrides::{JOIN_CONFIGURATION, KubeadmOverrides};
 use crate::step::{
     CaseContext, KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep, StepError,
-    TaskContext, with_prefix,
+    TaskContext, prefixed_or_empty,
 };
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -95,6 +95,8 @@ impl RunStep for Join {
         Prerequisite::UnmanagedKubernetes
     }
 
+    /// For example "kubeadm join of cp2, parallel, 2 at a time, seed 7". Each optional part is empty or begins with a
+    /// comma.
     fn describe(&self) -> String {
         let nodes = match &self.nodes {
             Some(selector) => selector.to_string(),
@@ -105,9 +107,9 @@ impl RunStep for Join {
             Some(count) => format!(", {count} at a time"),
             None => String::new(),
         };
-        let provision = self.provision.map(Provision::describe).unwrap_or_default();
-        let jitter = with_prefix(", jitter up to ", self.jitter);
-        let seed = with_prefix(", seed ", self.seed);
+        let arrival_delay = self.provision.map(Provision::describe).unwrap_or_default();
+        let jitter = prefixed_or_empty(", jitter up to ", self.jitter);
+        let seed = prefixed_or_empty(", seed ", self.seed);
         let calls = if self.watch_calls {
             ", calls recorded"
         } else {
@@ -116,7 +118,7 @@ impl RunStep for Join {
         let changes = self.describe_kubeadm_changes();
 
         format!(
-            "kubeadm join of {nodes}, {order}{in_flight}{provision}{jitter}{seed}{calls}{changes}"
+            "kubeadm join of {nodes}, {order}{in_flight}{arrival_delay}{jitter}{seed}{calls}{changes}"
         )
     }
 
@@ -130,10 +132,10 @@ impl RunStep for Join {
         delays.before_all + delays.before_each.saturating_mul(batch_count)
     }
 
-    /// A fault can wait for the calls and phases of `kubeadm join`. That runs on the selected nodes, except for the
-    /// first control plane, which never joins.
+    /// Says what `kubeadm join` does that joinder can observe, and on which nodes.
     fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
         let mut selected = topology.select(&self.selector());
+        // The first control plane is set up by `init`, and never joins.
         selected.nodes.remove(&FIRST_CONTROL_PLANE);
 
         // This is `None` if the selector has a term such as `leader`, whose nodes are only known at run time.
@@ -142,7 +144,7 @@ impl RunStep for Join {
             etcd_calls: &[MemberAdd, MemberList, MemberPromote, Status],
             records_api_calls: true,
             reports_phases: true,
-            kubeadm_on: joining_nodes,
+            kubeadm_nodes: joining_nodes,
             ..StepActivity::default()
         })
     }
@@ -164,6 +166,7 @@ impl RunStep for Join {
         let mut nodes = select_nodes(&cluster, &self.selector(), self.allow_empty).await?;
         nodes.retain(|node| node.index != first.index);
 
+        // The selection may have become empty only now, without the first control plane.
         if nodes.is_empty() && !self.allow_empty {
             return Err(StepError::Failed(format!(
                 "order {}: {} is created by `init`, and there is no other node to join",
@@ -218,6 +221,7 @@ impl Join {
         text
     }
 
+    /// For a step whose order is not `parallel`: reports the keys that only that order has.
     fn report_keys_for_parallel_order(&self, path: &KeyPath, findings: &mut Findings<'_>) {
         for (key, is_set) in [
             ("inFlight", self.in_flight.is_some()),
@@ -285,6 +289,7 @@ impl Join {
             ),
             None => cluster.topology.select(&Selector::all()),
         };
+        // The selector names nodes by their role in etcd.
         if selected.depends_on_etcd {
             findings.report(
                 path,
@@ -292,9 +297,9 @@ impl Join {
             );
         }
 
-        let had_first = selected.nodes.remove(&FIRST_CONTROL_PLANE);
-        let had_only_first = had_first && selected.nodes.is_empty();
-        if had_only_first && !self.allow_empty {
+        let selects_only_first = selected.nodes == [FIRST_CONTROL_PLANE].into();
+        selected.nodes.remove(&FIRST_CONTROL_PLANE);
+        if selects_only_first && !self.allow_empty {
             let help = "select others, or raise `controlPlanes` or `workers` of the cluster";
             findings.report_with_help(
                 path,
@@ -307,11 +312,8 @@ impl Join {
         cluster.record_joins(&selected.nodes);
     }
 
-    /// Joins `nodes` in the order that the step names: one after the other, all at once, or staged, which is all at once except for
-    /// kubeadm's etcd phase. The step's own selector is not used. Fails with the error of each node that did not join.
-    ///
-    /// The step may simulate machines that need time to arrive. That delay comes either once before all joins, or before each of
-    /// them.
+    /// Joins `nodes`, regardless of the step's own selector, in the order that the step names. Fails with the error of
+    /// each node that did not join.
     pub(in crate::step) async fn join_nodes(
         &self,
         context: &CaseContext,
@@ -319,14 +321,16 @@ impl Join {
         nodes: &[Arc<Node>],
         stop: &Stop,
     ) -> Result<()> {
-        let kubeadm = KubeadmContext::new(context, cluster, stop)?;
-        let joiner = Joiner::prepare(cluster.clone(), kubeadm, context.topology.discovery).await?;
+        let kubeadm_context = KubeadmContext::new(context, cluster, stop)?;
+        let joiner =
+            Joiner::prepare(cluster.clone(), kubeadm_context, context.topology.discovery).await?;
         let joiner = Arc::new(joiner.with_changes(JoinChanges {
-            documents: self.kubeadm.clone(),
+            config_patch: self.kubeadm.clone(),
             args: self.args.clone(),
         }));
 
         let began = Stamp::now();
+        // The step may simulate machines that need time to arrive, all together or each before its own join.
         let delays = self.provisioning_delays();
         if !delays.before_all.is_zero() {
             pause("the machines", delays.before_all, &stop.soft).await?;
@@ -339,6 +343,7 @@ impl Join {
                 parallel::join_nodes(&joiner, nodes, self.in_flight, delays.before_each, jitter)
                     .await
             }
+            // All at once, except that the nodes take turns in kubeadm's etcd phase.
             Order::Staged => staged::join_nodes(&joiner, nodes, context.observer.as_ref()).await?,
         };
         context

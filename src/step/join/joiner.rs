@@ -24,7 +24,7 @@ use crate::workflow;
 pub(in crate::step) struct Joiner {
     cluster: Arc<Cluster>,
     kubeadm: KubeadmContext,
-    discovery: Discovery,
+    credentials: Discovery,
     changes: JoinChanges,
 }
 
@@ -32,28 +32,26 @@ pub(in crate::step) struct Joiner {
 #[derive(Clone, Debug, Default)]
 pub(super) struct JoinChanges {
     /// Changes to the `JoinConfiguration`.
-    pub(super) documents: Option<String>,
+    pub(super) config_patch: Option<String>,
     /// Further arguments.
     pub(super) args: Vec<String>,
 }
 
 impl Joiner {
-    /// Prepares the joins of a step. A mode of discovery from the command line overrides that of the workflow.
+    /// Prepares the joins of a step: reads the credentials with which the new nodes find and trust the cluster.
     pub(in crate::step) async fn prepare(
         cluster: Arc<Cluster>,
         kubeadm: KubeadmContext,
-        workflow_discovery: workflow::Discovery,
+        workflow_mode: workflow::Discovery,
     ) -> Result<Self> {
-        let overrides = &kubeadm.settings.kubeadm_overrides;
-        let mode = overrides
-            .discovery
-            .unwrap_or(discovery_mode(workflow_discovery));
-        let discovery = read_discovery(&cluster, &kubeadm.settings, mode).await?;
+        let command_line_mode = kubeadm.settings.kubeadm_overrides.discovery;
+        let mode = command_line_mode.unwrap_or(discovery_mode(workflow_mode));
+        let credentials = read_discovery(&cluster, &kubeadm.settings, mode).await?;
 
         Ok(Self {
             cluster,
             kubeadm,
-            discovery,
+            credentials,
             changes: JoinChanges::default(),
         })
     }
@@ -87,9 +85,11 @@ impl Joiner {
         self.finish_join(node, began).await
     }
 
+    /// Runs `kubeadm join` on a node, as one command or as one command for each phase.
     async fn run_join_commands(&self, node: &Node, config: &str) -> Result<()> {
         let settings = &self.kubeadm.settings;
         let is_control_plane = node.role == Role::ControlPlane;
+        // "Stacked" is kubeadm's word for an etcd that runs on the control planes.
         let has_stacked_etcd = settings.external_etcd.is_none();
         let commands = phases::join_commands(
             settings.kubeadm_overrides.run_phases_separately,
@@ -159,26 +159,29 @@ impl Joiner {
     /// Writes the files that the node needs to find the cluster; returns kubeadm's configuration.
     pub(in crate::step) async fn prepare_node(&self, node: &Node) -> Result<String> {
         let is_control_plane = node.role == Role::ControlPlane;
-        let mut configured = config::ConfiguredNode::new(&self.cluster, node);
-        configured.patches.extend(self.changes.documents.clone());
+        let mut node_settings = config::ConfiguredNode::new(&self.cluster, node);
+        node_settings
+            .patches
+            .extend(self.changes.config_patch.clone());
 
-        let config = config::join_document(
+        let join_yaml = config::join_document(
             &self.kubeadm.settings,
             self.kubeadm.version_rules(node),
-            &configured,
+            &node_settings,
             is_control_plane,
-            &self.discovery.document,
+            &self.credentials.document,
         )
         .map_err(|reason| config_error(&node.name, reason))?;
 
-        for file in &self.discovery.files {
+        for file in &self.credentials.files {
             node.write_file(&file.path, file.mode, &file.contents)
                 .await?;
         }
-        Ok(config)
+        Ok(join_yaml)
     }
 
-    /// Publishes the successful join, adds a control plane to the load balancer, and inspects it.
+    /// Publishes the successful join. A control plane is then added to the load balancer, and its files and processes
+    /// are recorded for later checks.
     pub(super) async fn finish_join(&self, node: &Node, began: Stamp) -> Result<()> {
         let kubeadm = &self.kubeadm;
         kubeadm
@@ -194,6 +197,7 @@ impl Joiner {
                 .inspect_control_plane(&self.cluster, node, Operation::Join, began)
                 .await;
         }
+        // The node gets its range of pod addresses in the background, and not from kubeadm.
         kubeadm.wait_for_pod_cidr(node).await;
         Ok(())
     }
@@ -212,13 +216,15 @@ async fn read_discovery(
         .await
         .unwrap_or(cluster.first_node());
 
-    // The configuration may be asked for before `kubeadm init` has created these files.
+    // With this option, the configuration for a join can be made before `kubeadm init` has created the CA and the
+    // kubeconfig. Missing files then count as empty.
     let may_be_missing = settings.kubeadm_overrides.allow_no_ca;
     let ca_path = source.layout().await?.actual_path(path::CLUSTER_CA);
     let ca = read_file(source, &ca_path, may_be_missing).await?;
     let admin_conf = if mode.needs_admin_kubeconfig() {
         read_file(source, path::ADMIN_CONF, may_be_missing).await?
     } else {
+        // This mode does not use the kubeconfig.
         Bytes::new()
     };
 

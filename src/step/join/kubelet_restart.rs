@@ -18,10 +18,13 @@ const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(30);
 /// `try-restart` does not start a kubelet that was stopped.
 const RESTART_COMMAND: [&str; 4] = ["systemctl", "try-restart", "--no-block", "kubelet"];
 
-/// Waits for the node's API server, and then restarts the kubelet once if that helps. The caller ends the wait when kubeadm has ended.
+/// Speeds up a join in a cluster with the setting `fast`. While the node's API server is down, its kubelet retries
+/// with ever longer pauses. So this restarts the kubelet once, when the API server has come up. The caller cancels
+/// this when kubeadm has ended.
 pub(super) async fn restart_when_api_server_answers(node: &Node, events: &Bus) {
     let began = Stamp::now();
-    // After an earlier attempt to join, the API server may run already. Then the kubelet has no reason to pause.
+    // If the API server runs from the start, as after an earlier attempt to join, the kubelet has no failures to
+    // retry.
     if has_api_server_loaded_objects(node).await {
         return;
     }

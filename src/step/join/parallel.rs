@@ -41,26 +41,28 @@ enum Turn {
 }
 
 impl Turn {
-    /// Waits until the node may start to join, and returns the permit that it must hold until it has finished. The result is never
-    /// `None`, because nobody closes the semaphore.
+    /// Waits until the node may start to join, and returns the permit that it must hold until it has finished.
     async fn wait(self) -> Option<OwnedSemaphorePermit> {
         match self {
             Self::FirstBatch {
                 permit,
                 start_barrier,
             } => {
+                // The joins are meant to race with each other, so no task may get a head start.
                 start_barrier.wait().await;
                 Some(permit)
             }
+            // This only fails if the semaphore is closed, which never happens.
             Self::Queued { permits } => permits.acquire_owned().await.ok(),
         }
     }
 }
 
-/// Makes a turn for each of `node_count` nodes, so that at most `max_in_flight` (`None`: all) join at the same time. The first nodes
-/// take all permits right here, and start together. Each of the others waits for a permit to be returned.
+/// Makes a turn for each of `node_count` nodes, so that at most `max_in_flight` (`None`: all) join at the same time.
 fn assign_turns(node_count: usize, max_in_flight: Option<usize>) -> Vec<Turn> {
-    let batch_size = max_in_flight.unwrap_or(node_count).min(node_count).max(1);
+    let limit = max_in_flight.unwrap_or(node_count);
+    // Without a permit, no node could ever start.
+    let batch_size = limit.min(node_count).max(1);
     let permits = Arc::new(Semaphore::new(batch_size));
     let start_barrier = Arc::new(Barrier::new(batch_size));
 
@@ -71,6 +73,7 @@ fn assign_turns(node_count: usize, max_in_flight: Option<usize>) -> Vec<Turn> {
                 permit,
                 start_barrier: start_barrier.clone(),
             },
+            // The first batch has taken all permits.
             Err(_) => Turn::Queued {
                 permits: permits.clone(),
             },

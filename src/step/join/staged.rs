@@ -56,6 +56,7 @@ async fn join_control_plane(
     joiner.announce_to_load_balancer(node).await?;
 
     let run_stages = async {
+        // The first call skips `etcd-join` and all later phases.
         let only_phases_before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];
         joiner
             .run_kubeadm(node, "join", &config, &only_phases_before_etcd)
@@ -63,11 +64,14 @@ async fn join_control_plane(
 
         run_etcd_phase(joiner, node, &config, learner_slot, observer).await?;
 
+        // The last call skips `etcd-join` and all earlier phases.
         let only_phases_after_etcd = ["--skip-phases", SKIPPED_AFTER_ETCD];
         joiner
             .run_kubeadm(node, "join", &config, &only_phases_after_etcd)
             .await
     };
+    // In a cluster with the setting `fast`, the kubelet is restarted meanwhile, to cut short its pauses between
+    // retries.
     joiner.with_kubelet_restart(node, run_stages).await?;
 
     joiner.finish_join(node, began).await
@@ -82,6 +86,7 @@ async fn run_etcd_phase(
     learner_slot: &Semaphore,
     observer: Option<&Observer>,
 ) -> Result<()> {
+    // The semaphore is never closed, so this `Result` always holds the permit.
     let permit = tokio::select! {
         () = joiner.soft_stop().cancelled() => return Err(StepError::Stopped),
         permit = learner_slot.acquire() => permit,

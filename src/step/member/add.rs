@@ -5,12 +5,12 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::request::{ChangeRequest, list_members, named_or_answering_voter};
+use super::request::{ChangeRequest, list_members, selected_node_or_answering_voter};
 use crate::agent::MemberChange;
 use crate::cluster::node::Node;
 use crate::cluster::{InitialClusterState, peer_url, select_one_node};
 use crate::event::Member;
-use crate::step::{CaseContext, Result, with_prefix};
+use crate::step::{CaseContext, Result, prefixed_or_empty};
 use crate::sys::stop::Stop;
 use crate::sys::string_enum;
 use crate::workflow::{DurationSpec, Selector};
@@ -27,7 +27,8 @@ pub struct AddMember {
     /// The node whose member receives the request. Default: the first voter that answers.
     pub via: Option<Selector>,
     /// How long to retry if etcd refuses for a temporary reason, such as a learner that is not in sync. Default: no retries.
-    pub within: Option<DurationSpec>,
+    #[serde(rename = "within")]
+    pub retry_for: Option<DurationSpec>,
 }
 
 string_enum! {
@@ -44,35 +45,42 @@ string_enum! {
 
 impl AddMember {
     pub(super) fn describe(&self) -> String {
-        let within = with_prefix(", within ", self.within);
+        let within = prefixed_or_empty(", within ", self.retry_for);
         format!("add {} as a {}{within}", self.node, self.kind.as_str())
     }
 
-    /// Adds the node to etcd's member list, by a request to the member on the node `via`, but does not start the node's etcd. The
-    /// resulting list is stored in the cluster, because that etcd later needs it as `--initial-cluster`.
+    /// Adds the node to etcd's member list, but does not start its etcd.
     pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
-        let via = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
+        let contacted_node = selected_node_or_answering_voter(&cluster, self.via.as_ref()).await?;
 
         // If etcd's answer to the change gets lost, only a comparison with this list can show that the change was made.
-        let members_before = list_members_with_retry(&via).await;
+        let members_before = list_members_with_retry(&contacted_node).await;
 
         let url = peer_url(node.address);
-        let addition = format!("{} as a {} via {}", node.name, self.kind.as_str(), via.name);
+        let addition = format!(
+            "{} as a {} via {}",
+            node.name,
+            self.kind.as_str(),
+            contacted_node.name
+        );
         let request = ChangeRequest {
-            via: &via,
+            via: &contacted_node,
             description: format!("add {addition}"),
             change: MemberChange::Add {
                 peer_url: url.clone(),
                 learner: self.kind == MemberKind::Learner,
             },
-            retry_for: self.within.map_or(Duration::ZERO, DurationSpec::duration),
+            retry_for: self
+                .retry_for
+                .map_or(Duration::ZERO, DurationSpec::duration),
             members_before: members_before.as_deref(),
         };
         let members_after = request.send(stop).await?;
 
         let initial_cluster = initial_cluster(&members_after, &node.name, &url);
+        // Store the list, which the node's etcd needs as `--initial-cluster` when a later task starts it.
         cluster.begin_membership(&node.name, initial_cluster, InitialClusterState::Existing);
         context.events.note(format!("added {addition}"));
         Ok(())

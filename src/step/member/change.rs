@@ -12,7 +12,7 @@ use crate::cluster::node::Node;
 use crate::cluster::observe::Observer;
 use crate::cluster::select_one_node;
 use crate::event::{Member, MemberId};
-use crate::step::{CaseContext, Result, StepError, with_prefix};
+use crate::step::{CaseContext, Result, StepError, prefixed_or_empty};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
 use crate::sys::wait::{WaitOptions, sample_until};
@@ -31,7 +31,8 @@ pub struct ChangeMember {
     /// The node whose member receives the request. Default: the first voter that answers.
     pub via: Option<Selector>,
     /// How long to retry if etcd refuses for a temporary reason, such as a learner that is not in sync. Default: no retries.
-    pub within: Option<DurationSpec>,
+    #[serde(rename = "within")]
+    pub retry_for: Option<DurationSpec>,
 }
 
 /// A member whose peer URL is changed.
@@ -85,12 +86,12 @@ impl Operation<'_> {
 }
 
 impl UpdateMember {
-    /// Changes the member's peer URL. This has no `within`, so a refusal by etcd is not retried.
+    /// Changes the member's peer URL. A refusal by etcd is not retried.
     pub(super) async fn run(&self, context: &CaseContext, stop: &Stop) -> Result<()> {
         let change = ChangeMember {
             node: self.node.clone(),
             via: self.via.clone(),
-            within: None,
+            retry_for: None,
         };
         let operation = Operation::Update {
             peer_url: &self.peer_url,
@@ -104,7 +105,11 @@ impl UpdateMember {
 impl ChangeMember {
     /// What follows the verb in the step's description.
     pub(super) fn describe(&self) -> String {
-        format!("{}{}", self.node, with_prefix(", within ", self.within))
+        format!(
+            "{}{}",
+            self.node,
+            prefixed_or_empty(", within ", self.retry_for)
+        )
     }
 
     /// Promotes the learner, and waits briefly until joinder's samples of etcd show that.
@@ -130,9 +135,6 @@ impl ChangeMember {
     }
 
     /// Finds the etcd member of the selected node, and asks etcd to promote, remove or update it. Returns that node.
-    ///
-    /// The request goes to the member on the node `via`, by default a voter that answers. If etcd refuses temporarily, it is
-    /// repeated for the time `within`.
     async fn apply(
         &self,
         operation: Operation<'_>,
@@ -141,13 +143,18 @@ impl ChangeMember {
     ) -> Result<Arc<Node>> {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
-        let via = match &self.via {
+        let contacted_node = match &self.via {
             Some(selector) => select_one_node(&cluster, selector).await?,
             None => voter_to_ask_about(&cluster, &node).await?,
         };
-        let description = format!("{} {} via {}", operation.verb(), node.name, via.name);
+        let description = format!(
+            "{} {} via {}",
+            operation.verb(),
+            node.name,
+            contacted_node.name
+        );
 
-        let members = list_members(&via)
+        let members = list_members(&contacted_node)
             .await
             .map_err(|error| StepError::failed(&description, error))?;
         let member = Member::find_for_node(&members, &node.name, node.address)
@@ -155,10 +162,13 @@ impl ChangeMember {
 
         let began = Stamp::now();
         let request = ChangeRequest {
-            via: &via,
+            via: &contacted_node,
             description,
             change: operation.for_member(member.id),
-            retry_for: self.within.map_or(Duration::ZERO, DurationSpec::duration),
+            retry_for: self
+                .retry_for
+                .map_or(Duration::ZERO, DurationSpec::duration),
+            // If etcd's answer gets lost, a comparison with this list shows whether the change was made.
             members_before: Some(&members),
         };
         request.send(stop).await?;
@@ -168,7 +178,7 @@ impl ChangeMember {
             "{} {} via {} in {elapsed}",
             node.name,
             operation.outcome(),
-            via.name
+            contacted_node.name
         ));
         Ok(node)
     }

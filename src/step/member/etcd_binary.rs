@@ -19,8 +19,8 @@ pub(in crate::step) async fn replace_etcd_binary(
         return Err(StepError::failed(&action, "no image for this version"));
     };
 
-    let container = format!("{}-{version}", node.name);
-    let tar = archive_etcd_binary(context, &container, image)
+    let temporary_container_name = format!("{}-{version}", node.name);
+    let tar = extract_etcd_from_image(context, &temporary_container_name, image)
         .await
         .map_err(|error| StepError::failed(&action, error))?;
     let binary = read_single_file(&tar).map_err(|error| StepError::failed(&action, error))?;
@@ -34,7 +34,7 @@ pub(in crate::step) async fn replace_etcd_binary(
 
 /// Returns a tar archive with the etcd binary of `image`. The engine can only read files from containers, so this creates one
 /// with the name `container`, never starts it, and removes it again.
-async fn archive_etcd_binary(
+async fn extract_etcd_from_image(
     context: &CaseContext,
     container: &str,
     image: &str,

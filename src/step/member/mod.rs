@@ -14,7 +14,7 @@ pub(super) use etcd_binary::replace_etcd_binary;
 pub use member_step::Member;
 pub(crate) use request::list_members;
 pub(super) use request::{
-    ChangeRequest, first_answering_voter, named_or_answering_voter, voter_to_ask_about,
+    ChangeRequest, first_answering_voter, selected_node_or_answering_voter, voter_to_ask_about,
 };
 pub(super) use start::{has_started_member, start_etcd_again, start_founding_members};
 pub use stop::Ending;

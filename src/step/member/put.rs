@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::request::{named_or_answering_voter, send_request};
+use super::request::{selected_node_or_answering_voter, send_request};
 use crate::agent::Call;
 use crate::step::{CaseContext, Result};
 use crate::sys::clock::{Stamp, human_duration};
@@ -32,22 +32,27 @@ fn default_size() -> Size {
 }
 
 impl PutEntries {
-    /// Writes the step's number of entries into etcd, to fill its log, and publishes how long that took. The writes are made by
-    /// joinder's agent process in the node `via`, to the member of that node.
+    /// Writes the step's number of entries into etcd, to fill its log, and publishes how long that took.
     pub(super) async fn run(&self, context: &CaseContext) -> Result<()> {
         let cluster = context.cluster()?;
-        let via = named_or_answering_voter(&cluster, self.via.as_ref()).await?;
-        let description = format!("{} entries via {}", self.entries, via.name);
+        let contacted_node = selected_node_or_answering_voter(&cluster, self.via.as_ref()).await?;
+        let description = format!("{} entries via {}", self.entries, contacted_node.name);
 
         let began = Stamp::now();
+        // joinder's agent in the node makes the writes, to the etcd member of that node.
         let request = Call::Fill {
-            etcd: via.etcd_access(),
+            etcd: contacted_node.etcd_access(),
             entries: self.entries,
             size: usize::try_from(self.size.bytes()).unwrap_or(usize::MAX),
         };
-        send_request(&via, &format!("put {description}"), request, PUT_TIMEOUT)
-            .await
-            .map_err(|failure| failure.error)?;
+        send_request(
+            &contacted_node,
+            &format!("put {description}"),
+            request,
+            PUT_TIMEOUT,
+        )
+        .await
+        .map_err(|failure| failure.error)?;
 
         let elapsed = human_duration(Stamp::now().since(began));
         context

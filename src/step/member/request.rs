@@ -20,7 +20,7 @@ const REPLY_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_add(Duration::from_se
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The node that `named` selects, or without a selector the first one whose member is a voter and answers.
-pub(in crate::step) async fn named_or_answering_voter(
+pub(in crate::step) async fn selected_node_or_answering_voter(
     cluster: &Cluster,
     named: Option<&Selector>,
 ) -> Result<Arc<Node>> {
@@ -32,7 +32,7 @@ pub(in crate::step) async fn named_or_answering_voter(
 
 /// The first node whose member is a voter and answers.
 pub(in crate::step) async fn first_answering_voter(cluster: &Cluster) -> Result<Arc<Node>> {
-    first_that_lists_members(cluster.member_nodes().collect()).await
+    find_answering_voter(cluster.member_nodes().collect()).await
 }
 
 /// The node through which to change the member of `changed`: the first voter that answers. `changed` itself is tried last, because a
@@ -44,13 +44,14 @@ pub(in crate::step) async fn voter_to_ask_about(
     let mut candidates: Vec<&Arc<Node>> = cluster.member_nodes().collect();
     // `false` sorts before `true`, so `changed` moves to the end.
     candidates.sort_by_key(|node| node.name == changed.name);
-    first_that_lists_members(candidates).await
+    find_answering_voter(candidates).await
 }
 
-/// The first of the nodes whose member returns the member list. That is a voter, because learners refuse the request.
-async fn first_that_lists_members(candidates: Vec<&Arc<Node>>) -> Result<Arc<Node>> {
+/// The first of the nodes whose etcd member answers and has a vote.
+async fn find_answering_voter(candidates: Vec<&Arc<Node>>) -> Result<Arc<Node>> {
     let mut errors = Vec::new();
     for node in candidates {
+        // A member without a vote (a learner) refuses this request.
         match list_members(node).await {
             Ok(_) => return Ok(node.clone()),
             Err(error) => errors.push(error.to_string()),
@@ -134,10 +135,12 @@ impl ChangeRequest<'_> {
                 Ok(members) => return Ok(members),
                 Err(failure) => failure,
             };
-            // The time counts from the first failure: on a slow machine, one answer may take longer than `retry_for`.
+            // The deadline is set at the first failure, because on a slow machine one answer may take longer than
+            // `retry_for`. The option `--patience` lengthens it.
             let deadline = *retry_deadline
                 .get_or_insert_with(|| Instant::now() + extend_by_patience(self.retry_for));
 
+            // etcd may have made the change although the request failed, if only the answer was lost.
             if let Some(members) = self.members_if_change_was_made().await {
                 return Ok(members);
             }

@@ -16,7 +16,7 @@ use crate::cluster::{
 };
 use crate::event::{Member, NodeChange, Operation};
 use crate::step::condition::{check_knows_leader, to_attempt};
-use crate::step::{CaseContext, NotYet, Result, StepError, with_prefix};
+use crate::step::{CaseContext, NotYet, Result, StepError, prefixed_or_empty};
 use crate::sys::clock::{Stamp, human_duration};
 use crate::sys::stop::Stop;
 use crate::sys::string_enum;
@@ -76,7 +76,7 @@ impl StartMember {
             Some(delay) => format!("after {delay} "),
             None => String::new(),
         };
-        let within = with_prefix(", within ", self.within);
+        let within = prefixed_or_empty(", within ", self.within);
         format!(
             "{delay}start etcd of {} until {}{within}",
             self.node,
@@ -95,6 +95,7 @@ impl StartMember {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
         if let Some(delay) = self.delay {
+            // `stop.soft` is cancelled by the first Ctrl-C.
             pause(format!("delay of {delay}"), delay.duration(), &stop.soft).await?;
         }
         if let Some(version) = &self.version {
@@ -149,15 +150,15 @@ fn founding_nodes<'a>(cluster: &'a Cluster, topology: &Topology) -> Vec<&'a Arc<
     cluster.member_nodes().take(etcd.members.into()).collect()
 }
 
-/// Records that the etcd of each founder starts with `--initial-cluster-state=new`, and all founders as
-/// `--initial-cluster`.
-fn record_initial_cluster(cluster: &Cluster, founders: &[&Arc<Node>]) {
-    let initial_cluster: Vec<String> = founders
+/// Stores the flags with which the first members of a new etcd cluster will start: each gets the list of all of them,
+/// as `NAME=URL`.
+fn record_initial_cluster(cluster: &Cluster, first_members: &[&Arc<Node>]) {
+    let initial_cluster: Vec<String> = first_members
         .iter()
         .map(|node| format!("{}={}", node.name, peer_url(node.address)))
         .collect();
 
-    for node in founders {
+    for node in first_members {
         cluster.begin_membership(
             &node.name,
             initial_cluster.clone(),
@@ -184,6 +185,7 @@ async fn spawn_etcd(context: &CaseContext, cluster: &Cluster, node: &Node) -> Re
     let Some(settings) = &context.topology.etcd_only else {
         return Err(StepError::failed(action, "this cluster has Kubernetes"));
     };
+    // These were stored when the node founded the cluster or was added to it.
     let Some(initial_members) = cluster.etcd_start(&node.name) else {
         return Err(StepError::failed(
             action,
@@ -216,41 +218,43 @@ async fn check_etcd_runs(node: &Node) -> Result<(), AgentError> {
     Ok(())
 }
 
-/// Waits until a node's etcd is in `state`. If the process has ended, fails at once with the reason from its log.
+/// Waits until a node's etcd has got as far as `awaited`: its process exists, it has started, or it serves clients.
 async fn wait_for_state(
     cluster: &Cluster,
     node: &Node,
-    state: Running,
+    awaited: Running,
     limit: Duration,
     stop: &Stop,
 ) -> Result<()> {
-    let condition = format!("etcd of {} {}", node.name, state.as_str());
+    let condition = format!("etcd of {} {}", node.name, awaited.as_str());
     let wait_options = WaitOptions {
         limit,
         interval: POLL_INTERVAL,
         stop: stop.soft.clone(),
     };
 
+    // This fails at once, with the reason from etcd's log, if the process has ended.
     wait(condition, &wait_options, || {
-        sample_state(cluster, node, state)
+        sample_state(cluster, node, awaited)
     })
     .await?;
     Ok(())
 }
 
-/// Checks once whether the node's etcd is in `state`. The answer is `NotYet` if it may still get there, and `Never` if its process
-/// has ended, which makes the caller stop waiting.
-async fn sample_state(cluster: &Cluster, node: &Node, state: Running) -> Attempt<()> {
+/// Checks once whether the node's etcd has got as far as `awaited`. The answer is `NotYet` if it may still get there,
+/// and `Never` if its process has ended, which makes the caller stop waiting.
+async fn sample_state(cluster: &Cluster, node: &Node, awaited: Running) -> Attempt<()> {
     match check_etcd_runs(node).await {
         Ok(()) => {}
         // No answer in time does not mean that etcd has ended: the machine may be busy.
         Err(error @ AgentError::TimedOut { .. }) => return Attempt::NotYet(error.to_string()),
+        // The agent refuses the check if etcd has exited, and is lost if the connection to its node has ended.
         Err(error @ (AgentError::Lost { .. } | AgentError::Refused { .. })) => {
             return Attempt::Never(format!("{error}; {}", explain_exit(node).await));
         }
     }
 
-    match state {
+    match awaited {
         Running::ProcessExists => Attempt::Done(()),
         Running::Started => to_attempt(check_started(cluster, node).await),
         Running::Serving => to_attempt(check_serving(node).await),
@@ -279,6 +283,7 @@ fn check_listed_as_started(
     if has_started_member(members, node) {
         return Ok(());
     }
+    // etcd lists a member without a name until it has started.
     let observation = format!(
         "the member list of {} does not contain its name",
         asked_node.name

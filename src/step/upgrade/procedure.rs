@@ -7,7 +7,8 @@ use crate::cluster::Cluster;
 use crate::cluster::node::{Node, Role, path};
 use crate::step::kubeadm_config::kubeadm_upgrade_config;
 use crate::step::{
-    CaseContext, Concurrency, KubeadmContext, NotYet, Result, StepError, for_each_node, with_prefix,
+    CaseContext, Concurrency, KubeadmContext, NotYet, Result, StepError, for_each_node,
+    prefixed_or_empty,
 };
 use crate::sys::stop::Stop;
 
@@ -149,7 +150,7 @@ impl UpgradeProcedure<'_> {
             self.upgrade_first_control_plane(node, config.as_deref())
                 .await?;
         } else {
-            self.upgrade_other_node(node, config.as_deref()).await?;
+            self.run_upgrade_node(node, config.as_deref()).await?;
         }
 
         if node.role == Role::ControlPlane {
@@ -161,7 +162,7 @@ impl UpgradeProcedure<'_> {
     /// Waits until the static pods of a control plane run the images of the new version. That includes etcd only if it is expected to
     /// change.
     async fn wait_for_new_images(&self, node: &Node) -> Result<()> {
-        let etcd = with_prefix(", etcd ", self.expected_etcd_tag);
+        let etcd = prefixed_or_empty(", etcd ", self.expected_etcd_tag);
         let condition = format!("{}: static pods run {}{etcd}", node.name, self.version);
         self.wait_for_effect(&condition, async || {
             Ok(self
@@ -172,9 +173,9 @@ impl UpgradeProcedure<'_> {
         .await
     }
 
-    /// Runs `kubeadm upgrade plan`, `diff` and `apply`. Each gets the configuration file `config`, or, if kubeadm is
-    /// too old for such a file, the arguments that are listed here.
+    /// Runs `kubeadm upgrade plan`, `diff` and `apply`.
     async fn upgrade_first_control_plane(&self, node: &Node, config: Option<&str>) -> Result<()> {
+        // The arguments are only used without `config`, for a kubeadm that is too old for a configuration file.
         let plan_args = [
             "--allow-experimental-upgrades",
             "--allow-release-candidate-upgrades",
@@ -183,28 +184,30 @@ impl UpgradeProcedure<'_> {
         // `-f` is short for `--force`, with which kubeadm asks for no confirmation.
         let apply_args = [&["-f"], plan_args.as_slice()].concat();
 
-        self.run_kubeadm(node, "upgrade plan", config, &plan_args)
+        self.run_with_config_or_args(node, "upgrade plan", config, &plan_args)
             .await?;
-        self.run_kubeadm(node, "upgrade diff", config, &[self.version])
+        self.run_with_config_or_args(node, "upgrade diff", config, &[self.version])
             .await?;
-        self.run_kubeadm(node, "upgrade apply", config, &apply_args)
+        self.run_with_config_or_args(node, "upgrade apply", config, &apply_args)
             .await
     }
 
-    async fn upgrade_other_node(&self, node: &Node, config: Option<&str>) -> Result<()> {
-        // `kubeadm upgrade node` reads its configuration from the cluster, and fails if the permission is not in effect
-        // yet.
+    /// Runs `kubeadm upgrade node`, which upgrades any node but the first control plane.
+    async fn run_upgrade_node(&self, node: &Node, config: Option<&str>) -> Result<()> {
+        // kubeadm reads the `ConfigMap`s of the kubelet and, if there is one, of kube-proxy. It uses the node's own
+        // credentials, and fails if their permission to do so is not in effect yet.
         let condition = format!("{} may read kubeadm's configuration", node.name);
         let has_kube_proxy = self.context.kubeadm_overrides.has_kube_proxy();
         self.wait_for_effect(&condition, || check_can_read_config(node, has_kube_proxy))
             .await?;
 
-        self.run_kubeadm(node, "upgrade node", config, &[]).await
+        self.run_with_config_or_args(node, "upgrade node", config, &[])
+            .await
     }
 
     /// Runs a command of `kubeadm upgrade`, either with the configuration file `config`, or, for an older kubeadm that has no
     /// such file, with `args_without_config`.
-    async fn run_kubeadm(
+    async fn run_with_config_or_args(
         &self,
         node: &Node,
         command: &str,
@@ -240,13 +243,14 @@ impl UpgradeProcedure<'_> {
         Ok(())
     }
 
+    /// Waits until the node's kubelet runs the new version, and the node and its static pods are Ready.
     async fn wait_for_new_kubelet(&self, node: &Node) -> Result<()> {
         let version_condition = format!("{}: kubelet runs {}", node.name, self.version);
         self.wait_for_effect(&version_condition, || self.check_kubelet_version(node))
             .await?;
 
-        // A new kubelet may restart the API server. Wait for that to end, because draining the next node needs the API
-        // server.
+        // A new kubelet may restart the static pods. Draining the next node needs the API server, which is one of
+        // them.
         let ready_condition = format!("{} is Ready", node.name);
         self.wait_for_effect(&ready_condition, async || {
             Ok(self.cluster.check_node_settled(node).await?)

@@ -20,10 +20,10 @@ use crate::image::version::VersionRequest;
 use crate::kubeadm::version_rules::VersionRules;
 use crate::step::describe::describe_expected_failure;
 use crate::step::etcd_image_tag::set_etcd_image_tag;
-use crate::step::versions::{check_etcd_version, kubernetes_minor};
+use crate::step::versions::{kubernetes_minor, parse_etcd_version_or_report};
 use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
-    UpgradeTarget, select_at_least_one_node, with_prefix,
+    UpgradeTarget, prefixed_or_empty, select_at_least_one_node,
 };
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, WaitOptions, wait};
@@ -76,8 +76,8 @@ impl RunStep for Upgrade {
     }
 
     fn describe(&self) -> String {
-        let nodes = with_prefix(" of ", self.nodes.as_ref());
-        let etcd = with_prefix(" and etcd ", self.etcd.as_ref());
+        let nodes = prefixed_or_empty(" of ", self.nodes.as_ref());
+        let etcd = prefixed_or_empty(" and etcd ", self.etcd.as_ref());
         let drain = if self.drain { ", with drain" } else { "" };
         let failure = describe_expected_failure(self.fails.as_deref());
         format!(
@@ -86,14 +86,15 @@ impl RunStep for Upgrade {
         )
     }
 
-    /// A fault can wait for the calls and phases of `kubeadm upgrade` on the selected nodes.
+    /// Says what `kubeadm upgrade` does that joinder can observe, and on which nodes.
     fn kubeadm_activity(&self, topology: &Topology) -> Option<StepActivity> {
         let selected = topology.select(&self.selector());
         Some(StepActivity {
             etcd_calls: &[EtcdMethod::MemberList, EtcdMethod::Status],
             records_api_calls: true,
             reports_phases: true,
-            kubeadm_on: selected.certain_nodes(),
+            // `None` for a selector such as `leader`, whose nodes are only known at run time.
+            kubeadm_nodes: selected.certain_nodes(),
             ..StepActivity::default()
         })
     }
@@ -101,7 +102,8 @@ impl RunStep for Upgrade {
     /// Reports invalid versions, and upgrades that break kubeadm's order or Kubernetes' version skew policy. Records the new
     /// versions in the planned `cluster`.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        let Some(target_minor) = self.check_kubernetes_version(&path.key("to"), findings) else {
+        let Some(target_minor) = self.parse_target_minor_or_report(&path.key("to"), findings)
+        else {
             return;
         };
         self.check_expected_error(&path.key("fails"), findings);
@@ -118,6 +120,7 @@ impl RunStep for Upgrade {
             ),
             None => cluster.topology.select(&Selector::all()),
         };
+        // The order of an upgrade is: the first control plane, the other control planes, the workers.
         if !selected.nodes.contains(&FIRST_CONTROL_PLANE) {
             check_first_is_upgraded(cluster, target_minor, &nodes_path, findings);
         }
@@ -127,6 +130,7 @@ impl RunStep for Upgrade {
             return;
         }
 
+        // Record the versions before the last check, so that it counts the control planes of this step as upgraded.
         self.record_planned_versions(cluster, &selected.nodes);
         if selected.worker_count() > 0 {
             check_control_planes_are_upgraded(cluster, target_minor, &nodes_path, findings);
@@ -140,7 +144,7 @@ impl RunStep for Upgrade {
         // This puts the control planes before the workers.
         nodes.sort_by_key(|node| (node.role, node.index));
         let release = self.find_release(&context.images)?;
-        check_begins_with_first(&old_cluster, &nodes, &release.kubernetes)?;
+        check_first_control_plane_goes_first(&old_cluster, &nodes, &release.kubernetes)?;
 
         copy_release_to_nodes(
             context,
@@ -156,6 +160,7 @@ impl RunStep for Upgrade {
             release.etcd.as_deref(),
         ));
 
+        // kubeadm installs the release's etcd, unless a newer one runs already.
         let new_etcd_tag = new_cluster.etcd_tag.as_deref();
         let etcd_change = self
             .prepare_etcd_upgrade(context, &old_cluster, &release, new_etcd_tag, task.stop)
@@ -244,7 +249,7 @@ impl Upgrade {
         cluster: &mut PlannedCluster,
         selected: &BTreeSet<NumberedNode>,
     ) {
-        for (node, version) in &mut cluster.kubernetes_versions {
+        for (node, version) in &mut cluster.control_plane_versions {
             if selected.contains(node) {
                 version.clone_from(&self.to);
             }
@@ -258,7 +263,7 @@ impl Upgrade {
     }
 
     /// The step's version of Kubernetes with all three numbers: `v1.37` becomes `v1.37.0`.
-    fn kubernetes_with_patch(&self) -> String {
+    fn full_kubernetes_version(&self) -> String {
         let has_only_major_and_minor = self.to.split('.').count() == 2;
         if has_only_major_and_minor {
             format!("{}.0", self.to)
@@ -269,7 +274,11 @@ impl Upgrade {
 
     /// Returns the minor version of the step's `to`, such as 37 for `v1.37.3`. If `to` is not a version, reports that and returns
     /// `None`.
-    fn check_kubernetes_version(&self, path: &KeyPath, findings: &mut Findings<'_>) -> Option<u64> {
+    fn parse_target_minor_or_report(
+        &self,
+        path: &KeyPath,
+        findings: &mut Findings<'_>,
+    ) -> Option<u64> {
         let is_well_formed = VersionRequest::parse(&self.to).is_ok();
         if is_well_formed && let Some(minor) = kubernetes_minor(&self.to) {
             return Some(minor);
@@ -283,15 +292,15 @@ impl Upgrade {
         None
     }
 
-    /// If the step names a version of etcd, reports it if kubeadm cannot start that version, or if it is older than the running
-    /// one or skips a minor version.
+    /// Reports a version in the step's key `etcd` that kubeadm cannot start, or that the running etcd cannot be
+    /// upgraded to.
     fn check_etcd(&self, path: &KeyPath, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
         let Some(text) = &self.etcd else { return };
-        let Some(target) = check_etcd_version(text, path, findings) else {
+        let Some(target) = parse_etcd_version_or_report(text, path, findings) else {
             return;
         };
 
-        let can_start = VersionRules::for_version(&self.kubernetes_with_patch())
+        let can_start = VersionRules::for_version(&self.full_kubernetes_version())
             .and_then(|rules| rules.check_can_start_etcd(&target.to_string()));
         if let Err(reason) = can_start {
             findings.report(path, reason.to_string());
@@ -302,29 +311,31 @@ impl Upgrade {
         }
     }
 
-    /// Checks that every control plane, selected or not, is at most one minor version away from the target. Returns true if so.
-    /// Otherwise reports the first one that is not, and returns false.
+    /// Returns whether every control plane is at most one minor version away from the target, and reports the first
+    /// that is not. `upgraded_nodes` are those that this step upgrades.
     fn check_version_skew(
         &self,
         cluster: &PlannedCluster,
-        selected: &BTreeSet<NumberedNode>,
+        upgraded_nodes: &BTreeSet<NumberedNode>,
         path: &KeyPath,
         findings: &mut Findings<'_>,
     ) -> bool {
-        for (node, running) in &cluster.kubernetes_versions {
-            let Err(gap) = self.target().check_reachable_from(running) else {
-                continue;
-            };
-
-            if selected.contains(node) {
-                findings.report(path, gap.to_string());
-            } else {
-                let message = format!(
-                    "{node} is still {running}: API servers may differ by one minor version only"
-                );
-                findings.report_with_help(path, message, "upgrade it in a task before this one");
+        for (node, running) in &cluster.control_plane_versions {
+            if let Err(gap) = self.target().check_reachable_from(running) {
+                if upgraded_nodes.contains(node) {
+                    findings.report(path, gap.to_string());
+                } else {
+                    let message = format!(
+                        "{node} is still {running}: API servers may differ by one minor version only"
+                    );
+                    findings.report_with_help(
+                        path,
+                        message,
+                        "upgrade it in a task before this one",
+                    );
+                }
+                return false;
             }
-            return false;
         }
         true
     }
@@ -346,7 +357,8 @@ impl Upgrade {
         )))
     }
 
-    /// Tells kubeadm to install the etcd image with `new_etcd_tag`, and predicts whether kubeadm will do so.
+    /// Tells kubeadm which etcd image to install (`None`: its default), and predicts whether it will install the
+    /// release's etcd or keep a newer one that runs.
     async fn prepare_etcd_upgrade(
         &self,
         context: &CaseContext,
@@ -355,7 +367,7 @@ impl Upgrade {
         new_etcd_tag: Option<&str>,
         stop: &Stop,
     ) -> Result<EtcdChange> {
-        // kubeadm does not touch an external etcd, so there is nothing to prepare.
+        // kubeadm does not touch an external etcd, so there is nothing to prepare, and no newer version to keep.
         if cluster.external_etcd.is_some() {
             return Ok(EtcdChange::ToRelease);
         }
@@ -438,7 +450,7 @@ fn check_first_is_upgraded(
     path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
-    if let Some(running) = cluster.kubernetes_versions.get(&FIRST_CONTROL_PLANE)
+    if let Some(running) = cluster.control_plane_versions.get(&FIRST_CONTROL_PLANE)
         && kubernetes_minor(running) != Some(target_minor)
     {
         let message = format!(
@@ -452,24 +464,24 @@ fn check_first_is_upgraded(
     }
 }
 
-/// For an upgrade of workers: reports the first joined control plane that is still older than the target, because a
-/// kubelet must not be newer than any API server.
+/// For an upgrade of workers: reports a joined control plane that is still older than the target, because a kubelet
+/// must not be newer than any API server.
 fn check_control_planes_are_upgraded(
     cluster: &PlannedCluster,
     target_minor: u64,
     path: &KeyPath,
     findings: &mut Findings<'_>,
 ) {
-    let Some((node, running)) = first_outdated_control_plane(cluster, target_minor) else {
+    let Some((node, old_version)) = first_outdated_control_plane(cluster, target_minor) else {
         return;
     };
-    // `check_first_is_upgraded` has reported the first control plane already.
+    // If this is cp1, `check_first_is_upgraded` has reported it already.
     if node == FIRST_CONTROL_PLANE {
         return;
     }
 
     let message = format!(
-        "{node} is still {running}, and a worker's kubelet must not be newer than any API server"
+        "{node} is still {old_version}, and a worker's kubelet must not be newer than any API server"
     );
     findings.report_with_help(
         path,
@@ -483,7 +495,7 @@ fn first_outdated_control_plane(
     cluster: &PlannedCluster,
     target_minor: u64,
 ) -> Option<(NumberedNode, &str)> {
-    for (node, version) in &cluster.kubernetes_versions {
+    for (node, version) in &cluster.control_plane_versions {
         let is_outdated = kubernetes_minor(version).is_some_and(|minor| minor < target_minor);
         if is_outdated && cluster.joined.contains(node) {
             return Some((*node, version));
@@ -494,7 +506,11 @@ fn first_outdated_control_plane(
 
 /// Fails unless the first control plane is among `nodes`, or the cluster has `version` already. `kubeadm upgrade apply` must run
 /// there before any other node is upgraded.
-fn check_begins_with_first(cluster: &Cluster, nodes: &[Arc<Node>], version: &str) -> Result<()> {
+fn check_first_control_plane_goes_first(
+    cluster: &Cluster,
+    nodes: &[Arc<Node>],
+    version: &str,
+) -> Result<()> {
     let first = cluster.first_node();
     if cluster.kubernetes == version || nodes.iter().any(|node| node.index == first.index) {
         return Ok(());
