@@ -147,7 +147,7 @@ impl Search<'_> {
             let Some(symptom) = result.symptom() else {
                 return Ok(VerificationVerdict::Intermittent);
             };
-            // On a busy machine, a run can fail in another way. That counts neither for nor against the bug.
+            // On a busy machine, a run can fail in another way. That neither confirms the bug nor ends the loop.
             if symptom.severity == severity {
                 runs_with_severity += 1;
             }

@@ -143,7 +143,6 @@ impl Disturbance {
         if call_point.nth > 1 {
             trigger["nth"] = json!(call_point.nth);
         }
-        // `at` holds back the request or the answer until the fault is injected.
         if let Some(request_or_answer) = self.kind.held_message() {
             trigger["at"] = json!(request_or_answer);
         }

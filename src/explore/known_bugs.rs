@@ -81,7 +81,7 @@ impl KnownBug {
         let Point::Call(disturbed_call) = &fault.point else {
             return false;
         };
-        // The known bugs are in kubeadm's handling of an error, and a killed kubeadm gets no error to handle.
+        // Only bugs in the handling of one failed call are recognized, and a killed kubeadm handles nothing.
         if fault.kind.ends_kubeadm() {
             return false;
         }

@@ -152,7 +152,7 @@ impl<'a> Progress<'a> {
     }
 
     /// Returns what is known so far about the trial of one fault. A trial that has failed is repeated on new clusters,
-    /// which either confirms a bug (a finding) or dismisses the failure as chance.
+    /// which either confirms a bug (a finding) or dismisses the failure.
     pub(super) fn status(&self, trial: &Trial) -> Status<'a> {
         if !trial.fits_in_workflow() {
             return Status::Undecided("a workflow cannot select this call");

@@ -106,7 +106,6 @@ impl<'a> Search<'a> {
         }
 
         let all_jobs = std::iter::once(&mut *self).chain(&mut others);
-        // A job's future is large, so it is boxed.
         let results = join_all(all_jobs.map(|job| Box::pin(job.work()))).await;
         for result in results {
             result?;
@@ -206,7 +205,6 @@ impl<'a> Search<'a> {
         };
 
         let baseline = Box::new(Baseline::new(subject, &good_runs));
-        // Without any call of kubeadm, there is nowhere to inject a fault.
         if baseline.calls.is_empty() {
             return Err(ExploreError::NoPoints {
                 task: subject.task_name.clone(),

@@ -228,7 +228,6 @@ impl<'a> RunLog<'a> {
                 log.duration = *duration;
                 return Some(name.clone());
             }
-            // All other events go to the log of the top-level task that is running.
             _ => {
                 let log = self.tasks.entry(self.current_task.clone()).or_default();
                 log.apply(entry, self.subject);

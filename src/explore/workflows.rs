@@ -344,7 +344,7 @@ impl Subject {
         };
         let mut expect = json!({"state": state});
 
-        // Require the writes to the API server that the faulty kubeadm has skipped.
+        // Require the writes to the API server that have not succeeded because of the fault.
         let mut required_writes = baseline.writes.clone();
         required_writes.retain(|call, _| symptom.missing_writes.contains(call));
         expect_writes(&mut expect, &required_writes);

@@ -507,7 +507,7 @@ impl<'a> Collector<'a> {
         let mut output_of_failure = None;
 
         for (part_index, part) in self.parts.into_iter().enumerate() {
-            // A command that never ran, or was terminated from outside, has no exit of its own.
+            // A command that has not ended, or was terminated from outside, has no exit of its own.
             let Some(end) = part.into_own_exit() else {
                 let part_number = part_index + 1;
                 self.consumer

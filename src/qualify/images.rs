@@ -54,7 +54,7 @@ async fn provide_image(
     let candidate = comparison.candidate(side);
     let used_image = if let Some(name) = &candidate.image {
         let image = provider.named_image(name).await?;
-        // The image is recorded under the name that the user has given.
+        // The user's own name for the image is passed on, because it decides whether this counts as a custom build.
         describe_node_image(&image, name, provider).await?
     } else {
         // Results that are already recorded only keep counting if the image has the same etcd as they had.

@@ -324,8 +324,6 @@ impl<'a> PageWriter<'a> {
     fn describe_problem(&self, test: &Test) -> String {
         let new_results = self.comparison.results(test, Side::New);
         let old_results = self.comparison.results(test, Side::Old);
-        // Of the new version's failures, one that the old version lacks matters most. For the old one, any example will
-        // do.
         let new_failure = new_results.regression_or_first_failure(&old_results);
         let old_failure = old_results.failures().next();
 

@@ -130,7 +130,7 @@ impl LedgerEntry {
             workflow: short_name(workflow_file),
             file: Some(path_name(workflow_file)),
             case: describe_variables(case),
-            index: index_if_secrets_hide_difference(case),
+            index: index_if_values_are_masked(case),
             round: case.round,
             seed: case.seed,
 
@@ -350,7 +350,7 @@ fn describe_variables(case: &Case) -> String {
 
 /// The case's number in its run, if one of its matrix values has a masked secret. Cases that differ only in a secret
 /// look the same once it is masked, and need the number to be told apart.
-fn index_if_secrets_hide_difference(case: &Case) -> Option<usize> {
+fn index_if_values_are_masked(case: &Case) -> Option<usize> {
     let has_masked_value = case
         .matrix_values
         .iter()

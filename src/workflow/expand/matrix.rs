@@ -144,7 +144,7 @@ pub(crate) fn read_axes(
 /// Reads one entry of a workflow's `matrix`: a name with a list of values. `None` if it is not a non-empty list of scalars.
 fn read_axis(entry: &MapEntry, problems: &mut Vec<Problem>) -> Option<Axis> {
     let name = &entry.key;
-    // Values of the wrong type, here and in the list, were reported when the file was decoded.
+    // `read_axes` has already reported values of the wrong type, here and in the list.
     let YamlValue::List(items) = &entry.node.value else {
         return None;
     };

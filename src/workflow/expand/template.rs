@@ -36,7 +36,7 @@ thread_local! {
 }
 
 /// Evaluates a Go template, such as `{{ .vars.x }}`, that stands at `position` of a workflow file. Returns `None`
-/// after an error, which is added to `problems`.
+/// after an error, which is added to `problems`, or if the earlier `problems` end the checking of the file.
 pub(crate) fn render_template(
     text: &str,
     position: Position,
@@ -44,7 +44,6 @@ pub(crate) fn render_template(
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<String> {
-    // Give up if there are already too many problems, or if a size limit was exceeded.
     if should_stop_checking(problems) {
         return None;
     }

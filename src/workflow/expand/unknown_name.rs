@@ -70,7 +70,7 @@ impl<'a> TemplateSource<'a> {
     pub(super) fn locate(self, reference: &Reference) -> Position {
         let name = reference.source_text();
         // YAML has removed quotes and indentation from the template, so offsets in it differ from those in the file.
-        // But the nth occurrence of the name in one is the nth in the other.
+        // So the nth occurrence of the name in the template is taken to be its nth in the file from there on.
         let earlier_occurrences = self.text[..reference.offset].matches(&name).count();
         let mut occurrences_in_file = self.text_in_file().match_indices(&name);
         let Some((distance_from_template_start, _)) = occurrences_in_file.nth(earlier_occurrences)

@@ -123,7 +123,6 @@ impl<T: JsonSchema> JsonSchema for Bounds<T> {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        // A plain value, or a map with at least one of `equals`, `min` and `max`. The bounds are inclusive.
         let value = generator.subschema_for::<T>();
         json_schema!({
             "description": "A value, or any of equals, min and max, all included",
