@@ -103,7 +103,6 @@ impl EventCounter {
             return None;
         }
         Some(Occurrence {
-            // An event is not a call of kubeadm.
             calling_node: None,
             description,
         })

@@ -162,15 +162,15 @@ impl Lifecycle {
         let mut descriptions = Vec::new();
         let mut end = pin!(end);
         loop {
+            // Calls that are already queued are taken before the end, so that they are not lost.
             tokio::select! {
-                            // Calls that are already queued are taken before the end, so that they are not lost.
-            biased;
-            Some(call) = self.call_receiver.recv() => {
-                                self.report_evidence(call.calling_node.as_deref(), &call.description);
-                                descriptions.push(call.description);
-                            }
-                            () = &mut end => return descriptions,
-                        }
+                biased;
+                Some(call) = self.call_receiver.recv() => {
+                    self.report_evidence(call.calling_node.as_deref(), &call.description);
+                    descriptions.push(call.description);
+                }
+                () = &mut end => return descriptions,
+            }
         }
     }
 

@@ -52,8 +52,8 @@ impl Scripts {
         for node in nodes {
             // Remember the node first, so that it is healed even if the script fails halfway.
             guard.nodes.push(node.clone());
-            if let Err(error) = guard.run_script(&node, guard.scripts.inject).await {
-                let inject_error = guard.scripts.classify_error(error);
+            if let Err(error) = guard.run_script(&node, self.inject).await {
+                let inject_error = self.classify_error(error);
                 return Err(heal_after_failure(&guard, inject_error).await);
             }
         }

@@ -393,7 +393,7 @@ impl Failure<'_> {
         }
     }
 
-    /// Writes how often the case has failed, under the last heading of kubeadm's issue template.
+    /// Writes the section that says how often the case has failed, and how often it was executed.
     fn write_failure_rate(&self, text: &mut String) {
         let failed = match self.confirmation {
             // The case was run again separately to confirm the failure, and has failed each time.

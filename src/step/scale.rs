@@ -101,7 +101,6 @@ impl RunStep for Scale {
             return;
         }
 
-        // `numbered_nodes` gives the role and number of each node, such as `cp2`.
         let nodes_before = cluster.topology.numbered_nodes();
         let nodes_after = resized.numbered_nodes();
         cluster.topology = resized;

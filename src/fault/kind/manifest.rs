@@ -99,7 +99,7 @@ string_enum! {
 #[async_trait]
 impl FaultAction for Manifest {
     fn describe(&self) -> String {
-        // `check` has made sure that exactly one of `image` and `flag` is set.
+        // `check` requires that exactly one of `image` and `flag` is set.
         let change = match &self.image {
             Some(image) => format!("image {image}"),
             None => format!("flag {}", self.flag.as_deref().unwrap_or_default()),

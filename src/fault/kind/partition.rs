@@ -199,9 +199,9 @@ fn all_addresses(nodes: &[Arc<Node>], cluster: &Cluster) -> Vec<IpAddr> {
 struct Hook {
     name: &'static str,
     /// How a rule refers to the interface that a packet passes.
-    oifname_or_iifname: &'static str,
+    interface_key: &'static str,
     /// How a rule refers to the address of the other node.
-    daddr_or_saddr: &'static str,
+    address_key: &'static str,
 }
 
 impl Hook {
@@ -209,8 +209,8 @@ impl Hook {
     /// `oifname != "lo" ip daddr { 10.0.0.3 }`.
     fn address_conditions(&self, addresses: &[IpAddr]) -> Vec<String> {
         let Self {
-            oifname_or_iifname,
-            daddr_or_saddr,
+            interface_key,
+            address_key,
             ..
         } = self;
         let (ipv4, ipv6): (Vec<IpAddr>, Vec<IpAddr>) =
@@ -222,7 +222,7 @@ impl Hook {
                 let list = join_with_commas(&addresses);
                 // The interface `lo` is spared, because it carries the packets from a node to its own address.
                 conditions.push(format!(
-                    "{oifname_or_iifname} != \"lo\" {family} {daddr_or_saddr} {{ {list} }}"
+                    "{interface_key} != \"lo\" {family} {address_key} {{ {list} }}"
                 ));
             }
         }
@@ -233,22 +233,22 @@ impl Hook {
 /// Packets that the node sends.
 const OUTPUT: Hook = Hook {
     name: "output",
-    oifname_or_iifname: "oifname",
-    daddr_or_saddr: "daddr",
+    interface_key: "oifname",
+    address_key: "daddr",
 };
 
 /// Packets that the node forwards for its pods.
 const FORWARD: Hook = Hook {
     name: "forward",
-    oifname_or_iifname: "oifname",
-    daddr_or_saddr: "daddr",
+    interface_key: "oifname",
+    address_key: "daddr",
 };
 
 /// Packets that the node receives.
 const INPUT: Hook = Hook {
     name: "input",
-    oifname_or_iifname: "iifname",
-    daddr_or_saddr: "saddr",
+    interface_key: "iifname",
+    address_key: "saddr",
 };
 
 /// Returns which etcd members count as down during a partition between these two sides: those on the smaller one, because the larger one

@@ -185,7 +185,6 @@ impl Finding {
                 .iter()
                 .map(|line| Evidence::new(line, scale))
                 .collect(),
-            // A check has no last lines of output to show.
             tails: Vec::new(),
         }
     }
@@ -203,7 +202,7 @@ impl Evidence {
             seq: line.seq,
             time,
             text,
-            // A check of the members cites no events, so the last sampled member list is shown instead.
+            // If a check of the members cites no events, the last sampled member list is shown instead.
             is_last_sample: line.is_last_seen_list,
         }
     }

@@ -52,7 +52,7 @@ fn sentences(cluster: &ClusterState, case: &Case, scale: Scale, first: FirstTopi
         FirstTopic::LearnerSlot => vec![learner_slot, last_join, write_gap],
     };
     sentences.push(describe_api_write_gap(cluster, scale));
-    sentences.push(describe_etcd_start_timeouts(cluster, case, scale));
+    sentences.push(describe_publish_timeouts(cluster, case, scale));
 
     sentences
         .into_iter()
@@ -227,11 +227,7 @@ fn refused_joins(cluster: &ClusterState) -> Vec<RefusedJoin<'_>> {
 ///
 /// A new member first publishes its name to the cluster. If that request times out, it tries again, and serves no
 /// clients until then.
-fn describe_etcd_start_timeouts(
-    cluster: &ClusterState,
-    case: &Case,
-    scale: Scale,
-) -> Option<String> {
+fn describe_publish_timeouts(cluster: &ClusterState, case: &Case, scale: Scale) -> Option<String> {
     let mut timeouts = Vec::new();
     for (name, node) in &cluster.nodes {
         for delay in node.publish_delays(scale.end()) {

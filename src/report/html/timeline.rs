@@ -296,7 +296,7 @@ fn cited_samples(case: &Case) -> Vec<CitedSample<'_>> {
 fn samples_cited_by(check: &ExplainedVerdict) -> Vec<CitedSample<'_>> {
     let mut samples = Vec::new();
     for evidence in &check.evidence {
-        // A description consists of the time of the event and a text about it.
+        // Without a description, the event has no time at which it could be drawn.
         let Some((time, text)) = &evidence.description else {
             continue;
         };
@@ -507,8 +507,7 @@ impl<'a> ClusterPainter<'a> {
                 continue;
             };
 
-            let timeline_end = self.scale.end();
-            let kubeadm_end = run.ended.unwrap_or(timeline_end);
+            let kubeadm_end = run.ended.unwrap_or(self.scale.end());
             let end = self
                 .first_addition_since(name, refusals.first)
                 .unwrap_or(kubeadm_end);
@@ -726,7 +725,6 @@ impl<'a> ClusterPainter<'a> {
         self.lanes
             .start_lane("member", LabelStyle::Indented, LOW_LANE_HEIGHT);
         for wait in waits {
-            // The label is also the tooltip.
             self.lanes.add_bar(
                 wait.range,
                 css_class::WAITING_FOR_LEARNER_SLOT,

@@ -91,7 +91,7 @@ fn longest_gap(cluster: &ClusterState) -> Option<Gap> {
 /// The time without a successful write to etcd that had not ended when the recording stopped, if there is one.
 fn ongoing_gap(cluster: &ClusterState) -> Option<Gap> {
     let range = cluster.etcd_write_gap.ongoing()?;
-    // Every shutdown causes a short gap, because the clients keep trying for a moment after etcd has stopped.
+    // A shutdown can cause a short gap, because the clients keep trying for a moment after etcd has stopped.
     if range.duration() < MIN_ONGOING_GAP {
         return None;
     }

@@ -224,7 +224,6 @@ async fn read_discovery(
     let admin_conf = if mode.needs_admin_kubeconfig() {
         read_file(source, path::ADMIN_CONF, may_be_missing).await?
     } else {
-        // This mode does not use the kubeconfig.
         Bytes::new()
     };
 

@@ -56,7 +56,6 @@ async fn join_control_plane(
     joiner.announce_to_load_balancer(node).await?;
 
     let run_stages = async {
-        // The first call skips `etcd-join` and all later phases.
         let only_phases_before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];
         joiner
             .run_kubeadm(node, "join", &config, &only_phases_before_etcd)
@@ -64,7 +63,6 @@ async fn join_control_plane(
 
         run_etcd_phase(joiner, node, &config, learner_slot, observer).await?;
 
-        // The last call skips `etcd-join` and all earlier phases.
         let only_phases_after_etcd = ["--skip-phases", SKIPPED_AFTER_ETCD];
         joiner
             .run_kubeadm(node, "join", &config, &only_phases_after_etcd)

@@ -95,7 +95,6 @@ impl StartMember {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
         if let Some(delay) = self.delay {
-            // `stop.soft` is cancelled by the first Ctrl-C.
             pause(format!("delay of {delay}"), delay.duration(), &stop.soft).await?;
         }
         if let Some(version) = &self.version {

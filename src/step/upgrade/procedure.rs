@@ -194,8 +194,8 @@ impl UpgradeProcedure<'_> {
 
     /// Runs `kubeadm upgrade node`, which upgrades any node but the first control plane.
     async fn run_upgrade_node(&self, node: &Node, config: Option<&str>) -> Result<()> {
-        // kubeadm reads the `ConfigMap`s of the kubelet and, if there is one, of kube-proxy. It uses the node's own
-        // credentials, and fails if their permission to do so is not in effect yet.
+        // kubeadm reads the `ConfigMap`s of the kubelet and, if there is one, of kube-proxy. On a worker it uses the
+        // kubelet's credentials, and fails if their permission to do so is not in effect yet.
         let condition = format!("{} may read kubeadm's configuration", node.name);
         let has_kube_proxy = self.context.kubeadm_overrides.has_kube_proxy();
         self.wait_for_effect(&condition, || check_can_read_config(node, has_kube_proxy))

@@ -321,21 +321,19 @@ impl Upgrade {
         findings: &mut Findings<'_>,
     ) -> bool {
         for (node, running) in &cluster.control_plane_versions {
-            if let Err(gap) = self.target().check_reachable_from(running) {
-                if upgraded_nodes.contains(node) {
-                    findings.report(path, gap.to_string());
-                } else {
-                    let message = format!(
-                        "{node} is still {running}: API servers may differ by one minor version only"
-                    );
-                    findings.report_with_help(
-                        path,
-                        message,
-                        "upgrade it in a task before this one",
-                    );
-                }
-                return false;
+            let Err(gap) = self.target().check_reachable_from(running) else {
+                continue;
+            };
+
+            if upgraded_nodes.contains(node) {
+                findings.report(path, gap.to_string());
+            } else {
+                let message = format!(
+                    "{node} is still {running}: API servers may differ by one minor version only"
+                );
+                findings.report_with_help(path, message, "upgrade it in a task before this one");
             }
+            return false;
         }
         true
     }
