@@ -136,7 +136,6 @@ impl<'a> GatherContext<'a> {
         let options = self.wait_options(timeout);
         let last_sample = wait::sample_until(&options, sample, &is_done).await;
 
-        // The first Ctrl-C cancels `stop.soft`.
         let is_run_stopping = self.stop.soft.is_cancelled();
         if is_run_stopping && !is_done(&last_sample) {
             self.was_any_wait_cut_short.set(true);
@@ -221,7 +220,6 @@ impl<'a> GatherContext<'a> {
             self.publish_members().await;
         }
 
-        // A task consists of its step and of the waits of its expectations.
         let task_end = self.last_wait_ended.get();
         let final_state = self.publish_task_end_and_copy_state(task_end);
         Some(self.with_judge_context(&final_state, task_end, judge))

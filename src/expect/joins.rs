@@ -297,7 +297,6 @@ impl Expectation for Joins {
 
         match self {
             Self::Ok => {}
-            // With `joins: oracle`, the joins must end as joinder predicts.
             Self::Oracle => oracle::check(context),
             Self::Failing(failures) => check_failures(failures, context),
         }
@@ -332,10 +331,7 @@ impl Expectation for Joins {
     /// If the verdict depends on what a failed join has left in etcd, queries the member list
     /// repeatedly, until the expectation is met or the time is up.
     async fn gather(&self, context: &GatherContext<'_>) {
-        if !self.expects_residue() {
-            return;
-        }
-        if !context.read_current(has_failed_join) {
+        if !self.expects_residue() || !context.read_current(has_failed_join) {
             return;
         }
 

@@ -423,7 +423,6 @@ impl FailedTask<'_> {
         all_bugs: &OverallMatch<'_>,
     ) -> Option<Conclusion> {
         let failures_text = self.describe_failures(bug);
-
         let is_all_explained = all_bugs.unexplained_failures.is_empty();
 
         match bug.fails.match_any_failure(self) {

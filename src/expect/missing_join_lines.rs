@@ -171,7 +171,7 @@ fn had_to_wait_for_other_learner(state: &ClusterState, node: &str, run: &Kubeadm
 /// Returns the time in which this `kubeadm join` may have been trying to add its etcd member;
 /// `None` if its output shows neither an attempt nor a success.
 fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
-    // kubeadm's line about the added member also marks the start of etcd.
+    // The span `EtcdStart` begins with the line that says that the member was added.
     let added_at = start_of_span(run, SpanKind::EtcdStart);
 
     if let Some(first_attempt) = run.first_add_attempt {

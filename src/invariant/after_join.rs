@@ -230,7 +230,6 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
         if let Some(reason) = &self.inconclusive_reason {
             RuleResult::Inconclusive(reason.clone())
         } else if !self.flawless_nodes.is_empty() {
-            // For example: `true of cp-2, cp-3`.
             self.flawless_nodes.held_with_list_after("true of ")
         } else if let Some(reason) = &self.not_applicable_reason {
             RuleResult::NotApplicable(reason.clone())

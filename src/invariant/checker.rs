@@ -91,16 +91,12 @@ fn invert_where_violation_is_expected(
     verdicts: &mut [InvariantVerdict],
     expected_violations: &[Invariant],
 ) {
-    for InvariantVerdict {
-        invariant,
-        judgement,
-        ..
-    } in verdicts
-    {
-        if !expected_violations.contains(invariant) {
+    for verdict in verdicts {
+        if !expected_violations.contains(&verdict.invariant) {
             continue;
         }
 
+        let judgement = &mut verdict.judgement;
         judgement.expected = format!("a violation of: {}", judgement.expected);
         judgement.verdict = match judgement.verdict {
             Verdict::Fail => Verdict::Pass,

@@ -48,7 +48,6 @@ impl Rule for ErrorCause {
 
         let message = error.as_deref().unwrap_or_default().trim();
         let message_without_phase = kubeadm::strip_phase(message);
-        // If the workflow expects this join to fail, its `joins` expectation judges the error instead.
         if let Some(what_it_says) =
             describe_misleading_reason(message_without_phase, node, context.state)
             && !is_expected_join_failure(node, context)

@@ -121,7 +121,6 @@ impl Rule for InitialCluster {
         if self.correct_nodes.is_empty() {
             context.result_without_joins()
         } else {
-            // For example: `equal for cp-2, cp-3`.
             self.correct_nodes.held_with_list_after("equal for ")
         }
     }

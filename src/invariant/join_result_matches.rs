@@ -111,7 +111,7 @@ impl Rule for JoinResultMatches {
         if confirmed.is_empty() {
             context.result_without_joins()
         } else {
-            confirmed.held_with_all_descriptions()
+            confirmed.held_with_sentences()
         }
     }
 }
@@ -281,7 +281,7 @@ impl ReportedJoin {
             ));
         }
 
-        // A failed join usually ends the case before the next sample is taken.
+        // A failed join usually ends the case, and so the sampling, before the next list arrives.
         if self.outcome == JoinOutcome::Failed && self.did_sampling_end_soon_after(state) {
             return RuleResult::NotApplicable(format!(
                 "the case ended right after the join of {node} had failed"

@@ -33,7 +33,7 @@ enum FirstListing {
 }
 
 impl Rule for LearnerFirst {
-    /// Checks that the member of a joining node does not first appear as a voter. For each successful join, also
+    /// Checks that the member of a joining node is not a voter before it has started. For each successful join, also
     /// records whether its member was seen as a learner.
     fn check_event(
         &mut self,

@@ -95,17 +95,15 @@ impl Rule for MembersStart {
         let Event::EtcdSampled { sample, .. } = &record.event else {
             return Ok(());
         };
-        // The check runs whenever a sample has a member list.
         if sample.members.is_none() {
             return Ok(());
         }
 
-        // That list may be outdated, because voters learn of a change at different times. So the most recently
+        // The sampled list may be outdated, because voters learn of a change at different times. So the most recently
         // changed list of any voter is checked.
         let Some(list) = context.state.last_changed_member_list() else {
             return Ok(());
         };
-        // These two are for the final result.
         self.max_members = self.max_members.max(list.value.len());
         self.last_list_seq = Some(list.seq);
 

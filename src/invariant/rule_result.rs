@@ -96,7 +96,7 @@ impl PassedChecks {
 
     /// Returns the result that the invariant held, for passed checks whose descriptions are whole
     /// sentences. Its text separates them with semicolons.
-    pub(super) fn held_with_all_descriptions(&self) -> RuleResult {
+    pub(super) fn held_with_sentences(&self) -> RuleResult {
         RuleResult::held(self.join_descriptions("; "), self.evidence.clone())
     }
 

@@ -186,7 +186,7 @@ pub(super) fn compare_certificates(
 
 /// Whether both certificates are for the same one of kubeadm's fixed users, such as `kube-apiserver`. That name stays
 /// the same on all nodes, even if the first node happens to have it as its own name.
-fn are_for_same_kubernetes_user(first_cert: &Certificate, joined_cert: &Certificate) -> bool {
+fn are_for_same_fixed_user(first_cert: &Certificate, joined_cert: &Certificate) -> bool {
     first_cert.common_name == joined_cert.common_name && first_cert.common_name.starts_with("kube")
 }
 
@@ -201,9 +201,7 @@ pub(super) fn compare_subjects(
 
     // A common name such as `system:node:cp-1` must become `system:node:cp-2`.
     let expected = nodes.with_joined_name_or_addresses(&first_cert.common_name);
-    // A name such as `kube-apiserver` stays the same, even if the first node happens to be called like that.
-    if joined_cert.common_name != expected && !are_for_same_kubernetes_user(first_cert, joined_cert)
-    {
+    if joined_cert.common_name != expected && !are_for_same_fixed_user(first_cert, joined_cert) {
         flaws.push(format!(
             "is for {:?}, not for {expected:?}",
             joined_cert.common_name

@@ -65,7 +65,7 @@ impl Rule for StableLeader {
             return Err(self.violation_for_too_many_changes(context.state));
         }
 
-        self.record_leader_if_new(node, sample, record.seq);
+        self.record_term_if_new(node, sample, record.seq);
         Ok(())
     }
 
@@ -121,7 +121,7 @@ impl StableLeader {
     /// If the sampled voter names a leader in a higher Raft term than any before, remembers that
     /// term. Every such term but the first is a change of leader. `seq` is the number of the
     /// sample's event.
-    fn record_leader_if_new(&mut self, node: &str, sample: &EtcdSample, seq: u64) {
+    fn record_term_if_new(&mut self, node: &str, sample: &EtcdSample, seq: u64) {
         let Some(status) = &sample.status else {
             return;
         };

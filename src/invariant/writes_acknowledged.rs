@@ -165,11 +165,11 @@ impl WritesAcknowledged {
         self.first_attempt = None;
     }
 
-    /// Returns the time from which etcd is to blame for acknowledging no write. `first_attempt` is when the earliest
-    /// of the writes was sent that have finished since the last acknowledgement.
+    /// Returns the time from which etcd is to blame for acknowledging no write. `first_attempt` is the earliest
+    /// start among the writes that have finished since the last acknowledgement.
     fn start_of_gap(&self, first_attempt: Stamp, state: &ClusterState) -> Stamp {
         let mut start = first_attempt;
-        // Writes overlap, so this one may have been sent before the last acknowledgement arrived.
+        // Writes overlap, so that write may have been sent before the last acknowledgement arrived.
         if let Some(acknowledgement) = self.last_acknowledgement {
             start = start.max(acknowledgement.time);
         }

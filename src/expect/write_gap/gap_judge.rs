@@ -159,12 +159,10 @@ impl<'a> GapJudge<'a> {
     ) -> Conclusion {
         let history = &self.state.client_history;
         match kind {
-            // The situation that this kind of gap is about never occurred.
             GapKind::AtSecondVoterPromotion if self.second_voter_promotions.is_empty() => {
                 Conclusion::inconclusive("no promotion of a second voter was seen")
             }
             GapKind::WithoutQuorum if self.outages.is_empty() => self.judge_no_outage(bounds),
-            // The test clients did not write.
             GapKind::Ordinary if self.were_clients_idle(history.etcd_writes.iter()) => {
                 no_writes_in_range()
             }
@@ -246,8 +244,8 @@ impl<'a> GapJudge<'a> {
         }
     }
 
-    /// Describes a gap between acknowledged writes: `3s (2s to 3s) until TIME`. Its length is only known as a range,
-    /// and the maximum stands first. For writes directly to etcd, adds what became of the clients' calls.
+    /// Describes a gap between acknowledged writes: `3.0s (2.0s to 3.0s) until TIME`. Its length is only known as a
+    /// range, whose maximum stands first. For writes directly to etcd, adds what became of the clients' calls.
     fn describe_gap(&self, kind: GapKind, gap: &Gap) -> String {
         let min = human_duration(gap.min_duration);
         let max = human_duration(gap.max_duration());
