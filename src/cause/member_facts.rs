@@ -86,8 +86,8 @@ fn find_leaders_of_one_term<'a>(
     None
 }
 
-/// Returns whether a member advertises 10.0.2.15. VirtualBox gives that address to every machine, and other machines
-/// cannot reach it.
+/// Returns whether a member seems to advertise the NAT address of VirtualBox, 10.0.2.15, which other machines cannot
+/// reach.
 fn is_behind_nat(member: &Member, members: &[Member]) -> bool {
     let has_nat_address = member
         .peer_addresses()
@@ -96,7 +96,8 @@ fn is_behind_nat(member: &Member, members: &[Member]) -> bool {
         return false;
     }
 
-    // An ordinary network can have that address too. But then it is unique, and the other members are in 10.0.0.0/16.
+    // An ordinary network can have that address too. So it only counts if another member has the same address, or an
+    // address outside 10.0.0.0/16.
     let mut other_addresses = members
         .iter()
         .filter(|other| other.id != member.id)

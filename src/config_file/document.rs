@@ -55,7 +55,7 @@ pub(super) struct Document {
 impl Document {
     /// Reads a document of kubeadm. If joinder cannot use it, reports why and returns `None`.
     pub(super) fn read(source: &YamlNode, reader: &mut Reader) -> Option<Self> {
-        let (kind, schema) = find_kind(source, reader)?;
+        let (kind, shape) = find_kind(source, reader)?;
         let api_version = text_of(source, "apiVersion");
 
         if !is_version_supported(kind, api_version) {
@@ -69,7 +69,7 @@ impl Document {
             return None;
         }
 
-        let value = reader.read(source, schema, api_version);
+        let value = reader.read(source, shape, api_version);
         Some(Self::for_whole_cluster(kind, value, source))
     }
 

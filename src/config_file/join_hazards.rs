@@ -92,7 +92,6 @@ fn etcd_hazards(cluster: &Document) -> Vec<Fact> {
     let flags = Flags::new(cluster, ETCD_FLAGS, "etcd");
     let mut facts = Vec::new();
 
-    // These flags, such as `name`, must differ between the members.
     for name in ETCD_IDENTITY_FLAGS {
         if let Some(flag) = flags.get(name) {
             facts.push(flag.to_fact(FactKind::EtcdFlagOfOneNode));

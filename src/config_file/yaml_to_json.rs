@@ -110,8 +110,7 @@ impl Reader {
         }
     }
 
-    /// Converts the items of a list to JSON. Items that are empty, or that have a mistake, are read as `null` and left
-    /// out.
+    /// Converts the items of a list to JSON. Items that are null, or that have a mistake, are left out.
     fn read_list(
         &mut self,
         items: &[YamlNode],
@@ -201,10 +200,9 @@ impl Reader {
             }
         }
 
-        let mut map = merged;
-        map.extend(own);
-        map.retain(|_, value| !value.is_null());
-        map
+        merged.extend(own);
+        merged.retain(|_, value| !value.is_null());
+        merged
     }
 
     /// Converts the value of a merge key to JSON: one map, or a list of maps in which the earlier ones win.
@@ -231,8 +229,8 @@ impl Reader {
         merged
     }
 
-    /// Returns the type that the value of `entry` must have, given the type of its map. Warns and returns `None` if the
-    /// key is unknown, or belongs to another `api_version`.
+    /// Returns the shape that the value of `entry` must have, given the shape of its map. Warns and returns `None` if
+    /// the key is unknown, or belongs to another `api_version`.
     fn shape_of_entry(
         &mut self,
         entry: &MapEntry,

@@ -69,7 +69,7 @@ fn plan_without_config_file(
     mut spec: ClusterSpec,
     inputs: &ClusterInputs<'_>,
 ) -> Result<ClusterPlan, ClusterError> {
-    // The draft only supplies the cluster's name and nodes, which the next two steps need.
+    // Choosing a subnet and finding outside hosts both need a topology, so a draft comes first.
     let mut draft = build_topology(&spec, inputs.options)?;
     if inputs.needs_addresses {
         ensure_subnet(&mut spec, &mut draft, inputs.options);
@@ -145,7 +145,7 @@ fn apply_flags(spec: &mut ClusterSpec, options: &PlanOptions) {
     }
     if flags.endpoint.is_some() {
         spec.endpoint = flags.endpoint;
-        // `--endpoint` also decides whether there is a load balancer
+        // `--endpoint` also decides whether there is a load balancer.
         spec.load_balancer = None;
     }
 }

@@ -262,7 +262,6 @@ impl MatrixPlanner<'_> {
     ) -> PlannedFile {
         let mut progress = MatrixProgress::default();
         for combination in combinations {
-            // there are too many errors already, or one of them says that a limit is exceeded
             if progress.errors.should_stop_checking() {
                 break;
             }
@@ -320,7 +319,7 @@ impl MatrixPlanner<'_> {
         vars.extend(self.var_overrides.clone());
 
         let resolve_options = ResolveOptions {
-            // lets templates look up the versions of Kubernetes releases
+            // What release labels such as `ci/latest` stand for.
             labels: self.options.labels.clone(),
             unknown_names: UnknownNames::RejectAlways,
         };

@@ -200,7 +200,7 @@ impl TaskChecker<'_> {
     /// already have been applied to the planned cluster.
     fn check_expectations(&self, task: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
         if task.expect.is_empty() {
-            // a task that names no step gets this placeholder
+            // A task that names no step gets this placeholder.
             if task.step == Step::Expect {
                 let help = format!(
                     "add one of: {}, or expectations alone",

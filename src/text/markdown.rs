@@ -45,7 +45,7 @@ fn is_markup(before: &str, c: char, after: &str) -> bool {
     match c {
         // At the start of a line, these begin a list or underline a heading.
         '-' | '+' | '=' => before.is_empty(),
-        // Escaping these keeps GitHub from turning `https://…` and `www.…` into links.
+        // GitHub turns `https://…` and `www.…` into links, in which it would show the backslashes of other escapes.
         ':' => after.starts_with("//"),
         '.' if before.ends_with("www") => true,
         '.' => is_dot_of_list_number(before, after),
