@@ -72,7 +72,7 @@ pub(super) async fn fill(etcd: &EtcdAccess, entries: u32, value_size: usize) -> 
 }
 
 /// Turns the error of a call to etcd into the reply for the host. The reply is `Refused` for every error; its field
-/// `failure` tells the kinds of errors apart.
+/// `failure` says whether the call was never sent, was refused, or got no answer and so may have taken effect.
 fn failure_reply(error: &EtcdCallError) -> CallResult {
     let failure = match error {
         EtcdCallError::NoCertificates(_) => CallFailure::NotSent,

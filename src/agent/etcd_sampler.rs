@@ -176,7 +176,7 @@ fn describe_unexpected_error(
     }
     match members {
         Ok(_) => None,
-        // A learner (a member that cannot vote yet) always refuses to list the members.
+        // A learner (a member that cannot vote yet) refuses to list the members.
         Err(error) if is_refusal_of_learner(error) => None,
         Err(error) => Some(error.to_string()),
     }

@@ -205,7 +205,6 @@ impl VirtualAddress {
                 self.remove_from_interface().await?;
                 self.forget_mac_address().await
             }
-            // The kernel caches which MAC address the virtual address belongs to, and that changes with the holder.
             Action::ForgetMacAddress => self.forget_mac_address().await,
         }
     }

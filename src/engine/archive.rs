@@ -97,7 +97,6 @@ impl TarBuilder {
         let dir = path.trim_matches('/');
         let is_top_level = !dir.contains('/');
         if is_top_level {
-            // A top-level folder has no parents to add.
             return append_dir(&mut self.builder, dir);
         }
 
@@ -118,7 +117,8 @@ impl TarBuilder {
         Ok(Tar { segments })
     }
 
-    /// Adds an entry for each folder above the relative `path`, unless the archive or every image already has it.
+    /// Adds an entry for each folder above the relative `path`, unless the archive already has one. Top-level folders
+    /// other than `/kind` are skipped.
     fn add_parent_dirs(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
             let dir = &path[..end];

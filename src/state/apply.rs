@@ -336,8 +336,8 @@ impl ClusterState {
     /// Keeps track of which injected faults are in effect. A fault is `Triggered` when it is injected, `Confirmed` when
     /// its effect has been seen, and `Healed` when it is undone. Each of these counts as a disturbance of etcd.
     ///
-    /// Faults that stop processes or cut the network are also kept in `interrupting_faults`, because only they excuse a
-    /// member that does not answer. `interrupted_until` is when the last of those was healed.
+    /// Faults that stop processes or disturb the network are also kept in `interrupting_faults`, because only they
+    /// excuse a member that does not answer. `interrupted_until` is when the last of those was healed.
     fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered { interrupts, .. } => {

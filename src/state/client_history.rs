@@ -251,7 +251,6 @@ impl ClientHistory {
             seq,
         };
         if call.is_through_api_server() {
-            // of these, only the newest are kept
             push_bounded(&mut self.api_writes, attempt, MAX_WRITES);
             return;
         }
@@ -372,8 +371,8 @@ impl ClientHistory {
         });
     }
 
-    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. With a resolution of 250
-    /// ms, a gap of more than 250 ms between acknowledged writes can still be found there, but shorter gaps are lost.
+    /// Bounds the memory of a long run by dropping most of the older half of `etcd_writes`. A gap between acknowledged
+    /// writes can then only be found there if it is longer than the resolution, which is 250 ms at first.
     fn thin_out_older_writes(&mut self) {
         self.etcd_writes.sort_by_key(|write| write.ended);
         let (older, newer) = self.etcd_writes.split_at(MAX_WRITES / 2);

@@ -209,7 +209,6 @@ impl LongestWriteGap {
         };
 
         if call.outcome == CallOutcome::Ok {
-            // the gap starts at the last acknowledged write, or at `first_attempt` if nobody tried to write in between
             let gap = TimeRange::new(self.gap_start(first_attempt), call.ended);
             self.end_gap(gap);
         } else {

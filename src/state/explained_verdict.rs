@@ -73,7 +73,6 @@ impl EvidenceLog {
         self.descriptions_by_seq
             .insert(entry.seq, (observation_time(entry), text));
 
-        // the last member list is remembered for `fallback_evidence`
         if let Event::EtcdSampled { sample, .. } = &entry.event
             && sample.members.is_some()
         {
@@ -99,8 +98,8 @@ impl EvidenceLog {
         }
     }
 
-    /// The last sampled member list, to be shown if the check `members` has not passed. That check asks etcd directly,
-    /// and the answer is not recorded as an event that could be shown instead.
+    /// The last sampled member list, to be shown if the check `members` has not passed. That check requests a member
+    /// list of its own, so it may have no event to cite.
     fn fallback_evidence(&self, judgement: &Judgement) -> Option<EvidenceLine> {
         let is_about_members = judgement.name == CheckId::from(ExpectationKey::Members);
         if !is_about_members || judgement.verdict == Verdict::Pass {

@@ -119,7 +119,6 @@ impl JoinTimeline {
             return;
         };
 
-        // no other span may start during the pause
         starts.retain(|start| !backoff.contains(start.time));
         starts.push(SpanStart::new(backoff.start, SpanKind::CsiNodeBackoff));
         starts.push(SpanStart::new(backoff.end, SpanKind::WaitForNodeReady));
@@ -191,13 +190,13 @@ impl JoinTimeline {
         }
     }
 
-    /// Adds the starts of the spans in which the join waits for its etcd member. Each is named after what is awaited:
+    /// Adds the starts of the spans in which the join waits for its etcd member:
     ///
     /// - `Promotion` starts when the member has started,
     /// - `EtcdPublish` when it was promoted to a voter,
     /// - `Rest` when it serves clients.
     fn add_member_spans(&self, starts: &mut Vec<SpanStart>) {
-        // kubeadm prints this when it has added the member, and no span of the member may start earlier
+        // kubeadm begins to wait for etcd's start when it has added the member
         let Some(added) = self.first_shown_in_output(SpanKind::EtcdStart) else {
             return;
         };

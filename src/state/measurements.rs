@@ -186,7 +186,7 @@ impl Measurements {
         let has_failed = sample.error.is_some();
         let follows_failure = counts.last_sample_failed;
         counts.last_sample_failed = has_failed;
-        // Samples are also missed while the member is stopped, which says nothing about the machine.
+        // A stopped member delays samples too, up to its first answer. That says nothing about the machine.
         if has_failed || follows_failure {
             return;
         }

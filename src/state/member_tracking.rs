@@ -57,8 +57,8 @@ impl ClusterState {
         milestones
     }
 
-    /// Stores the newest sample of the etcd member on `node`. If the member has not answered, what it reported earlier
-    /// is forgotten.
+    /// Stores the newest sample of the etcd member on `node`. If the member has not answered, its earlier member list
+    /// and the ages of its connections are forgotten.
     fn keep_last_sample(&mut self, node: &str, sample: &EtcdSample) {
         let node_state = self.node_mut(node);
         // any sample shows that joinder can reach the node
@@ -128,7 +128,6 @@ impl ClusterState {
             self.terms.push(LeaderTerm {
                 start: time,
                 leader: None,
-                // Raft's term number is carried over
                 term: current_period.term,
             });
         }

@@ -144,14 +144,14 @@ impl CallFailure {
     /// Whether the same call to the same member is worth repeating.
     pub fn is_temporary(self) -> bool {
         match self {
-            // Nothing listens there, or the certificates are wrong. Repeating the call changes neither.
+            // Nothing listens there, or the certificates are wrong.
             Self::NotSent => false,
             Self::NoAnswer => true,
             Self::Refused { code, reason } => match reason {
                 Some(Refusal::UnsupportedByLearner) => false,
                 // The other known reasons are states that pass, such as a learner that has not caught up.
                 Some(_) => true,
-                // With one of these codes, etcd has rejected the request itself, and would do so again.
+                // A request that etcd has rejected for an unknown reason is taken to be wrong.
                 None => !REJECTED_REQUEST_CODES.contains(&code),
             },
         }

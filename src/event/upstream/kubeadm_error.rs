@@ -109,8 +109,8 @@ pub(crate) fn strip_phase(error: &str) -> &str {
     }
 }
 
-/// Finds the line at which kubeadm's error begins, if it is printed as one message, such as `error execution phase
-/// etcd-join: REASON`.
+/// Finds the line at which kubeadm's error begins, if it is printed as one message, such as
+/// `error execution phase etcd-join: REASON`.
 ///
 /// Returns `None` if there is no error. It also does if `REASON` and `error execution phase etcd-join` are printed as
 /// separate messages, as kubeadm before 1.34 does with `--v=5`.

@@ -93,7 +93,7 @@ pub struct LineRedactor<'a> {
     held_back_text: String,
     /// Whether the next piece continues a secret that was replaced.
     is_within_masked_secret: bool,
-    /// Whether the values of secret variables are replaced too.
+    /// Whether the secrets that the whole process knows, such as the values of secret variables, are replaced too.
     masks_process_secrets: bool,
 }
 

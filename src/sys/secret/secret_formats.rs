@@ -13,7 +13,7 @@ pub(super) const PEM_BEGIN: &str = "-----BEGIN ";
 pub(super) const PEM_END: &str = "-----END ";
 const PEM_BEGIN_IN_BASE64: &str = "LS0tLS1CRUdJTi";
 /// How the first and the last line of a private key end.
-const PRIVATE_KEY_LABEL: &str = "PRIVATE KEY-----";
+const PRIVATE_KEY_LABEL_END: &str = "PRIVATE KEY-----";
 /// Enough base64 for the label in the first line of a PEM block.
 const PEM_LABEL_BASE64_LENGTH: usize = 48;
 
@@ -28,7 +28,7 @@ const MIN_WEB_TOKEN_LENGTH: usize = 40;
 
 /// Masks the bodies of the private keys in PEM that a text of one line or many contains. `None` if there is nothing to mask.
 pub(super) fn mask_private_keys(text: &str) -> Option<String> {
-    if !text.contains(PRIVATE_KEY_LABEL) {
+    if !text.contains(PRIVATE_KEY_LABEL_END) {
         return None;
     }
 
@@ -103,7 +103,7 @@ fn find_start_of_private_key_body(text: &str) -> Option<usize> {
     let mut offset = 0;
     loop {
         offset += find_pem_body(&text[offset..])?;
-        if text[..offset].ends_with(PRIVATE_KEY_LABEL) {
+        if text[..offset].ends_with(PRIVATE_KEY_LABEL_END) {
             return Some(offset);
         }
     }
@@ -203,7 +203,7 @@ fn count_token_chars(chars: impl Iterator<Item = char>) -> usize {
 /// Whether a PEM block that was encoded in base64 again, as in a kubeconfig, holds a private key. Only its first line is decoded.
 fn is_encoded_private_key(base64: &str) -> bool {
     let first_line = decode_pem_label(base64);
-    // Any other block counts as a private key, even one that is cut off too early to tell.
+    // A block that is cut off too early to tell its kind counts as a private key.
     let is_public = first_line.contains("CERTIFICATE") || first_line.contains("PUBLIC");
     !is_public
 }
