@@ -57,7 +57,7 @@ const CLUSTER_NAME: &str = "explore";
 const VERSION_VAR: &str = "kubernetes";
 /// In `explore/upgrade`.
 const OLD_VERSION_VAR: &str = "from";
-/// In the name of a search's folder.
+/// The name of a search's folder has this much of the task's name and of the fingerprint.
 const MAX_TASK_NAME_LENGTH: usize = 40;
 const SHORT_FINGERPRINT_LENGTH: usize = 8;
 
@@ -687,10 +687,9 @@ fn print_points(points: &[ListedPoint], format: Option<OutputFormat>) -> Command
 /// search is incomplete or has shown nothing, and otherwise passed.
 fn print_summary(result: &SearchResult) -> Exit {
     stderr::print(&format!("\n{}", result.summary));
-    let has_undecided_faults = result.open > 0;
+    let has_open_trials = result.open > 0;
     // `lacks_points` means that some of kubeadm's calls or phases could not be recorded, and so were not disturbed.
-    let is_incomplete =
-        has_undecided_faults || result.lacks_points || result.has_unexplained_failure;
+    let is_incomplete = has_open_trials || result.lacks_points || result.has_unexplained_failure;
     // Each finding, whether new or not, has a workflow that reproduces it.
     let has_findings = !result.workflows.is_empty();
     let has_no_results = result.passed == 0 && !has_findings;

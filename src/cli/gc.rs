@@ -16,8 +16,7 @@ pub(super) async fn collect_garbage() -> CommandResult {
     let report = signals.set_exit_code_on_error(result)?;
 
     stderr::print(&describe_report(&report));
-    let exit = stderr::report_leftovers(&report.left);
-    Ok(exit)
+    Ok(stderr::report_leftovers(&report.left))
 }
 
 /// Says what `joinder gc` has removed, and which runs it has left alone because they may still be going.

@@ -200,7 +200,6 @@ impl KeptClusterRun<'_> {
         result: &CaseResult,
         started: Stamp,
     ) -> Exit {
-        // `None` stands for "no signal". A signal is taken into account in the next line.
         let exit_without_signal = Exit::of_case(result, None);
         let exit = self.signals.exit_code_or(exit_without_signal);
         recording

@@ -339,7 +339,7 @@ impl PlacementArgs {
 
         let requested_pods = self.parts.unwrap_or(1);
         let max_pods = work_item_count.max(1);
-        // `--pod-timeout` limits how long the pods may wait for a machine.
+        // The command gives up if no pod gets a machine for this long.
         let scheduling_limit = match self.pod_timeout {
             Some(limit) => limit.duration(),
             None => DEFAULT_POD_TIMEOUT,

@@ -136,7 +136,7 @@ impl QualifyArgs {
         if let Some(partition) = self.partition {
             tests = partition.select(tests);
         }
-        // `--part` and pods select them by their durations, so that all shares take equally long.
+        // `--part` and pods select them by their durations, so that all shares take about equally long.
         if let Some(part) = role.part() {
             tests = qualify::select_part(&tests, part);
         }

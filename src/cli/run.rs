@@ -390,12 +390,10 @@ fn warn_if_given(args: &RunArgs, ignored_flags: &[&str], file: &str, reason: &st
 /// Says why there is no case to run.
 fn explain_empty_selection(args: &RunArgs, placement: &Placement) -> String {
     if let Some(part) = placement.part() {
-        // `--part`, or a pod, takes a share of the cases by their durations.
         format!("part {part} has no cases left; nothing to run")
     } else if let Some(dir) = &args.rounds.rerun_failed {
         format!("no case of {} failed; nothing to run", dir.display())
     } else if let Some(partition) = args.select.partition {
-        // `--partition` takes a share of the cases by their position.
         format!("partition {partition} contains no cases; nothing to run")
     } else {
         "nothing to run".to_owned()
@@ -441,7 +439,6 @@ impl RunCommand<'_> {
         identity: &RunIdentity,
     ) -> CommandResult {
         let engine = self.connect_if_needed(&schedule).await?;
-        // `--jobs` may ask for more jobs than the first one.
         let extra_jobs = match &engine {
             Some(engine) => {
                 self.plan_extra_jobs(engine, schedule.len(), identity.seed)

@@ -227,7 +227,6 @@ fn decide_failed_task(
     let explanation = failed_task.explain(known_bad, &facts.running_versions);
 
     let is_unexplained = explanation.verdict == Verdict::Fail;
-
     let failure = if is_unexplained {
         TaskFailure::FailsCase
     } else {
@@ -264,16 +263,16 @@ fn needs_verdicts_to_decide(task: &Task, facts: &TaskFacts, known_bad: &[KnownBa
 /// workflow expects.
 fn unexpected_failures(facts: &TaskFacts) -> Vec<Failure> {
     let mut failures: Vec<Failure> = facts.step.failures.iter().map(Failure::from_step).collect();
-    let Some(expectations) = &facts.assessment else {
+    let Some(assessment) = &facts.assessment else {
         // The task was stopped before it was judged, so only its step counts.
         return failures;
     };
-    let nodes_meant_to_fail = &expectations.failed_as_expected;
+    let nodes_meant_to_fail = &assessment.failed_as_expected;
     failures.retain(|failure| !concerns_any_node(failure, nodes_meant_to_fail));
 
     // The expectation `joins` also reports each failed join. Skip those that the step has reported.
     let reported_nodes = nodes_named_by(&failures);
-    for failure in &expectations.failures {
+    for failure in &assessment.failures {
         let is_duplicate = concerns_any_node(failure, &reported_nodes);
         if !is_duplicate {
             failures.push(failure.clone());

@@ -118,7 +118,7 @@ impl Run<'_> {
         outbox: Option<&Outbox>,
     ) -> Result<EndedRun, RunError> {
         let folder = self.prepare_folder(&mut schedule)?;
-        // If cases are repeated, the ledger file gets one line for each result.
+        // The ledger, if the run needs one, gets a line for each result.
         let ledger = folder.ledger_path(&self.options.rounds);
         if let Some(ledger) = &ledger {
             ArtifactsWriter::check_ledger(ledger)?;

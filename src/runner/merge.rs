@@ -72,7 +72,7 @@ impl Run<'_> {
             }
         }
 
-        // `_artifacts/latest` points at this run as soon as it has a case.
+        // If the run uses its default folder, `_artifacts/latest` points at it as soon as it has a case.
         folder.update_latest_link();
         self.events.append_case(events);
         summary.add(&result, self.options.inconclusive);

@@ -350,8 +350,7 @@ impl<'a> StartedTask<'a> {
         context: &CaseContext,
         step: &StepResult,
     ) -> Option<Assessment> {
-        let was_asked_to_stop = self.stop.soft.is_cancelled();
-        if was_asked_to_stop {
+        if self.stop.soft.is_cancelled() {
             return None;
         }
 

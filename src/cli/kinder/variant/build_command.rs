@@ -88,8 +88,7 @@ pub(crate) async fn build_variant(args: VariantArgs, invoked_as: InvokedAs) -> C
         result => signals.set_exit_code_on_error(result)?,
     };
     stderr::print(&format!("{} is built", image.name));
-    let exit = stderr::report_leftovers(&image.leftovers);
-    Ok(exit)
+    Ok(stderr::report_leftovers(&image.leftovers))
 }
 
 /// Fills in the default names of the base image and the new image, and builds the variant that the flags describe.
