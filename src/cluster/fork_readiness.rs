@@ -65,7 +65,7 @@ impl RestartedCluster<'_> {
         .await?;
         let api_ready_at = Stamp::now();
 
-        // The controller manager and the scheduler would otherwise wait for their locks from before the restart to
+        // The controller manager and the scheduler would otherwise wait for their leases from before the restart to
         // expire.
         delete_leader_leases(control_plane).await;
         wait(format!("cluster {}", self.name), &wait_options, || async {

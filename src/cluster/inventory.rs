@@ -151,7 +151,6 @@ impl ExistingCluster {
         &self,
         engine: &dyn ContainerEngine,
     ) -> Result<Option<String>, EngineError> {
-        // All nodes of a cluster are created from the same image, so any of them will do.
         let Some(node_image) = engine.inspect_image(&self.nodes[0].image).await? else {
             return Ok(None);
         };

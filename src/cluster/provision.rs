@@ -344,10 +344,10 @@ impl NodeJob {
     async fn run(mut self) -> Result<StartedNode, CreateError> {
         let creation_began = Stamp::now();
         // this temporary folder must exist until its programs are copied into the container
-        let _programs_dir = self.add_kubeadm_and_kubelet_of_own_version().await?;
+        let _programs_dir = self.add_programs_of_other_version().await?;
         self.start_container().await?;
 
-        // `publish_operation` publishes the time from the given start until now.
+        // the creation ends where the boot begins
         let boot_began = Stamp::now();
         self.events
             .publish_operation(Operation::CreateNode, &self.plan.name, creation_began);
@@ -382,9 +382,7 @@ impl NodeJob {
 
     /// If the node is to have another Kubernetes version than the cluster, adds kubeadm and the kubelet from that version's image to its
     /// plan, and returns the temporary folder that holds them.
-    async fn add_kubeadm_and_kubelet_of_own_version(
-        &mut self,
-    ) -> Result<Option<TempDir>, CreateError> {
+    async fn add_programs_of_other_version(&mut self) -> Result<Option<TempDir>, CreateError> {
         let Some(image) = &self.other_version_image else {
             return Ok(None);
         };

@@ -358,8 +358,8 @@ impl Topology {
 
     /// The node indexes that no node in `kept_nodes` has, in the order in which new nodes get them.
     ///
-    /// Higher indexes come first. An index decides an address, and a new node should not get the address of a node that
-    /// was just removed.
+    /// Those above the highest current index come first. An index decides an address, and a new node should not get the
+    /// address of a node that was just removed.
     fn free_indexes(&self, kept_nodes: &[PlannedNode]) -> Vec<u8> {
         let highest_before_resize = self.nodes.iter().map(|node| node.index).max().unwrap_or(0);
         let higher_indexes = highest_before_resize.saturating_add(1)..=Self::max_index();

@@ -222,11 +222,11 @@ impl ManagerBuild<'_> {
                 .compile_manager(manager.name, source_dir, &package_dir)
                 .await?;
             let manifests_dir = package_dir.join("config");
-            paths.push(path_in_cluster_api_home(
+            paths.push(copy_to_cluster_api_home(
                 program,
                 &format!("bin/{}", manager.name),
             ));
-            paths.push(path_in_cluster_api_home(manifests_dir, manager.name));
+            paths.push(copy_to_cluster_api_home(manifests_dir, manager.name));
         }
 
         paths.extend(self.write_embedded_files()?);
@@ -239,7 +239,7 @@ impl ManagerBuild<'_> {
         for (name, text) in EMBEDDED_FILES {
             let path = self.work_dir.join(name);
             write_text(&path, text)?;
-            paths.push(path_in_cluster_api_home(path, name));
+            paths.push(copy_to_cluster_api_home(path, name));
         }
         Ok(paths)
     }
@@ -321,7 +321,7 @@ fn find_manager_package(source_dir: &Path, subfolder: &str) -> Result<PathBuf, I
 
 /// Returns a request to copy a local file or folder into the image, to `relative_destination` below
 /// [`CLUSTER_API_HOME`].
-fn path_in_cluster_api_home(source: PathBuf, relative_destination: &str) -> CopiedPath {
+fn copy_to_cluster_api_home(source: PathBuf, relative_destination: &str) -> CopiedPath {
     CopiedPath {
         source,
         destination: format!("{CLUSTER_API_HOME}/{relative_destination}"),

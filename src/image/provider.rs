@@ -435,7 +435,6 @@ impl<'a> ImageProvider<'a> {
             return result;
         };
 
-        // A pull has just failed, so do not try to pull the default image.
         match self.name_of_nearest_present_image(kubernetes).await {
             Ok(Some(fallback_name)) => self.named_image(&fallback_name).await,
             Ok(None) | Err(_) => Err(pull_error),

@@ -74,7 +74,6 @@ impl Kubeadm {
             .await?;
 
         let args = [&["--config", path::KUBEADM_CONFIG], args].concat();
-        // From here on, this is like any command that needs no file to be written.
         self.run_without_config(node, command, &args).await
     }
 

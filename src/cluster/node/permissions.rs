@@ -29,9 +29,8 @@ pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &EngineH
 
     // the kubelet watches the kernel's log for out-of-memory kills, and exits if it cannot
     spec.devices = vec!["/dev/kmsg".into()];
-    // systemd expects these to be empty at each boot
     spec.tmpfs = vec!["/tmp".into(), "/run".into()];
-    // containerd keeps overlayfs mounts in /var. They do not work on the container's own overlayfs, but do on a volume.
+    // containerd keeps its overlayfs layers in `/var`, and cannot stack them on the engine's overlayfs
     spec.volumes = vec!["/var".into()];
 
     // on these file systems, the kubelet looks in /dev/mapper for the device of its root folder, and exits if that is missing

@@ -67,20 +67,20 @@ impl NodeRecipe<'_> {
         let mut dockerfile = DockerfileWriter::default();
         if let Some(image) = self.etcd_image {
             // This stage has no steps. It only lets a later stage copy etcd's files.
-            dockerfile.begin_stage_from(ETCD_STAGE, image_reference(image));
+            dockerfile.begin_stage(ETCD_STAGE, image_reference(image));
         }
 
         // Add the programs of the release to the base image.
         let kubernetes_label = format_label(label::KUBERNETES, &self.kubernetes.tagged());
         let etcd_label = format_label(label::ETCD, &self.etcd.to_string());
-        dockerfile.begin_stage_from(FILES_STAGE, image_reference(self.base));
+        dockerfile.begin_stage(FILES_STAGE, image_reference(self.base));
         dockerfile.set_labels(&[build_label, &kubernetes_label, &etcd_label]);
         if self.release.is_some() {
             dockerfile.copy_context_files_to_root();
         }
 
         // Let a script import etcd and the release's images into containerd's store.
-        dockerfile.begin_stage_from(WORK_STAGE, FILES_STAGE);
+        dockerfile.begin_stage(WORK_STAGE, FILES_STAGE);
         dockerfile.copy_helper_script();
         if self.etcd_image.is_some() {
             dockerfile.copy_from_stage(ETCD_STAGE, "/", &format!("{SCRIPT_DIR}/etcd"));
@@ -128,7 +128,7 @@ impl EtcdSource {
         const SOURCE_STAGE: &str = "source";
 
         let mut dockerfile = DockerfileWriter::default();
-        dockerfile.begin_stage_from(SOURCE_STAGE, image_reference(self.image()));
+        dockerfile.begin_stage(SOURCE_STAGE, image_reference(self.image()));
         let programs_dir = match self {
             Self::OfficialImage(_) => "/usr/local/bin",
             // A node image has etcd only inside containerd's store, from which a script has to export it first.

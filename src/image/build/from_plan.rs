@@ -133,7 +133,7 @@ pub(crate) async fn build_etcd_image(
     let bin_dir = builder.build(&plan.stage).await?;
 
     image
-        .assemble_under_lock(session, &cache, async |work_dir, _temporary_containers| {
+        .assemble_under_lock(session, &cache, async |work_dir, _objects_to_remove| {
             assemble_etcd_image(session, plan, bin_dir, work_dir).await
         })
         .await

@@ -120,8 +120,7 @@ pub(super) async fn build_component(
     Ok(())
 }
 
-/// Compiles `pause`, the idle program that keeps a pod's namespaces alive, into `dir/bin`. It has no dependencies, so
-/// the machine's own Go toolchain is used.
+/// Compiles `pause`, the idle program that keeps a pod's namespaces alive, into `dir/bin`. It needs no other modules.
 pub(super) async fn build_pause(dir: &Path, stop: &Stop) -> Result<(), ImageError> {
     for (name, text) in PAUSE_SOURCES {
         write_text(&dir.join(name), text)?;

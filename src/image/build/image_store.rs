@@ -244,7 +244,7 @@ pub(super) fn container_that_may_mount(name: &str, image: &str) -> ContainerSpec
         capabilities: vec!["SYS_ADMIN".into()],
         unconfined: true,
         tmpfs: vec!["/run".into(), "/tmp".into()],
-        // containerd's overlay mounts below `/var` do not work on top of the container's own overlay file system.
+        // containerd keeps its overlayfs layers in `/var`, and cannot stack them on the engine's overlayfs.
         volumes: vec!["/var".into()],
         stop_signal: Some("SIGTERM".into()),
         ..ContainerSpec::default()

@@ -182,7 +182,7 @@ impl Stage {
         let package_count = rootfs::PACKAGES.len();
         Self {
             name,
-            // The result is cached under this key. The mirror is left out, since all mirrors have the same packages.
+            // The result is cached under this key, which does not depend on the mirror.
             key: cache_key(&[
                 name,
                 &rootfs::key_input(),

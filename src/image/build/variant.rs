@@ -44,8 +44,10 @@ pub(crate) async fn build_variant(
         on_progress,
     };
     let name = full_name(&request.name)?;
-    let on_wait: &OnProgress<'_> = &|_| session.report("another build makes this image, waiting");
-    let work_dir = prepare_work_dir(session, cache_dir, &name, on_wait).await?;
+    let work_dir = prepare_work_dir(session, cache_dir, &name, &|_default_message| {
+        session.report("another build makes this image, waiting");
+    })
+    .await?;
 
     let result = fetch_and_build(session, request, &name, work_dir.path()).await;
 
@@ -118,7 +120,7 @@ fn variant_dockerfile(base: &str, build_label: &str, files: &VariantFiles) -> St
 
     // Add the new programs to the base image.
     let mut dockerfile = DockerfileWriter::default();
-    dockerfile.begin_stage_from(FILES_STAGE, base);
+    dockerfile.begin_stage(FILES_STAGE, base);
     match &files.kubernetes_version {
         Some(version) => {
             let kubernetes_label = format_label(label::KUBERNETES, version);
@@ -131,7 +133,7 @@ fn variant_dockerfile(base: &str, build_label: &str, files: &VariantFiles) -> St
     }
 
     // Let a script import the image archives into containerd's store, and copy the user's files to their places.
-    dockerfile.begin_stage_from(WORK_STAGE, FILES_STAGE);
+    dockerfile.begin_stage(WORK_STAGE, FILES_STAGE);
     dockerfile.copy_helper_script();
     dockerfile.run_helper_script(ScriptCommand::ApplyChanges);
 

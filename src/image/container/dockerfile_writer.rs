@@ -26,7 +26,7 @@ pub(crate) struct DockerfileWriter {
 }
 
 impl DockerfileWriter {
-    pub(crate) fn begin_stage_from(&mut self, stage: &str, base: &str) {
+    pub(crate) fn begin_stage(&mut self, stage: &str, base: &str) {
         self.lines.push(format!("FROM {base} AS {stage}"));
     }
 

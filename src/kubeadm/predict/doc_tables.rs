@@ -456,8 +456,8 @@ fn joins_that_no_rule_covers_have_no_prediction() {
     assert!(predict(&wiped_voter_with_unknown_past).is_err());
 }
 
-/// A join only succeeds while a voter is down if neither kubeadm nor etcd insists on all voters. For kubeadm, that is
-/// so since 1.35.5 and 1.36.1, and for etcd since 3.6.11.
+/// A join only succeeds while a voter is down if neither kubeadm nor etcd insists on all voters. Among the versions
+/// below, that is so since kubeadm 1.35.5 and 1.36.1, and since etcd 3.6.11.
 #[test]
 fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
     for (kubeadm, etcd, preconditions, expected_successes) in [
