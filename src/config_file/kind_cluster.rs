@@ -437,16 +437,47 @@ impl KindCluster<'_> {
     ) {
         for list in self.reader.parse_embedded(patch_text) {
             for operation in self.read_operations(&list) {
-                if let Some((pointer, value)) = as_merge_patch(&operation) {
-                    self.add_document(
-                        Document::with_setting(document_kind, pointer, value, patch_text),
-                        selector,
-                    );
-                } else {
-                    self.warn_of_ignored_operation(&operation, patch_text);
-                }
+                let (pointer, value) = match Edit::from_operation(&operation) {
+                    Some(Edit::Set { pointer, value }) => (pointer, value.clone()),
+                    Some(Edit::Append { pointer, item }) => (
+                        pointer,
+                        self.list_with_item(document_kind, selector, pointer, item),
+                    ),
+                    None => {
+                        self.warn_of_ignored_operation(&operation, patch_text);
+                        continue;
+                    }
+                };
+                let document = Document::with_setting(document_kind, pointer, value, patch_text);
+                self.add_document(document, selector);
             }
         }
+    }
+
+    /// Returns the list that a merge patch must have at `pointer` in order to append `item`.
+    fn list_with_item(
+        &self,
+        document_kind: &str,
+        selector: Option<&SelectorTerm>,
+        pointer: &str,
+        item: &Value,
+    ) -> Value {
+        // Lists of named items, such as flags, are merged, so the new item is enough.
+        if item["name"].is_string() {
+            return json!([item]);
+        }
+
+        // Any other list is replaced, so the items of the last patch that has set it are repeated.
+        let earlier_list = self
+            .documents
+            .iter()
+            .rev()
+            .filter(|document| document.kind == document_kind && applies_to(document, selector))
+            .find_map(|document| document.value.pointer(pointer)?.as_array());
+
+        let mut items = earlier_list.cloned().unwrap_or_default();
+        items.push(item.clone());
+        Value::Array(items)
     }
 
     fn read_operations(&mut self, list: &YamlNode) -> Vec<Value> {
@@ -488,6 +519,11 @@ impl KindCluster<'_> {
     }
 }
 
+/// Whether a patch is for the whole cluster, or for the node with this `selector`.
+fn applies_to(patch: &Document, selector: Option<&SelectorTerm>) -> bool {
+    patch.node_selector.is_none() || patch.node_selector.as_ref() == selector
+}
+
 fn init_or_join_configuration(node: &SelectorTerm) -> &'static str {
     if *node == FIRST_CONTROL_PLANE {
         INIT_CONFIGURATION
@@ -505,20 +541,32 @@ fn version_of_image(image: &str) -> Option<String> {
     is_valid.then(|| format!("v{version}"))
 }
 
-/// Converts an operation of a JSON patch, such as `{op: add, path: /a/b, value: 1}`, to the pointer and the value of a
-/// merge patch. Returns `None` if a merge patch cannot do the same.
-fn as_merge_patch(operation: &Value) -> Option<(&str, Value)> {
-    let pointer = operation["path"].as_str()?;
-    let sets_value = operation["op"] == "add" || operation["op"] == "replace";
-    if !sets_value || !has_only_map_keys(pointer) {
-        return None;
-    }
+/// An operation of a JSON patch that a merge patch can do too.
+enum Edit<'a> {
+    Set { pointer: &'a str, value: &'a Value },
+    Append { pointer: &'a str, item: &'a Value },
+}
 
-    let value = &operation["value"];
-    // `/list/-` appends to a list. A list of named items, such as flags, is merged later, so the new item is enough.
-    match pointer.strip_suffix("/-") {
-        Some(list) => Some((list, json!([value]))),
-        None => Some((pointer, value.clone())),
+impl<'a> Edit<'a> {
+    /// Reads an operation such as `{op: add, path: /a/b, value: 1}`. A path that ends in `/-` appends to a list.
+    fn from_operation(operation: &'a Value) -> Option<Self> {
+        let path = operation["path"].as_str()?;
+        let sets_value = operation["op"] == "add" || operation["op"] == "replace";
+        if !sets_value || !has_only_map_keys(path) {
+            return None;
+        }
+
+        let value = &operation["value"];
+        match path.strip_suffix("/-") {
+            Some(pointer) => Some(Self::Append {
+                pointer,
+                item: value,
+            }),
+            None => Some(Self::Set {
+                pointer: path,
+                value,
+            }),
+        }
     }
 }
 

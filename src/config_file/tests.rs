@@ -5,6 +5,7 @@ use std::path::Path;
 use super::{ConfigFile, ConfigReport, Format, VersionSource, find_foreign_hosts, is_path};
 use crate::cluster::Topology;
 use crate::engine::api::Subnet;
+use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::workflow::{ClusterSpec, Endpoint, IpFamily, Problems};
 
 const CLUSTER: &str = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n";
@@ -338,4 +339,33 @@ fn a_mistake_that_the_replacement_of_addresses_would_hide_is_named() {
             "{text}: {warnings}"
         );
     }
+}
+
+#[test]
+fn json_patches_of_kind_append_to_the_list_of_earlier_patches() {
+    let patches = "
+kubeadmConfigPatches:
+- |
+  kind: ClusterConfiguration
+  apiServer: {certSANs: [127.0.0.2]}
+kubeadmConfigPatchesJSON6902:
+- kind: ClusterConfiguration
+  patch: |
+    - {op: add, path: /apiServer/certSANs/-, value: 127.0.0.3}
+    - {op: add, path: /apiServer/certSANs/-, value: 127.0.0.4}
+";
+    let spec = translate(&format!("{KIND}{patches}")).spec;
+
+    let overrides = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).expect("patches");
+    let names = serde_json::json!([
+        "127.0.0.2",
+        "127.0.0.3",
+        "127.0.0.4",
+        "localhost",
+        "127.0.0.1"
+    ]);
+    assert_eq!(
+        overrides.cluster_setting("/apiServer/certSANs"),
+        Some(&names)
+    );
 }
