@@ -208,10 +208,10 @@ impl HealthCheck {
 /// The phases of `kubeadm join` on a control plane that its first of three runs in stages skips: etcd's phase, and all after it. The kubelet
 /// waits for its certificate after etcd's phase (`cmd/kubeadm/app/cmd/join.go`): by default since 1.33 (feature gate
 /// `ControlPlaneKubeletLocalMode`), always since 1.36.
-pub(crate) const SKIPPED_BEFORE_ETCD: &str =
+pub(crate) const PHASES_FROM_ETCD_ON: &str =
     "etcd-join,kubelet-wait-bootstrap,control-plane-join,wait-control-plane";
 /// What the third run skips: etcd's phase, and all before it.
-pub(crate) const SKIPPED_AFTER_ETCD: &str =
+pub(crate) const PHASES_THROUGH_ETCD: &str =
     "preflight,control-plane-prepare,check-etcd,kubelet-start,etcd-join";
 
 #[cfg(test)]

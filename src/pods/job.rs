@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use thiserror::Error;
 
 use super::collector::{Collected, Collector, Receiver, WatchedJob};
 use super::error::PodsError;
@@ -186,14 +187,23 @@ impl PodJob {
         }
     }
 
-    /// Deletes the Job. If that fails, or a second Ctrl-C interrupts it, returns the reason for the user.
-    async fn delete(&self, stop: &Stop) -> Result<(), String> {
+    /// Deletes the Job, unless a second Ctrl-C interrupts that.
+    async fn delete(&self, stop: &Stop) -> Result<(), DeletionError> {
         let deletion = self.watched.kubectl.delete_job(&self.watched.name);
         tokio::select! {
-            result = deletion => result.map_err(|error| error.to_string()),
-            () = stop.hard.cancelled() => Err("stopped".to_owned()),
+            result = deletion => result.map_err(DeletionError::Kubectl),
+            () = stop.hard.cancelled() => Err(DeletionError::Stopped),
         }
     }
+}
+
+/// Why a Job may still exist.
+#[derive(Debug, Error)]
+enum DeletionError {
+    #[error(transparent)]
+    Kubectl(PodsError),
+    #[error("stopped")]
+    Stopped,
 }
 
 /// Starts a Job or attaches to it, stores its results in `folder`, and passes each of them to `receiver`. The lines

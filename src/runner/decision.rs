@@ -203,7 +203,7 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
     } else {
         decide_failed_task(task, facts, &failures, known_bad)
     };
-    // Whether it has failed or not, the task is also inconclusive if any of its checks lacked evidence.
+    // A check that lacked evidence makes the task inconclusive, even if another check has failed.
     decision.inconclusive |= any_inconclusive(facts.judgements());
     decision
 }

@@ -212,10 +212,10 @@ impl KinderCase<'_> {
     async fn run_command(&mut self, task: &Task, command: &TaskCommand) -> Outcome {
         let events = self.events;
         let timeout = task.timeout.duration();
-        // A child, so that the timeout stops only this program, and not the run.
+        // The program gets a stop token of its own, so that its timeout does not stop the whole run.
         let program_stop = self.stop_for(task).child();
         let redactor = Redactor::default();
-        // This one keeps state between the pieces of the output.
+        // A secret may be split between two pieces of the output, so this redactor remembers earlier pieces.
         let mut line_redactor = redactor.lines();
 
         // Processes that the command leaves in the background keep running, and `output_readers`

@@ -64,7 +64,7 @@ impl RunState {
     /// ignores them, because the record already contains them.
     pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
         let run_began = *self.began.get_or_insert(entry.time);
-        // the moment that is displayed as `0.0s`: the start of the run, or of the current case if there are several
+        // Times are displayed from this moment on. If there are several cases, `apply_run_event` moves it to each start.
         let time_origin = *self.time_origin.get_or_insert(run_began);
         // a case only counts as just ended until the next event
         self.just_ended_case_index = None;

@@ -115,6 +115,14 @@ impl VersionAnswers {
 }
 
 #[derive(Debug, Error)]
+enum FolderError {
+    #[error(transparent)]
+    CannotResolve(#[from] io::Error),
+    #[error("it is a file; name the folder that holds the binaries")]
+    IsFile,
+}
+
+#[derive(Debug, Error)]
 enum VersionQueryError {
     #[error(transparent)]
     CannotRun(#[from] io::Error),
@@ -129,8 +137,8 @@ impl BinarySet {
         &self,
         folder: &Path,
     ) -> Result<CheckedFolder, ImageError> {
-        let path =
-            resolve_folder(folder).map_err(|problem| self.invalid_folder(folder, vec![problem]))?;
+        let path = resolve_folder(folder)
+            .map_err(|error| self.invalid_folder(folder, vec![error.to_string()]))?;
 
         let problems = self.file_problems(&path);
         if !problems.is_empty() {
@@ -250,11 +258,11 @@ impl BinarySet {
     }
 }
 
-/// The absolute path of a folder. The error describes why `folder` cannot be used.
-fn resolve_folder(folder: &Path) -> Result<PathBuf, String> {
-    let path = folder.canonicalize().map_err(|error| error.to_string())?;
+/// The absolute path of a folder.
+fn resolve_folder(folder: &Path) -> Result<PathBuf, FolderError> {
+    let path = folder.canonicalize()?;
     if !path.is_dir() {
-        return Err("it is a file; name the folder that holds the binaries".to_owned());
+        return Err(FolderError::IsFile);
     }
     Ok(path)
 }

@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 use super::Joiner;
 use crate::cluster::node::{Node, Role};
 use crate::cluster::observe::Observer;
-use crate::kubeadm::version_rules::{SKIPPED_AFTER_ETCD, SKIPPED_BEFORE_ETCD};
+use crate::kubeadm::version_rules::{PHASES_FROM_ETCD_ON, PHASES_THROUGH_ETCD};
 use crate::step::member::wait_for_sample_of_promotion;
 use crate::step::{Result, StepError};
 use crate::sys::clock::Stamp;
@@ -56,14 +56,14 @@ async fn join_control_plane(
     joiner.announce_to_load_balancer(node).await?;
 
     let run_stages = async {
-        let only_phases_before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];
+        let only_phases_before_etcd = ["--skip-phases", PHASES_FROM_ETCD_ON];
         joiner
             .run_kubeadm(node, "join", &config, &only_phases_before_etcd)
             .await?;
 
         run_etcd_phase(joiner, node, &config, learner_slot, observer).await?;
 
-        let only_phases_after_etcd = ["--skip-phases", SKIPPED_AFTER_ETCD];
+        let only_phases_after_etcd = ["--skip-phases", PHASES_THROUGH_ETCD];
         joiner
             .run_kubeadm(node, "join", &config, &only_phases_after_etcd)
             .await
