@@ -54,7 +54,9 @@ jobs:
     - name: Run the README's commands outside of the checkout
       run: |
         mkdir "$RUNNER_TEMP/readme"
-        grep -E '^(joinder|kubectl) ' README.md >"$RUNNER_TEMP/readme/commands"
+        # except those that need a log or a configuration of the reader's own
+        # shellcheck disable=SC2016
+        sed -n '/^```sh/,/^```/{/^joinder /p}' README.md | grep -vE '\.(log|yaml)$' >"$RUNNER_TEMP/readme/commands"
         cd "$RUNNER_TEMP/readme"
         joinder doctor
         bash -ex -o pipefail commands
