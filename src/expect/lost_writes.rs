@@ -80,18 +80,18 @@ impl LostWrites {
         tally.check_unique_keys(history, final_read);
         tally.check_overwritten_keys(history, final_read);
 
-        let doubts = tally.reasons_for_doubt(history);
+        let inconclusive_reasons = tally.inconclusive_reasons(history);
         let verdict = if tally.lost.len() > self.max {
             Verdict::Fail
-        } else if doubts.is_empty() {
+        } else if inconclusive_reasons.is_empty() {
             Verdict::Pass
         } else {
             Verdict::Inconclusive
         };
 
         let mut actual = tally.describe();
-        if !doubts.is_empty() {
-            actual = format!("{actual}; {}", doubts.join(", "));
+        if !inconclusive_reasons.is_empty() {
+            actual = format!("{actual}; {}", inconclusive_reasons.join(", "));
         }
 
         Conclusion::new(verdict, actual).with_evidence(tally.events_of_first_lost_writes())
@@ -211,7 +211,7 @@ impl WriteTally {
     }
 
     /// Returns the reasons why more writes may have been lost than this tally has found.
-    fn reasons_for_doubt(&self, history: &ClientHistory) -> Vec<String> {
+    fn inconclusive_reasons(&self, history: &ClientHistory) -> Vec<String> {
         let mut reasons = Vec::new();
         if self.acknowledged == 0 {
             reasons.push("no write was acknowledged".to_owned());

@@ -49,7 +49,7 @@ pub(super) fn explain_pending_pods(
     None
 }
 
-/// Returns the first scheduled pod's problem if every scheduled pod has a problem. The trouble of a single machine must
+/// Returns the first scheduled pod's problem if every scheduled pod has a problem. A problem of a single machine must
 /// not end the Job.
 fn problem_if_no_scheduled_pod_can_start(pending: &[&Pod]) -> Option<PodsError> {
     let mut scheduled = pending.iter().filter(|pod| !pod.is_unscheduled());
