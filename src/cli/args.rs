@@ -186,7 +186,7 @@ impl RunArgs {
 
     /// Lists all flags that change what runs in the nodes, including those that were not given. A command that
     /// repeats this run has to pass the same flags.
-    pub(super) fn node_flags(&self) -> [NodeFlag; 11] {
+    pub(super) fn node_flags(&self) -> [NodeFlag; 12] {
         let Self { nodes, cluster, .. } = self;
         [
             NodeFlag::with_value("--name", nodes.name.as_ref()),
@@ -200,6 +200,7 @@ impl RunArgs {
             NodeFlag::with_value("--ip-family", cluster.ip_family.as_ref().map(value_name)),
             NodeFlag::with_value("--patience", nodes.patience),
             NodeFlag::switch("--fast", nodes.fast),
+            NodeFlag::switch("--offline", cluster.is_offline()),
         ]
     }
 }
@@ -331,9 +332,16 @@ pub(super) struct ClusterArgs {
     /// The addresses that nodes, pods and Services get [default: ipv4]
     #[arg(long, value_name = "FAMILY")]
     pub(super) ip_family: Option<IpFamily>,
+    /// Let nodes and pods reach only the cluster's own networks, and resolve no outside name; `JOINDER_OFFLINE=1` does the same
+    #[arg(long)]
+    pub(super) offline: bool,
 }
 
 impl ClusterArgs {
+    fn is_offline(&self) -> bool {
+        self.offline || ClusterFlags::from_env().offline
+    }
+
     /// Converts the arguments into the planner's `ClusterFlags`, and reads the file that `--config` names.
     pub(super) fn load(&self) -> Result<ClusterFlags, LoadError> {
         let config = match &self.config {
@@ -344,6 +352,7 @@ impl ClusterArgs {
             config,
             endpoint: self.endpoint,
             ip_family: self.ip_family,
+            offline: self.is_offline(),
         })
     }
 }

@@ -18,6 +18,7 @@ use crate::cluster::{self, CreateOptions, ForkPlan, SavedCluster, ServerAddress}
 use crate::engine::ContainerEngine;
 use crate::engine::label::{self, Lifetime};
 use crate::image::ImageProvider;
+use crate::plan::{ClusterFlags, set_pod_subnets};
 use crate::runner::REMOVAL_TIMEOUT;
 use crate::state::Bus;
 use crate::sys::clock::{Stamp, human_duration};
@@ -110,7 +111,17 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
     let engine = open_engine_client(&signals).await?;
     let provider = ImageProvider::new(engine.as_ref(), &signals.stop, &stderr::print)?;
     saved.restore_node_image(&provider).await?;
-    let ForkPlan { topology, images } = saved.plan_fork(engine.as_ref()).await?;
+    let ForkPlan {
+        mut topology,
+        images,
+    } = saved.plan_fork(engine.as_ref()).await?;
+    // These two decide the firewall, unless the saved nodes bring their own.
+    topology.spec.offline |= ClusterFlags::from_env().offline;
+    if let Err(error) = set_pod_subnets(&mut topology) {
+        stderr::warn(format!(
+            "traffic to pods and Services may leave the fork's network: {error}"
+        ));
+    }
     doctor::preflight(engine.as_ref(), &topology).await?;
 
     stderr::print(&format!(

@@ -14,6 +14,7 @@ mod etcd_only;
 mod etcd_queries;
 mod export_logs;
 mod facts;
+mod firewall;
 mod fork_readiness;
 mod garbage;
 mod host_port;

@@ -1,5 +1,6 @@
 //! Creates and starts containers in a cluster's network: nodes, the load balancer, an external etcd.
 
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use tempfile::TempDir;
@@ -9,6 +10,7 @@ use super::addresses::{ClusterNetwork, Host};
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::etcd_only;
+use super::firewall::{cluster_subnets_rules, offline_rules};
 use super::host_port::{HostPort, free_ports};
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
 use super::load_balancer::LoadBalancer;
@@ -16,7 +18,7 @@ use super::network_files::network_files;
 use super::node::{Node, NodeError, NodeFile, NodePlan, Role, disk_files, path};
 use super::node_settings::MergedNodeSettings;
 use super::pod_routes::pod_network;
-use super::pod_subnet::PodRanges;
+use super::pod_subnet::{PodRanges, PodSubnets};
 use super::topology::PlannedNode;
 use super::version_skew::SkewedImage;
 use crate::agent::pki::Authority;
@@ -27,6 +29,10 @@ use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::workflow::IpVersion;
+
+/// The engine answers for the names of containers, and may pass other queries on from its own machine, where no rule of a node applies.
+/// Given this name server, it passes them to the node itself, in which nothing listens.
+const OFFLINE_NAME_SERVER: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 pub(super) struct StartedNode {
     pub(super) node: Arc<Node>,
@@ -46,6 +52,7 @@ pub(super) struct Provisioner<'a> {
     labels: Labels,
     network: &'a ClusterNetwork,
     pod_ranges: &'a PodRanges,
+    pod_subnets: &'a PodSubnets,
     etcd_authority: Option<Authority>,
     role_label: Option<&'static str>,
 }
@@ -61,6 +68,7 @@ impl<'a> Provisioner<'a> {
             labels: options.labels(),
             network,
             pod_ranges,
+            pod_subnets: &options.topology.pod_subnets,
             etcd_authority: None,
             role_label: None,
         }
@@ -70,6 +78,14 @@ impl<'a> Provisioner<'a> {
     pub(super) fn with_etcd_authority(self, etcd_authority: Option<Authority>) -> Self {
         Self {
             etcd_authority,
+            ..self
+        }
+    }
+
+    /// Sets the subnets of pods and Services, for nodes that do not have those of the topology.
+    pub(super) fn with_pod_subnets(self, pod_subnets: &'a PodSubnets) -> Self {
+        Self {
+            pod_subnets,
             ..self
         }
     }
@@ -155,6 +171,9 @@ impl<'a> Provisioner<'a> {
     ) -> Result<Vec<NodeFile>, CreateError> {
         let mut files = settings.node_files();
         files.extend(network_files(self.network, node.host()));
+        if node.role != Role::Etcd {
+            files.extend(self.firewall_files());
+        }
         let has_separate_disks =
             self.options.topology.spec.disks && node.role == Role::ControlPlane;
         if has_separate_disks {
@@ -168,6 +187,18 @@ impl<'a> Provisioner<'a> {
             files.extend(certificates);
         }
         Ok(files)
+    }
+
+    fn firewall_files(&self) -> Vec<NodeFile> {
+        let mut files = vec![cluster_subnets_rules(self.network, self.pod_subnets)];
+        if self.is_offline() {
+            files.push(offline_rules(self.network));
+        }
+        files
+    }
+
+    fn is_offline(&self) -> bool {
+        self.options.topology.spec.offline
     }
 
     /// Returns the settings that connect a container to the cluster's own network, with the fixed addresses of `host`.
@@ -192,6 +223,7 @@ impl<'a> Provisioner<'a> {
             name: node.name.clone(),
             hostname: settings.hostname,
             hosts: self.network.hosts_entries(),
+            name_server: self.is_offline().then_some(OFFLINE_NAME_SERVER),
             image: self.options.images.for_nodes().to_owned(),
             labels: self.node_labels(node),
             env,

@@ -69,11 +69,12 @@ impl Cluster {
         // The neighbour is a separate cluster, so its pod subnets and network options are the defaults, not this
         // cluster's.
         let no_existing_ranges = PodRanges::new();
-        let pod_ranges =
-            PodSubnets::default().assign(&[planned.index], Some(subnet), &no_existing_ranges)?;
+        let pod_subnets = PodSubnets::default();
+        let pod_ranges = pod_subnets.assign(&[planned.index], Some(subnet), &no_existing_ranges)?;
 
-        let provisioner =
-            Provisioner::new(options, &self.network, &pod_ranges).with_role_label(role_label);
+        let provisioner = Provisioner::new(options, &self.network, &pod_ranges)
+            .with_pod_subnets(&pod_subnets)
+            .with_role_label(role_label);
         let host_port = free_port().await?;
         let started = provisioner.create_node(&planned, host_port).await?;
 

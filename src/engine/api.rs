@@ -67,6 +67,8 @@ pub struct ContainerSpec {
     pub hostname: Option<String>,
     /// Further entries of its `/etc/hosts`.
     pub hosts: BTreeMap<String, IpAddr>,
+    /// Where the engine sends DNS queries for names other than those of containers. Default: to its machine's name servers.
+    pub name_server: Option<IpAddr>,
     /// Image name or id.
     pub image: String,
     /// Replaces the image's entry point when not empty.
@@ -142,6 +144,8 @@ pub struct NetworkSpec {
     pub subnet: Subnet,
     /// Whether it also has the IPv6 addresses of its subnet.
     pub has_ipv6: bool,
+    /// Whether it has no route to other networks, and no published ports.
+    pub is_internal: bool,
     pub labels: Labels,
 }
 

@@ -131,11 +131,12 @@ fn ensure_subnet(spec: &mut ClusterSpec, draft: &mut Topology, options: &PlanOpt
     subnet
 }
 
-/// Overrides the settings in `spec` with `--ip-family`, `--fast` and `--endpoint`. The last two are ignored for a
+/// Overrides the settings in `spec` with `--ip-family`, `--offline`, `--fast` and `--endpoint`. The last two are ignored for a
 /// cluster that consists of etcd alone.
 fn apply_flags(spec: &mut ClusterSpec, options: &PlanOptions) {
     let flags = &options.cluster;
     spec.ip_family = flags.ip_family.or(spec.ip_family);
+    spec.offline |= flags.offline;
 
     if spec.is_etcd_only() {
         return;
@@ -226,7 +227,7 @@ fn parse_kubeadm_documents(spec: &ClusterSpec) -> KubeadmOverrides {
 fn outside_hosts_warning(spec: &ClusterSpec, topology: &Topology) -> Option<String> {
     let documents = concatenate_kubeadm_documents(spec);
     let hosts = Vec::from_iter(config_file::find_foreign_hosts(&documents, topology));
-    if hosts.is_empty() {
+    if hosts.is_empty() || spec.offline {
         return None;
     }
 

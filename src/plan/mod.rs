@@ -21,7 +21,7 @@ pub(crate) use cluster_planner::{
 pub use file_planner::PlannedFile;
 pub(crate) use file_planner::{OtherLanguage, plan_file, plan_text};
 pub use options::PlanOptions;
-pub(crate) use options::{ArtifactsLocation, ClusterFlags};
+pub(crate) use options::{ArtifactsLocation, ClusterFlags, OFFLINE_VARIABLE};
 pub use task::{Group, Step, Task};
 pub use types::Plan;
 pub(crate) use types::{Language, UnsupportedPlan};

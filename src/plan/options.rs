@@ -6,7 +6,11 @@ use std::sync::Arc;
 
 use crate::config_file::ConfigFile;
 use crate::engine::Network;
+use crate::sys::env;
 use crate::workflow::{CaseFilter, Endpoint, IpFamily, ReleaseLabels, value_name};
+
+/// Stands for `--offline` in each command that plans a cluster.
+pub(crate) const OFFLINE_VARIABLE: &str = "JOINDER_OFFLINE";
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
@@ -37,10 +41,20 @@ pub struct ClusterFlags {
     pub(crate) config: Option<Arc<ConfigFile>>,
     pub(crate) endpoint: Option<Endpoint>,
     pub(crate) ip_family: Option<IpFamily>,
+    pub(crate) offline: bool,
 }
 
 impl ClusterFlags {
+    /// The flags that environment variables stand for.
+    pub(crate) fn from_env() -> Self {
+        Self {
+            offline: env::is_enabled(OFFLINE_VARIABLE),
+            ..Self::default()
+        }
+    }
+
     /// Describes each flag that was given in a few words for reports, as in `config kubeadm.yaml` or `ipFamily ipv6`.
+    /// `--offline` is left out, so that rounds with and without it are counted together.
     pub(crate) fn describe(&self) -> Vec<String> {
         let mut changes = Vec::new();
         if let Some(file) = &self.config

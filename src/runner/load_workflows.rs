@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::config_file::Format;
 use crate::image;
 use crate::kinder;
-use crate::plan::{PlanOptions, PlannedFile};
+use crate::plan::{ClusterFlags, OFFLINE_VARIABLE, PlanOptions, PlannedFile};
 use crate::sys::env;
 use crate::workflow::{Problems, ReleaseLabels, closest_name};
 
@@ -52,6 +52,7 @@ fn join_paragraphs(problems: &[FileProblem]) -> String {
 pub(crate) fn base_plan_options(vars: &[(String, String)]) -> PlanOptions {
     PlanOptions {
         vars: vars.to_vec(),
+        cluster: ClusterFlags::from_env(),
         env: env::all_vars(),
         labels: ReleaseLabels::new(|label| Ok(image::resolve_release_label(label)?)),
         ..PlanOptions::default()
@@ -78,7 +79,18 @@ pub(crate) fn load_workflows(
     }
 
     check_variables(options, &files)?;
+    // If joinder's own environment has the variable, commands inherit it.
+    if options.cluster.offline && !env::is_enabled(OFFLINE_VARIABLE) {
+        pass_offline_to_commands(&mut files);
+    }
     Ok(files)
+}
+
+/// Makes `--offline` apply to the clusters that `cmd` tasks create, which is how kinder's workflows get theirs.
+fn pass_offline_to_commands(files: &mut [WorkflowFile]) {
+    for plan in files.iter_mut().flat_map(|file| &mut file.contents.plans) {
+        plan.env.push((OFFLINE_VARIABLE.to_owned(), "1".to_owned()));
+    }
 }
 
 /// Replaces each folder in `paths` by the workflow files below it.

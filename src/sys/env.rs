@@ -39,5 +39,10 @@ fn user_cache_dir() -> PathBuf {
 
 /// Whether this is a CI job (`CI` is set to anything but `false` or `0`).
 pub fn in_ci() -> bool {
-    var("CI").is_some_and(|value| value != "false" && value != "0")
+    is_enabled("CI")
+}
+
+/// Whether a variable is set to anything but `false` or `0`.
+pub fn is_enabled(name: &str) -> bool {
+    var(name).is_some_and(|value| value != "false" && value != "0")
 }

@@ -68,6 +68,7 @@ async fn a_foreign_network_of_the_clusters_name_is_refused_and_stays() {
     let rig = Rig::new();
     let foreign = NetworkSpec {
         has_ipv6: false,
+        is_internal: false,
         name: "one".into(),
         subnet: Subnet([10, 1, 1]),
         labels: Labels::new(),
@@ -86,6 +87,7 @@ async fn the_next_free_subnet_is_taken_and_one_of_the_users_own_is_not_replaced(
     let rig = Rig::new();
     let foreign = NetworkSpec {
         has_ipv6: false,
+        is_internal: false,
         name: "other".into(),
         subnet: Subnet([10, 213, 0]),
         labels: Labels::new(),

@@ -205,6 +205,7 @@ async fn an_error_has_the_engines_own_words() {
         r#"{"message":"OCI runtime create failed: unable to apply caps: operation not permitted"}"#;
     let network = NetworkSpec {
         has_ipv6: false,
+        is_internal: false,
         name: "n".into(),
         subnet: Subnet([10, 213, 0]),
         labels: Labels::new(),

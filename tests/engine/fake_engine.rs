@@ -37,6 +37,7 @@ fn container(name: &str, port: u16) -> ContainerSpec {
 fn network(name: &str, third_octet: u8) -> NetworkSpec {
     NetworkSpec {
         has_ipv6: false,
+        is_internal: false,
         name: name.into(),
         subnet: Subnet([10, 213, third_octet]),
         labels: Labels::new(),

@@ -156,6 +156,7 @@ async fn create_network_and_container(rig: &Rig, number: u8, labels: Labels) {
     let name = format!("n{number}");
     let network = NetworkSpec {
         has_ipv6: false,
+        is_internal: false,
         name: name.clone(),
         subnet: Subnet([10, 213, number]),
         labels: labels.clone(),

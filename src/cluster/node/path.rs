@@ -26,6 +26,10 @@ pub(crate) const START_SCRIPT: &str = "/kind/start";
 pub(crate) const PREPARE_SCRIPT: &str = "/kind/prepare";
 /// Sets the routes to the other nodes' pods, at each boot.
 pub(crate) const NETWORK_SCRIPT: &str = "/kind/network.sh";
+/// The rules of nftables that keep traffic to pods and Services in the cluster. A node loads all files of this folder at each boot.
+pub(crate) const CLUSTER_SUBNETS_RULES: &str = "/kind/firewall/cluster-subnets.nft";
+/// The rules that keep all traffic in the cluster. Only offline nodes have them.
+pub(crate) const OFFLINE_RULES: &str = "/kind/firewall/offline.nft";
 /// The gateway of the default route for each version of IP, one a line. Only nodes with two interfaces have it.
 pub(crate) const DEFAULT_GATEWAYS: &str = "/kind/default-gateways";
 /// The ranges of the node's pods, separated by a comma.

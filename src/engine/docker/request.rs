@@ -46,6 +46,7 @@ pub(super) fn network_body(
             ..Default::default()
         }),
         enable_ipv6: spec.has_ipv6.then_some(true),
+        internal: spec.is_internal.then_some(true),
         labels: Some(label_map(&spec.labels)),
         options,
         ..Default::default()
@@ -90,6 +91,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
 
     HostConfig {
         extra_hosts: non_empty(&host_entries(&spec.hosts)),
+        dns: spec.name_server.map(|address| vec![address.to_string()]),
         cap_add: non_empty(&spec.capabilities),
         devices: Some(devices.collect()),
         tmpfs: Some(tmpfs_mounts(&spec.tmpfs)),

@@ -3,7 +3,8 @@
 use super::{ActionContext, ActionError, Refusal, Result};
 use crate::cluster::{Cluster, PodRanges, PodSubnets};
 
-/// Gives each node its range of pod addresses from the pod subnet that `kubeadm init` is going to use.
+/// Gives each node its range of pod addresses from the pod subnet that `kubeadm init` is going to use, and keeps
+/// traffic to that subnet and to that of the Services inside the cluster.
 ///
 /// This is needed because the nodes were created with ranges of the default subnet, and `--config-patch` may name
 /// another one.
@@ -18,7 +19,8 @@ pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
         context.warn(warning);
     }
 
-    if nodes_have_ranges(cluster, &ranges).await? {
+    let default_subnets = PodSubnets::default_for(cluster.network.options.ip_family);
+    if settings.subnets == default_subnets && nodes_have_ranges(cluster, &ranges).await? {
         return Ok(());
     }
     // Once `kubeadm init` has run, pods have their addresses, so the ranges stay as they are.
@@ -36,6 +38,7 @@ pub(super) async fn assign_pod_ranges(context: &ActionContext) -> Result<()> {
         }));
     }
 
+    cluster.confine_subnets(&settings.subnets).await?;
     cluster.route_pods(&ranges).await?;
     context.note(format!("pods get addresses of {pod_subnet_text}"));
     Ok(())

@@ -35,6 +35,9 @@ pub struct ClusterSpec {
     pub ip_family: Option<IpFamily>,
     /// Connects each node to a second network, as `eth1`. Default: only `eth0`.
     pub second_interface: Option<SecondInterface>,
+    /// Nodes and pods reach nothing but the cluster's own networks, and resolve no outside name, as with `--offline`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub offline: bool,
     /// The name of the node image, instead of choosing one by version.
     pub image: Option<String>,
     /// How joining nodes find the cluster.
