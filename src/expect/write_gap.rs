@@ -5,11 +5,14 @@ mod gap_judge;
 mod gaps;
 mod quorum;
 
+use std::time::Duration;
+
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use self::gap_judge::{GapJudge, GapKind};
-use super::{CheckContext, Expectation, JudgeContext, TimeScope};
+use self::gap_judge::{GapJudge, GapKind, MAX_TIME_WITHOUT_WRITE};
+use super::{CheckContext, Expectation, GatherContext, JudgeContext, TimeScope};
 use crate::event::{CheckId, ExpectationKey, Judgement};
 use crate::workflow::{Bounds, DurationSpec, When};
 
@@ -29,6 +32,9 @@ use crate::workflow::{Bounds, DurationSpec, When};
 /// joinder's own clients write to every voter, see [load](../reference/file.md). A gap ends when any voter acknowledges a write. It is a
 /// range, because the result of a write between two calls is unknown. Inconclusive if a bound is within the range, if no client wrote, or
 /// if the gap was long and the machine was busy.
+///
+/// If a gap is still open when the step ends, joinder waits until it ends or exceeds its bound, unless a fault is active or a step has
+/// stopped the quorum.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct WriteGap {
@@ -83,8 +89,36 @@ impl WriteGap {
             max: self.max,
         })
     }
+
+    /// The time after which an open gap has exceeded every upper bound; `None` if there is no such bound.
+    fn time_to_exceed_bounds(&self) -> Option<Duration> {
+        let largest_bound = self
+            .bounds_by_kind()
+            .into_iter()
+            .filter_map(|(_kind, bounds)| bounds.max.or(bounds.equals))
+            .map(DurationSpec::duration)
+            .max()?;
+        Some(largest_bound.saturating_add(MAX_TIME_WITHOUT_WRITE))
+    }
+
+    /// Whether no write has succeeded since the step, although nothing keeps the cluster down on purpose.
+    fn awaits_end_of_gap(&self, context: &JudgeContext<'_>) -> bool {
+        let state = context.state;
+        if state.active_fault().is_some() || state.is_quorum_stopped_by_steps() {
+            return false;
+        }
+
+        let etcd_writes = state
+            .etcd_write_gap
+            .has_acknowledgement_after(context.step_ended);
+        let api_writes = state
+            .api_write_gap
+            .has_acknowledgement_after(context.step_ended);
+        !etcd_writes || (self.through_api.is_some() && !api_writes)
+    }
 }
 
+#[async_trait(?Send)]
 impl Expectation for WriteGap {
     fn when(&self) -> Option<&When> {
         self.when.as_ref()
@@ -128,6 +162,15 @@ impl Expectation for WriteGap {
             parts.join(", "),
             self.time_scope.description_suffix()
         )
+    }
+
+    /// Waits for the end of an open gap. Cut off at the end of the step, a gap that never ends could look short.
+    async fn gather(&self, context: &GatherContext<'_>) {
+        if let Some(timeout) = self.time_to_exceed_bounds() {
+            context
+                .wait_until(timeout, |observed| !self.awaits_end_of_gap(observed))
+                .await;
+        }
     }
 
     /// Returns one verdict for each kind of gap between acknowledged writes that has bounds.

@@ -68,8 +68,15 @@ impl Rule for WritesAcknowledged {
     /// applicable if the workflow has turned them off (`load`).
     fn final_result(&self, context: &RuleContext) -> RuleResult {
         if self.acknowledged_count > 0 {
+            let final_gap = match context.state.etcd_write_gap.ongoing() {
+                Some(gap) => format!(
+                    " while there was a quorum, and no write in the last {}",
+                    human_duration(gap.duration())
+                ),
+                None => String::new(),
+            };
             let actual = format!(
-                "{} writes, at most {} between two",
+                "{} writes, at most {} between two{final_gap}",
                 self.acknowledged_count,
                 human_duration(self.longest_gap)
             );
@@ -261,7 +268,9 @@ mod tests {
                 .lists_voters(1, &[1, 2, 3])
                 .unanswered_write(1_000);
         }
-        assert_eq!(lost.verdict(INVARIANT), Verdict::Pass);
+        let (verdict, actual) = lost.judge(INVARIANT);
+        assert_eq!(verdict, Verdict::Pass);
+        assert!(actual.ends_with("no write in the last 20.0s"), "{actual}");
         assert_eq!(
             EventFixture::three_voters()
                 .initialized()

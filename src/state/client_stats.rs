@@ -14,6 +14,8 @@ const DEFAULT_CALL_INTERVAL: Duration = Duration::from_millis(500);
 const MIN_EARLY_GAP: Duration = Duration::from_millis(1_250);
 /// With fewer calls, their average interval says too little.
 const MIN_CALLS_FOR_AVERAGE: u64 = 4;
+/// A gap without an end counts from this length on, because writers stop slightly later than their members.
+const MIN_ONGOING_GAP: Duration = Duration::from_secs(2);
 
 // how much is kept of each client
 const MAX_CALLS: usize = 4_000;
@@ -31,8 +33,8 @@ pub struct ClientStats {
     pub failed_count: u64,
     /// Number of calls whose result is unknown.
     pub unknown_count: u64,
-    /// The longest time without a successful call.
-    pub longest_gap_ns: u64,
+    /// The longest time without a successful call that has ended.
+    longest_gap_ns: u64,
     pub is_writer: bool,
     first_call_began: Option<Stamp>,
     /// When its last successful call ended.
@@ -86,6 +88,18 @@ impl From<&ClientCall> for CallSummary {
 }
 
 impl ClientStats {
+    /// The longest time without a successful call, which may be the time since the last one.
+    pub fn longest_gap(&self) -> Duration {
+        let longest_ended = Duration::from_nanos(self.longest_gap_ns);
+        match (
+            self.last_success.or(self.first_call_began),
+            self.last_call_ended,
+        ) {
+            (Some(start), Some(end)) => longest_ended.max(end.since(start)),
+            _ => longest_ended,
+        }
+    }
+
     /// Counts a finished call of this client. Only the first [`MAX_CALLS`] calls are also kept one by one.
     pub(super) fn record_call(&mut self, call: &ClientCall) {
         self.call_count += 1;
@@ -175,11 +189,18 @@ impl ClientStats {
     }
 }
 
+/// A time without an acknowledged write, although clients tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriteGap {
+    pub range: TimeRange,
+    /// No write has succeeded since; `range` ends at the last attempt.
+    pub is_ongoing: bool,
+}
+
 /// The longest time without an acknowledged write from any writer, while writes were attempted.
 #[derive(Clone, Debug, Default)]
 pub struct LongestWriteGap {
-    /// The longest one that has ended.
-    pub longest: Option<TimeRange>,
+    longest_ended: Option<TimeRange>,
     last_acknowledged: Option<Stamp>,
     /// When the first write after the last acknowledged one was sent: time without any attempt does not count.
     first_attempt: Option<Stamp>,
@@ -188,20 +209,36 @@ pub struct LongestWriteGap {
 }
 
 impl LongestWriteGap {
-    /// The gap that no acknowledged write has ended yet, up to the last failed write; `None` if no write has failed in it.
+    /// The longest gap, whether it has ended or not.
+    pub fn longest(&self) -> Option<WriteGap> {
+        let ended = self.longest_ended.map(|range| WriteGap {
+            range,
+            is_ongoing: false,
+        });
+        let ongoing = self.ongoing().map(|range| WriteGap {
+            range,
+            is_ongoing: true,
+        });
+        ended
+            .into_iter()
+            .chain(ongoing)
+            .max_by_key(|gap| gap.range.duration())
+    }
+
+    pub fn has_acknowledgement_after(&self, time: Stamp) -> bool {
+        self.last_acknowledged.is_some_and(|last| last > time)
+    }
+
+    /// The gap that no acknowledged write has ended yet, up to the last failed write; `None` if it is too short to count.
     pub fn ongoing(&self) -> Option<TimeRange> {
         let start = self.gap_start(self.first_attempt?);
-        let end = self.last_failure?;
-        if start < end {
-            Some(TimeRange::new(start, end))
-        } else {
-            None
-        }
+        let gap = TimeRange::new(start, self.last_failure?);
+        (gap.duration() >= MIN_ONGOING_GAP).then_some(gap)
     }
 
     /// Updates the current gap, the time without an acknowledged write, with a finished write. An acknowledged write
     /// ends the gap, and any other write extends it.
-    pub(super) fn record_write(&mut self, call: &ClientCall) {
+    pub(crate) fn record_write(&mut self, call: &ClientCall) {
         // results can arrive out of order, so this write may be the earliest of the gap
         let first_attempt = match self.first_attempt {
             Some(known_attempt) => known_attempt.min(call.began),
@@ -219,9 +256,11 @@ impl LongestWriteGap {
 
     /// Ends a time without an acknowledged write, and keeps it if it is the longest so far.
     fn end_gap(&mut self, gap: TimeRange) {
-        let longest_so_far = self.longest.map_or(Duration::ZERO, TimeRange::duration);
+        let longest_so_far = self
+            .longest_ended
+            .map_or(Duration::ZERO, TimeRange::duration);
         if gap.duration() > longest_so_far {
-            self.longest = Some(gap);
+            self.longest_ended = Some(gap);
         }
 
         // the next gap is measured from here

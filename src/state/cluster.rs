@@ -12,6 +12,7 @@ use super::{
     ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, OperationRecord,
     StableValue,
 };
+use crate::event::upstream::etcd::quorum;
 use crate::event::{
     Collected, EtcdSample, Inspection, Member, MemberId, MemberMilestone, MemberStatus, Operation,
 };
@@ -436,6 +437,36 @@ impl ClusterState {
 
 /// Disturbances.
 impl ClusterState {
+    /// The id of a fault that was injected and is not healed yet.
+    pub fn active_fault(&self) -> Option<&str> {
+        self.active_faults.first().map(String::as_str)
+    }
+
+    /// Whether the workflow's steps keep so many voters from running that the others are no quorum.
+    pub fn is_quorum_stopped_by_steps(&self) -> bool {
+        let voters: Vec<&MemberHistory> = self
+            .members
+            .values()
+            .filter(|member| member.is_voter())
+            .collect();
+        let stopped_count = voters
+            .iter()
+            .filter(|voter| self.is_stopped_by_step(voter))
+            .count();
+        stopped_count > 0 && voters.len() - stopped_count < quorum(voters.len())
+    }
+
+    fn is_stopped_by_step(&self, member: &MemberHistory) -> bool {
+        // Without kubeadm, a member only starts if a step starts it.
+        let awaits_first_start = !self.has_kubeadm && !member.has_reached(MemberMilestone::Started);
+        let awaits_restart = self.downtimes.iter().any(|downtime| {
+            member.is_on_node(&downtime.node)
+                && downtime.fault.is_none()
+                && downtime.released.is_none()
+        });
+        awaits_first_start || awaits_restart
+    }
+
     /// When etcd was last disturbed: a member stopped answering or restarted, a voter started late, a node was reset, or a fault was
     /// active. While a fault is active, this is the current time. `None` if etcd was never disturbed.
     pub fn last_disturbance(&self) -> Option<Stamp> {

@@ -32,7 +32,7 @@ mod time_series;
 
 pub(crate) use case::{Case, CaseStatus};
 pub(crate) use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
-pub(crate) use client_stats::{CallSummary, ClientStats, RepeatedFailure};
+pub(crate) use client_stats::{CallSummary, ClientStats, LongestWriteGap, RepeatedFailure};
 pub(crate) use cluster::{ClusterState, Downtime, LeaderTerm, ObservedSince, UnwatchedMember};
 pub use event_bus::Bus;
 pub(crate) use explained_verdict::{EvidenceLine, ExplainedVerdict};

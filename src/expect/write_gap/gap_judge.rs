@@ -14,7 +14,7 @@ use crate::sys::time_range::{DurationRange, TimeRange};
 use crate::workflow::{Bounds, DurationSpec};
 
 /// Clients write at least once a second, and give up a write after two.
-const MAX_TIME_WITHOUT_WRITE: Duration = Duration::from_secs(3);
+pub(super) const MAX_TIME_WITHOUT_WRITE: Duration = Duration::from_secs(3);
 
 /// The kinds of gaps that have separate bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -912,7 +912,7 @@ fn describe_call_kind(client: &ClientStats) -> &'static str {
 
 fn describe_client(name: &str, client: &ClientStats) -> String {
     let reads_or_writes = describe_call_kind(client);
-    let longest_gap = human_duration(Duration::from_nanos(client.longest_gap_ns));
+    let longest_gap = human_duration(client.longest_gap());
     format!(
         "{name}: {} {reads_or_writes}, {} failed, {} with unknown result; longest gap {longest_gap}",
         client.call_count, client.failed_count, client.unknown_count

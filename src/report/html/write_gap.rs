@@ -14,18 +14,8 @@ use crate::sys::time_range::TimeRange;
 const CAUSE_WINDOW: Duration = Duration::from_secs(1);
 /// Voters that appear within this time of the first one have founded the cluster with it.
 const FOUNDING_WINDOW: Duration = Duration::from_secs(1);
-/// A gap without an end counts from this length on, because writers stop slightly later than their members.
-const MIN_ONGOING_GAP: Duration = Duration::from_secs(2);
 const MIN_API_GAP: Duration = Duration::from_secs(2);
 const MAX_NAMED_INCIDENTS: usize = 4;
-
-/// A time without an acknowledged write, although clients tried.
-#[derive(Clone, Copy)]
-struct Gap {
-    range: TimeRange,
-    /// No write has succeeded since; `range` ends at the last attempt.
-    is_ongoing: bool,
-}
 
 /// A sentence about the longest time in which etcd acknowledged no write, with the incidents that
 /// may have caused it; `None` if no gap was measured.
@@ -34,7 +24,7 @@ pub(super) fn describe_longest_gap(
     case: &Case,
     scale: Scale,
 ) -> Option<String> {
-    let gap = longest_gap(cluster)?;
+    let gap = cluster.etcd_write_gap.longest()?;
 
     let search = IncidentSearch {
         cluster,
@@ -58,47 +48,21 @@ pub(super) fn describe_longest_gap(
 /// A sentence about the longest time in which no write through the API server succeeded; `None` if
 /// that was too short to mention.
 pub(super) fn describe_api_write_gap(cluster: &ClusterState, scale: Scale) -> Option<String> {
-    let gap = cluster.api_write_gap.longest?;
-    if gap.duration() < MIN_API_GAP {
+    let gap = cluster.api_write_gap.longest()?;
+    if gap.range.duration() < MIN_API_GAP {
         return None;
     }
 
-    Some(format!(
-        "Through the API server, no write succeeded for {}, from {} to {}",
-        human_duration(gap.duration()),
-        scale.format_time(gap.start),
-        scale.format_time(gap.end)
-    ))
-}
-
-/// The longest time in which etcd acknowledged no write. It may be a gap that was still going on at
-/// the end of the record.
-fn longest_gap(cluster: &ClusterState) -> Option<Gap> {
-    let ended = cluster.etcd_write_gap.longest.map(|range| Gap {
-        range,
-        is_ongoing: false,
-    });
-    let Some(ongoing) = ongoing_gap(cluster) else {
-        return ended;
+    let end = if gap.is_ongoing {
+        "the end".to_owned()
+    } else {
+        scale.format_time(gap.range.end)
     };
-
-    match ended {
-        Some(ended) if ended.range.duration() >= ongoing.range.duration() => Some(ended),
-        _ => Some(ongoing),
-    }
-}
-
-/// The time without a successful write to etcd that had not ended when the recording stopped, if there is one.
-fn ongoing_gap(cluster: &ClusterState) -> Option<Gap> {
-    let range = cluster.etcd_write_gap.ongoing()?;
-    // A shutdown can cause a short gap, because the clients keep trying for a moment after etcd has stopped.
-    if range.duration() < MIN_ONGOING_GAP {
-        return None;
-    }
-    Some(Gap {
-        range,
-        is_ongoing: true,
-    })
+    Some(format!(
+        "Through the API server, no write succeeded for {}, from {} to {end}",
+        human_duration(gap.range.duration()),
+        scale.format_time(gap.range.start),
+    ))
 }
 
 /// Something that may have caused a gap.

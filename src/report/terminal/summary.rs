@@ -14,7 +14,8 @@ use crate::report::case_queries::{
 use crate::report::causes::explain_failure_causes;
 use crate::report::node_times::NodeTimes;
 use crate::state::{
-    Case, CaseStatus, ClusterState, ExplainedVerdict, RunEnd, RunState, TaskRecord, TaskState,
+    Case, CaseStatus, ClusterState, ExplainedVerdict, LongestWriteGap, RunEnd, RunState,
+    TaskRecord, TaskState,
 };
 use crate::sys::clock::human_duration;
 use crate::text::style::{
@@ -275,19 +276,13 @@ impl Summary<'_> {
     /// Adds the longest time without an acknowledged write to etcd, and that for writes through the
     /// API server.
     fn add_write_gaps(&mut self, cluster: &ClusterState) {
-        let Some(etcd_gap) = cluster.etcd_write_gap.longest else {
+        let Some(etcd_gap) = describe_write_gap(&cluster.etcd_write_gap) else {
             return;
         };
 
-        let mut gaps = vec![format!(
-            "longest gap {}",
-            human_duration(etcd_gap.duration())
-        )];
-        if let Some(api_gap) = cluster.api_write_gap.longest {
-            gaps.push(format!(
-                "through the API server {}",
-                human_duration(api_gap.duration())
-            ));
+        let mut gaps = vec![format!("longest gap {etcd_gap}")];
+        if let Some(api_gap) = describe_write_gap(&cluster.api_write_gap) {
+            gaps.push(format!("through the API server {api_gap}"));
         }
         self.add_line(Tone::Faint, "writes", &gaps.join(", "));
     }
@@ -473,14 +468,28 @@ fn column_width(table: &[Vec<String>], column: usize) -> usize {
         .unwrap_or_default()
 }
 
+/// The length of the longest gap, and whether writes were still failing at the end; `None` if nobody wrote.
+fn describe_write_gap(gaps: &LongestWriteGap) -> Option<String> {
+    let longest = gaps.longest()?;
+    let length = human_duration(longest.range.duration());
+    Some(match gaps.ongoing() {
+        None => length,
+        Some(_) if longest.is_ongoing => format!("{length} (never ended)"),
+        Some(last) => format!(
+            "{length} (another of {} never ended)",
+            human_duration(last.duration())
+        ),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use std::io;
 
     use super::*;
+    use crate::event::{CallKind, CallOutcome, ClientCall};
     use crate::record::FinishError;
     use crate::state::fixture::{RunFixture, final_state, fixture_time};
-    use crate::sys::time_range::TimeRange;
 
     fn summary_of(fixture: &RunFixture) -> String {
         render_summary(
@@ -496,17 +505,56 @@ mod tests {
         insta::assert_snapshot!("summary_failing", summary_of(&RunFixture::failing()));
     }
 
+    /// The gaps of a client whose writes each begin when the one before has ended, at these milliseconds.
+    fn gaps_of(writes: &[(u64, &CallOutcome)]) -> LongestWriteGap {
+        let mut gaps = LongestWriteGap::default();
+        let mut began = 0;
+        for &(ended, outcome) in writes {
+            gaps.record_write(&ClientCall {
+                client: "writer".into(),
+                node: "cp-1".into(),
+                kind: CallKind::Write,
+                key: "key".into(),
+                value: None,
+                began: fixture_time(began),
+                ended: fixture_time(ended),
+                outcome: outcome.clone(),
+                revision: 0,
+            });
+            began = ended;
+        }
+        gaps
+    }
+
     #[test]
-    fn the_longest_times_without_a_write_are_named() {
+    fn the_longest_times_without_a_write_are_named_even_if_they_never_end() {
+        let acknowledged = &CallOutcome::Ok;
+        let failed = &CallOutcome::Failed {
+            reason: "no leader".into(),
+        };
         let mut run = final_state(&RunFixture::passing());
-        run.cluster.etcd_write_gap.longest =
-            Some(TimeRange::new(fixture_time(0), fixture_time(1_500)));
-        run.cluster.api_write_gap.longest =
-            Some(TimeRange::new(fixture_time(0), fixture_time(3_000)));
-        assert!(
-            render_summary(&run, None, false)
-                .contains("\nwrites       longest gap 1.5s, through the API server 3.0s\n")
-        );
+        run.cluster.api_write_gap = gaps_of(&[(3_000, acknowledged)]);
+
+        for (writes, expected) in [
+            ([(1_500, acknowledged), (1_600, failed)], "1.5s"),
+            (
+                [(1_500, acknowledged), (31_500, failed)],
+                "30.0s (never ended)",
+            ),
+            ([(1_500, failed), (4_000, failed)], "4.0s (never ended)"),
+            (
+                [(9_000, acknowledged), (13_000, failed)],
+                "9.0s (another of 4.0s never ended)",
+            ),
+        ] {
+            run.cluster.etcd_write_gap = gaps_of(&writes);
+
+            let summary = render_summary(&run, None, false);
+
+            let line =
+                format!("\nwrites       longest gap {expected}, through the API server 3.0s\n");
+            assert!(summary.contains(&line), "{summary}");
+        }
     }
 
     #[test]
