@@ -5,5 +5,7 @@ mod files;
 mod language;
 mod markdown;
 mod pages;
+mod recovery;
 mod reference;
 mod schema;
+mod stub_machine;

@@ -28,9 +28,10 @@ tasks:
   exec:
     nodes: cp1
     script: |
+      backup=$(echo /etc/kubernetes/tmp/kubeadm-backup-manifests-*)
       for name in etcd kube-apiserver kube-controller-manager kube-scheduler; do
         manifest=/etc/kubernetes/manifests/$name.yaml
-        [ -e $manifest ] || cp "$(ls /etc/kubernetes/tmp/kubeadm-backup-manifests-*/$name.yaml | tail -n 1)" $manifest
+        [ -e $manifest ] || cp "$backup/$name.yaml" $manifest
       done
 - name: the scheduler runs
   timeout: 2m
@@ -50,8 +51,8 @@ tasks:
     script: |
       export KUBECONFIG=/etc/kubernetes/admin.conf pki=/etc/kubernetes/pki/etcd
       etcdctl() { crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
-      etcdctl snapshot save /var/lib/etcd/backup.db
-      mv /var/lib/etcd/backup.db "/root/etcd-$(date +%F-%H%M%S).db"
+      etcdctl snapshot save /var/lib/etcd/backup.db &&
+        mv /var/lib/etcd/backup.db "/root/etcd-$(date +%F-%H%M%S).db"
 - name: a machine burns
   fault: {id: fire, do: {kill: {what: node, nodes: cp3}}}
 - name: the others see it
@@ -111,16 +112,19 @@ tasks:
   exec:
     nodes: cp1
     script: |
+      backup=$(find /root -name 'etcd-*.db' -newer /root/old-id)
+      mkdir -p /run/etcd-image
+      [ -e /run/etcd-image/usr ] || ctr -n k8s.io images mount "$(sed -n 's/^ *image: //p' /etc/kubernetes/manifests/etcd.yaml)" /run/etcd-image
+      for program in /run/etcd-image/usr/local/bin/etcdutl /root/etcdutl /run/etcd-image/usr/local/bin/etcdctl; do [ -x $program ] && break; done
+      ls -l "$backup" && $program snapshot status "$backup" --write-out table
       (
       set -e
+      : "${backup:?run step 3 first}" "${program:?run step 3 first}"
       manifests=/etc/kubernetes/manifests
       flag() { sed -n "s/^ *- --$1=//p" $manifests/etcd.yaml; }
       name=$(flag name) url=$(flag initial-advertise-peer-urls)
       held=$(mktemp -d /root/before-XXXX)
-      mkdir -p /run/etcd-image
-      [ -e /run/etcd-image/usr ] || ctr -n k8s.io images mount "$(sed -n 's/^ *image: //p' $manifests/etcd.yaml)" /run/etcd-image
-      for program in /run/etcd-image/usr/local/bin/etcdutl /root/etcdutl /run/etcd-image/usr/local/bin/etcdctl; do [ -x $program ] && break; done
-      $program snapshot restore "$(ls /root/etcd-*.db | tail -n 1)" --data-dir "$held/new" --initial-cluster-token "restored-$(date +%s)" \
+      $program snapshot restore "$backup" --data-dir "$held/new" --initial-cluster-token "restored-$(date +%s)" \
         --name "$name" --initial-cluster "$name=$url" --initial-advertise-peer-urls "$url" --bump-revision 1000000000 --mark-compacted
 
       mv $manifests/etcd.yaml $manifests/kube-apiserver.yaml "$held/"

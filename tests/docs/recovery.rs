@@ -1,0 +1,129 @@
+//! The recovery guide restores the backup that its reader names, and no other.
+
+use std::process::Output;
+
+use crate::markdown::blocks;
+use crate::stub_machine::StubMachine;
+
+const DATABASE: &str = "var/lib/etcd/member/db";
+const ETCDUTL: &str = r#"set -e
+data=$(cat "$3")
+case $2 in
+  status) echo "revision of $data" ;;
+  restore) mkdir -p "$5/member"; cp "$3" "$5/member/db" ;;
+esac"#;
+
+fn control_plane_node() -> StubMachine {
+    let node = StubMachine::new();
+    for name in ["crictl", "ctr", "curl", "systemctl"] {
+        node.stub(&format!("bin/{name}"), "");
+    }
+    node.stub("run/etcd-image/usr/local/bin/etcdutl", ETCDUTL);
+
+    for name in ["etcd", "kube-apiserver", "kube-controller-manager"] {
+        node.write(&format!("etc/kubernetes/manifests/{name}.yaml"), "live");
+    }
+    node.write(DATABASE, "live");
+    node.write("root/etcd-2026-01-02-030405.db", "chosen");
+    node.write("root/etcd-snapshot.db", "sorts last");
+    node
+}
+
+/// Pastes the blocks that have one of `commands` into one shell, with `backup` filled in and with paths inside the node's directory.
+fn paste_blocks(node: &StubMachine, commands: &[&str], backup: &str) -> Output {
+    let mut script: String = blocks("docs/guides/recovery.md")
+        .into_iter()
+        .map(|block| block.text)
+        .filter(|text| commands.iter().any(|command| text.contains(command)))
+        .collect();
+    assert!(!script.is_empty(), "no block has {commands:?}");
+
+    for placeholder in ["backup=FILE", "backup=DIR"] {
+        script = script.replace(placeholder, &format!("backup={backup}"));
+    }
+    for directory in ["/etc/", "/root/", "/run/", "/var/"] {
+        script = script.replace(directory, &format!(".{directory}"));
+    }
+    node.run(&script, &[])
+}
+
+fn assert_cluster_is_untouched(node: &StubMachine) {
+    for file in [DATABASE, "etc/kubernetes/manifests/etcd.yaml"] {
+        assert_eq!(node.read(file).as_deref(), Some("live"), "{file}");
+    }
+    assert!(!node.calls().contains("systemctl"), "{}", node.calls());
+}
+
+#[test]
+fn the_named_backup_is_restored() {
+    let node = control_plane_node();
+
+    let output = paste_blocks(
+        &node,
+        &["snapshot status", "snapshot restore"],
+        "/root/etcd-2026-01-02-030405.db",
+    );
+
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(node.read(DATABASE).as_deref(), Some("chosen"));
+}
+
+#[test]
+fn the_revision_is_shown_before_anything_changes() {
+    let node = control_plane_node();
+
+    let output = paste_blocks(
+        &node,
+        &["snapshot status"],
+        "/root/etcd-2026-01-02-030405.db",
+    );
+
+    assert!(
+        output.stdout.ends_with(b"revision of chosen\n"),
+        "{output:?}"
+    );
+    assert_cluster_is_untouched(&node);
+}
+
+#[test]
+fn nothing_is_restored_unless_a_backup_is_named() {
+    for commands in [
+        &["snapshot status", "snapshot restore"][..],
+        &["snapshot restore"],
+    ] {
+        let node = control_plane_node();
+
+        let output = paste_blocks(&node, commands, "FILE");
+
+        assert!(!output.status.success(), "{output:?}");
+        assert_cluster_is_untouched(&node);
+    }
+}
+
+#[test]
+fn a_failed_backup_does_not_give_an_old_file_todays_date() {
+    let node = control_plane_node();
+    node.stub("bin/etcdctl", "exit 1");
+    node.write("var/lib/etcd/backup.db", "old");
+
+    let output = paste_blocks(&node, &["snapshot save"], "");
+
+    assert!(!output.status.success(), "{output:?}");
+    assert_eq!(node.read("var/lib/etcd/backup.db").as_deref(), Some("old"));
+}
+
+#[test]
+fn a_missing_manifest_comes_from_the_named_backup() {
+    let node = control_plane_node();
+    let backups = "etc/kubernetes/tmp/kubeadm-backup-manifests";
+    let chosen = format!("{backups}-2026-01-02-03-04-05");
+    node.write(&format!("{chosen}/kube-scheduler.yaml"), "chosen");
+    node.write(&format!("{chosen}/etcd.yaml"), "not missing");
+    node.write(&format!("{backups}-old/kube-scheduler.yaml"), "sorts last");
+
+    paste_blocks(&node, &["[ -e $manifest ]"], &chosen);
+
+    let manifest = node.read("etc/kubernetes/manifests/kube-scheduler.yaml");
+    assert_eq!(manifest.as_deref(), Some("chosen"));
+    assert_cluster_is_untouched(&node);
+}
