@@ -59,7 +59,12 @@ jobs:
     - name: Build the missing images
       if: inputs.build && steps.cache.outputs.cache-hit != 'true'
       run: |
-        for version in $BUILD; do sudo env "PATH=$PATH" tools/joinder build node-image --kubernetes "$version"; done
+        # A build needs a recent Go, and Debian's mirror and keyring, which Ubuntu lacks. It mounts file systems, also in its cache.
+        docker run --rm --privileged --env BUILD --workdir /work --volume "$PWD/tools:/work/tools:ro" \
+          --volume /var/run/docker.sock:/var/run/docker.sock --volume /root/.cache golang:1.26-trixie sh -ec '
+            apt-get update
+            apt-get install --yes --no-install-recommends debootstrap
+            for version in $BUILD; do tools/joinder build node-image --kubernetes "$version"; done'
         docker save --output tools/images.tar joinder/node
     - uses: actions/upload-artifact@v7
       with:
