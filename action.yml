@@ -16,7 +16,21 @@ runs:
     # the version that this action belongs to
     run: |
       value() { sed -n "s/^$1 = \"\(.*\)\"$/\1/p" "$GITHUB_ACTION_PATH/Cargo.toml" | sed -n 1p; }
-      curl -LsSf "$(value repository)/releases/download/v$(value version)/joinder-installer.sh" | sh
+      repository=$(value repository) version=$(value version)
+
+      # Anyone could publish under the placeholder address, and a version between releases has no download.
+      if [[ $repository = */OWNER/* || $version = *-dev ]]; then
+        echo "joinder $version is not published, so it is built from the action's source"
+        if ! command -v protoc >/dev/null; then
+          sudo apt-get update
+          sudo apt-get install --yes protobuf-compiler libprotobuf-dev
+        fi
+        cd "$GITHUB_ACTION_PATH"
+        cargo install --locked --path . --root "$HOME/.local"
+      else
+        curl -LsSf -o "$RUNNER_TEMP/joinder-installer.sh" "$repository/releases/download/v$version/joinder-installer.sh"
+        sh "$RUNNER_TEMP/joinder-installer.sh"
+      fi
       echo "$HOME/.local/bin" >>"$GITHUB_PATH"
   - name: Run the workflow
     if: inputs.workflow

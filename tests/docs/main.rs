@@ -2,6 +2,7 @@
 
 #[path = "../common/files.rs"]
 mod files;
+mod installers;
 mod language;
 mod markdown;
 mod pages;
