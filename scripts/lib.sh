@@ -12,6 +12,9 @@ PATH=$PATH:${HOME:-/root}/.cargo/bin:/usr/local/go/bin:/usr/local/sbin:/usr/sbin
 # seconds count from the first script's start, also in the ones that it calls
 export JOINDER_SCRIPTS_BEGAN=${JOINDER_SCRIPTS_BEGAN:-$EPOCHSECONDS}
 
+# the clusters of the checks reach nothing outside; tests/real sets this itself
+[[ ${0##*/} != verify-* ]] || export JOINDER_OFFLINE=${JOINDER_OFFLINE:-1}
+
 say() { printf '%4ds  %s\n' $((EPOCHSECONDS - JOINDER_SCRIPTS_BEGAN)) "$*" >&2; }
 fail() { printf 'error: %s\n' "$*" >&2; exit 1; }
 

@@ -15,7 +15,7 @@ use super::etcd::EtcdAccess;
 use super::etcd_calls::{self, EtcdCallError};
 use super::etcd_sampler::sample_etcd;
 use super::http_client::{ApiClient, HttpError, HttpResponse, Method};
-use super::inspect::{self, InspectError, InspectOptions};
+use super::inspect::{self, InspectError, InspectOptions, Probe};
 use super::load::{self, MemberError};
 use super::node_sampler::{fetch_etcd_metrics, sample_node};
 use super::process_group::{ProcessError, run_process};
@@ -114,6 +114,7 @@ impl CallHandler {
             Call::ApiGet { path, .. } => return get_from_api_server(&path).await,
             Call::Usage => return read_node_usage(),
             Call::Inspect { options } => return inspect_node(&options).await,
+            Call::Probe { probe } => return Ok(run_probe(probe).await),
             Call::CollectFailureFacts {
                 kubeadm_start,
                 targets,
@@ -226,6 +227,11 @@ async fn inspect_node(options: &InspectOptions) -> Result<CallResult, CallError>
     Ok(CallResult::Inspected {
         inspection: Box::new(inspection),
     })
+}
+
+async fn run_probe(probe: Probe) -> CallResult {
+    let problem = probe.run().await.err().map(|error| error.to_string());
+    CallResult::Probed { problem }
 }
 
 async fn collect_failure_facts(

@@ -10,7 +10,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 
 use super::etcd::{EtcdAccess, MemberChange};
-use super::inspect::InspectOptions;
+use super::inspect::{InspectOptions, Probe};
 use super::load::LoadSpec;
 use super::proxy::{ApiServers, CallFault};
 use crate::event::failure::{ConnectionTarget, NodeFacts};
@@ -172,6 +172,8 @@ pub enum Call {
         etcd: EtcdAccess,
         retry_for: Duration,
     },
+    /// Tries something that a working cluster can do: [`CallResult::Probed`].
+    Probe { probe: Probe },
     /// Cancels a running call.
     Cancel {
         #[serde(rename = "of")]
@@ -288,6 +290,8 @@ pub enum CallResult {
     FailureFacts { facts: Box<NodeFacts> },
     /// What this node sees of another one.
     Reached { neighbour: NeighbourView },
+    /// The probe was tried. It has succeeded unless there is a problem.
+    Probed { problem: Option<String> },
     /// The call has succeeded.
     Done,
     /// The call has failed.
@@ -328,6 +332,7 @@ impl CallResult {
             | Self::Inspected { .. }
             | Self::FailureFacts { .. }
             | Self::Reached { .. }
+            | Self::Probed { .. }
             | Self::Done
             | Self::Failed { .. } => true,
         }

@@ -36,6 +36,7 @@ pub enum ApiRequestError {
         node: String,
         path: String,
         status: u16,
+        body: String,
     },
     #[error("{0:?}")]
     UnexpectedReply(Box<CallResult>),
@@ -165,7 +166,7 @@ impl Cluster {
     }
 
     /// As [`Cluster::get_from_api`], but parses the body.
-    pub(super) async fn get_json(&self, path: &str) -> Result<Value, ApiError> {
+    pub(crate) async fn get_json(&self, path: &str) -> Result<Value, ApiError> {
         let body = self.get_from_api(path).await?;
         Ok(serde_json::from_str(&body)?)
     }
@@ -190,13 +191,14 @@ pub(crate) async fn has_api_server_loaded_objects(node: &Node) -> bool {
 }
 
 /// Sends a GET request to the API server on this node, and returns the body if the status is 200.
-async fn get_body(node: &Node, path: &str) -> Result<String, ApiRequestError> {
+pub(crate) async fn get_body(node: &Node, path: &str) -> Result<String, ApiRequestError> {
     match send_get(node, path).await? {
         CallResult::HttpResponse { status: 200, body } => Ok(body),
-        CallResult::HttpResponse { status, .. } => Err(ApiRequestError::Status {
+        CallResult::HttpResponse { status, body } => Err(ApiRequestError::Status {
             node: node.name.clone(),
             path: path.to_owned(),
             status,
+            body,
         }),
         other => Err(ApiRequestError::UnexpectedReply(Box::new(other))),
     }

@@ -48,7 +48,7 @@ mod version_skew;
 mod workload_status;
 
 pub(crate) use addresses::{ClusterNetwork, FIRST_NODE_INDEX, Host, NetworkOptions, url_host};
-pub(crate) use api_queries::{ApiError, has_api_server_loaded_objects};
+pub(crate) use api_queries::{ApiError, ApiRequestError, get_body, has_api_server_loaded_objects};
 pub use cluster_images::ClusterImages;
 pub(crate) use cluster_images::UpgradeVersions;
 pub(crate) use control_plane_inspection::NewControlPlane;

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::failure::FailureFacts;
 use super::{
-    CasePlan, ClientCall, Collected, EtcdMetrics, EtcdSample, Evidence, FaultStatus, Inspection,
-    Judgement, KubeadmCall, MemberId, NodeChange, Notice, Outcome, ResourceUsage, Role, SpanKind,
-    TaskPlan,
+    CasePlan, CheckId, ClientCall, Collected, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
+    Inspection, Judgement, KubeadmCall, MemberId, NodeChange, Notice, Outcome, ProbeResult,
+    ResourceUsage, Role, SpanKind, TaskPlan,
 };
 use crate::sys::clock::Stamp;
 
@@ -314,6 +314,13 @@ pub enum Event {
         /// When the inspection began.
         began: Stamp,
         inspection: Collected<Box<Inspection>>,
+    },
+    /// joinder has tried what an invariant requires of the whole cluster, until it worked or the time was up.
+    Probed {
+        invariant: CheckId,
+        began: Stamp,
+        /// Of the last attempt.
+        result: ProbeResult,
     },
     /// A fact was collected to judge a task.
     Evidence {

@@ -47,6 +47,7 @@ pub(crate) use known_bad::{FailedTask, TaskPass};
 pub use members::Members;
 pub use nodes::NodesReady;
 pub(crate) use state::{Difference, ExpectedState, describe_differences};
+pub(crate) use write_gap::WriteGap;
 
 use component::Component;
 use conclusion::Conclusion;

@@ -59,6 +59,13 @@ pub struct WriteGap {
 }
 
 impl WriteGap {
+    /// Whether it expects an outage, and sets no time by which that has to end.
+    pub(crate) fn requires_gap(&self) -> bool {
+        self.bounds_by_kind().iter().any(|(_kind, bounds)| {
+            bounds.max.is_none() && bounds.min.is_some_and(|min| !min.duration().is_zero())
+        })
+    }
+
     /// Returns the workflow's bounds on the time without an acknowledged write, each with the kind of gap that it is
     /// for.
     fn bounds_by_kind(&self) -> Vec<(GapKind, Bounds<DurationSpec>)> {

@@ -253,7 +253,7 @@ fn violation_for_flaws(node: &str, flaws: &[String], seq: u64) -> Violation {
 }
 
 /// Joins the first few flaws into one text, and says how many more there are.
-fn list_flaws(flaws: &[String]) -> String {
+pub(super) fn list_flaws(flaws: &[String]) -> String {
     if flaws.len() <= MAX_FLAWS {
         return flaws.join("; ");
     }

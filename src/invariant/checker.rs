@@ -46,6 +46,7 @@ impl InvariantChecker {
         let mut violated = Vec::new();
         for (invariant, rule) in &mut self.unviolated_rules {
             let context = RuleContext {
+                invariant: *invariant,
                 state,
                 setup: &self.setup,
                 is_violation_expected: self.expected_violations.contains(invariant),
@@ -68,6 +69,7 @@ impl InvariantChecker {
         let mut verdicts = Vec::new();
         for (invariant, rule) in self.unviolated_rules {
             let context = RuleContext {
+                invariant,
                 state,
                 setup: &self.setup,
                 is_violation_expected: self.expected_violations.contains(&invariant),
@@ -99,7 +101,7 @@ fn invert_where_violation_is_expected(
         let judgement = &mut verdict.judgement;
         judgement.expected = format!("a violation of: {}", judgement.expected);
         judgement.verdict = match judgement.verdict {
-            Verdict::Fail => Verdict::Pass,
+            Verdict::Fail | Verdict::KnownFailure => Verdict::Pass,
             Verdict::Inconclusive => Verdict::Inconclusive,
             _ => Verdict::Fail,
         };
@@ -166,6 +168,9 @@ impl InvariantVerdict {
                 Self::new(invariant, Verdict::Pass, actual, evidence)
             }
             RuleResult::Violated(violation) => Self::from_violation(invariant, violation),
+            RuleResult::KnownBug(Violation {
+                actual, evidence, ..
+            }) => Self::new(invariant, Verdict::KnownFailure, actual, evidence),
             RuleResult::Inconclusive(reason) => {
                 Self::new(invariant, Verdict::Inconclusive, reason, Vec::new())
             }

@@ -1,9 +1,11 @@
 //! Invariants: conditions that must hold at every event while a workflow runs. One file each, and one line in the table below.
 
 mod after_join;
+mod alive_at_end;
 mod checker;
 mod comparison;
 mod data_equal;
+mod dns;
 mod endpoints;
 mod error_cause;
 mod etcd_auth;
@@ -16,14 +18,21 @@ mod learner_first;
 mod learner_flag;
 mod learner_limit;
 mod learner_promoted;
+mod leases;
 mod member_answers;
 mod member_lists_agree;
 mod members_start;
 mod no_alarm;
+mod no_crash_loop;
 mod nothing_left;
 mod one_cluster;
 mod one_leader;
+mod pod_logs;
+mod probe_rule;
+mod prober;
 mod reachable;
+mod ready_cluster;
+mod ready_probes;
 mod rule;
 mod rule_context;
 mod rule_result;
@@ -34,17 +43,23 @@ mod same_kubelet;
 mod same_labels;
 mod same_manifests;
 mod serves_writes;
+mod services;
 mod settings;
 mod stable_leader;
 mod task_timeouts;
 mod writes_acknowledged;
 
+pub(crate) use alive_at_end::probe_cluster_at_end;
 pub use checker::{InvariantChecker, InvariantVerdict};
+pub(crate) use prober::Prober;
+pub(crate) use ready_probes::probe_ready_cluster;
 pub use rule::InvariantInfo;
 pub use rule_context::CaseSetup;
 pub use settings::Invariants;
 
 use after_join::{AfterJoin, InspectedJoin, JoinCheck, NoVerdict};
+use probe_rule::ProbeRule;
+use ready_cluster::ReadyCluster;
 use rule::Rule;
 use rule_context::{EXTERNAL_ETCD, ONE_VOTER, RuleContext};
 use rule_result::{PassedChecks, RuleResult, Violation};
@@ -78,4 +93,10 @@ rule::invariants! {
     "etcd-on-disk" EtcdOnDisk => etcd_on_disk::EtcdOnDisk,
     "reachable" Reachable => reachable::Reachable,
     "serves-writes" ServesWrites => serves_writes::ServesWrites,
+    "services" Services => services::Services,
+    "dns" Dns => dns::Dns,
+    "pod-logs" PodLogs => pod_logs::PodLogs,
+    "leases" Leases => leases::Leases,
+    "no-crash-loop" NoCrashLoop => no_crash_loop::NoCrashLoop,
+    "alive-at-end" AliveAtEnd => alive_at_end::AliveAtEnd,
 }

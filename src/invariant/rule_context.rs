@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::RuleResult;
+use super::{Invariant, RuleResult};
 use crate::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
 use crate::event::{Event, Operation};
 use crate::state::ClusterState;
@@ -44,6 +44,8 @@ impl Default for CaseSetup {
 }
 
 pub(super) struct RuleContext<'a> {
+    /// The one that is being judged.
+    pub(super) invariant: Invariant,
     pub(super) state: &'a ClusterState,
     pub(super) setup: &'a CaseSetup,
     /// Whether the workflow wants to see this invariant violated. A join that is expected to fail is then no excuse.

@@ -41,6 +41,8 @@ pub(super) enum RuleResult {
     },
     /// No single event was a violation, but the final state is one.
     Violated(Violation),
+    /// It was violated by a bug that these versions of kubeadm are known to have.
+    KnownBug(Violation),
     /// joinder tried to collect its evidence, and failed.
     Inconclusive(String),
     /// There was nothing to judge, or the workflow does not collect the evidence.

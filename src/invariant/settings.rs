@@ -54,6 +54,11 @@ impl Invariants {
             .filter(|invariant| !self.off.contains(invariant))
     }
 
+    /// Whether the workflow accepts a violation of this invariant: it has turned it off, or expects the violation.
+    pub(crate) fn accepts_violation_of(&self, invariant: Invariant) -> bool {
+        self.off.contains(&invariant) || self.violated.contains(&invariant)
+    }
+
     /// Whether an enabled invariant needs the files and settings of each control plane to be read
     /// after `init` or `join`.
     pub fn need_inspections(&self) -> bool {
@@ -75,7 +80,7 @@ impl JsonSchema for Invariant {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({"description": "One invariant", "oneOf": Self::ALL.map(schema_of_name)})
+        json_schema!({"description": "One invariant", "oneOf": Self::ALL.map(schema_of_name).to_vec()})
     }
 }
 

@@ -200,11 +200,30 @@ impl KubeadmOverrides {
     /// The value that the user's patches give to the field of `ClusterConfiguration` at this JSON pointer. The last patch that has the field
     /// counts. Returns `None` if no patch has it, or the last one removes it with `null`.
     pub fn cluster_setting(&self, pointer: &str) -> Option<&Value> {
+        self.setting(CLUSTER_CONFIGURATION, pointer)
+    }
+
+    /// As [`Self::cluster_setting`], for the document of any kind.
+    pub(crate) fn setting(&self, kind: &str, pointer: &str) -> Option<&Value> {
         let last_value = self
-            .patches_of_kind(CLUSTER_CONFIGURATION)
+            .patches_of_kind(kind)
             .rev()
             .find_map(|patch| patch.pointer(pointer));
         last_value.filter(|value| !value.is_null())
+    }
+
+    /// The value that the user's patches give to a flag in the `extraArgs` of this section of `ClusterConfiguration`.
+    pub(crate) fn component_flag(&self, section: &str, name: &str) -> Option<&str> {
+        self.patches_of_kind(CLUSTER_CONFIGURATION)
+            .rev()
+            .find_map(|patch| flag_value(&patch[section]["extraArgs"], name).as_str())
+    }
+
+    /// Whether any of the user's patches, for `init` or for `join`, has this flag with this value in `kubeletExtraArgs`.
+    pub(crate) fn gives_any_kubelet(&self, flag: &str, value: &str) -> bool {
+        self.merges
+            .iter()
+            .any(|patch| flag_value(&patch["nodeRegistration"]["kubeletExtraArgs"], flag) == value)
     }
 
     /// The `bindPort` that the user's patches give to the first API server.
@@ -220,17 +239,22 @@ impl KubeadmOverrides {
     /// Whether kubeadm installs kube-proxy with the user's patches.
     pub(crate) fn has_kube_proxy(&self) -> bool {
         let is_disabled = self.cluster_setting("/proxy/disabled") == Some(&Value::Bool(true));
-        let is_skipped =
-            self.skips_init_phase("addon") || self.skips_init_phase("addon/kube-proxy");
-        !is_disabled && !is_skipped
+        !is_disabled && !self.skips_init_phase("addon/kube-proxy")
     }
 
-    /// Whether any of the user's patches lists this phase of `kubeadm init` in `skipPhases`.
-    fn skips_init_phase(&self, phase: &str) -> bool {
+    /// Whether kubeadm installs CoreDNS with the user's patches.
+    pub(crate) fn has_coredns(&self) -> bool {
+        let is_disabled = self.cluster_setting("/dns/disabled") == Some(&Value::Bool(true));
+        !is_disabled && !self.skips_init_phase("addon/coredns")
+    }
+
+    /// Whether any of the user's patches lists this phase of `kubeadm init`, or its parent, in `skipPhases`.
+    pub(crate) fn skips_init_phase(&self, phase: &str) -> bool {
+        let parent = phase.split('/').next().unwrap_or(phase);
         self.patches_of_kind(INIT_CONFIGURATION)
             .filter_map(|patch| patch["skipPhases"].as_array())
             .flatten()
-            .any(|skipped| skipped == phase)
+            .any(|skipped| skipped == phase || skipped == parent)
     }
 
     /// Checks that the `kind` of each patch is one of `allowed`. This is used for places in a workflow where patches of

@@ -127,6 +127,15 @@ impl VersionRules {
         }
     }
 
+    /// Whether the API server may call kubelets because of a `ClusterRoleBinding`, which only `init` and `upgrade apply` create. Before
+    /// kubernetes/kubernetes#138957, a group in its certificate allowed that.
+    pub(crate) fn needs_kubelet_client_binding(&self) -> bool {
+        matches!(
+            (self.version.minor, self.version.patch),
+            (33, 12..) | (34, 8..) | (35, 5..) | (36, 1..) | (37.., _)
+        )
+    }
+
     pub(super) fn has_timeouts(&self) -> bool {
         self.is_at_least_minor(31)
     }

@@ -139,7 +139,7 @@ impl Task {
     }
 
     /// The task itself, then those of its group.
-    pub(super) fn with_group_tasks(&self) -> impl Iterator<Item = &Self> {
+    pub(crate) fn with_group_tasks(&self) -> impl Iterator<Item = &Self> {
         std::iter::once(self).chain(self.group_tasks())
     }
 }

@@ -8,11 +8,13 @@ use tokio::time::sleep;
 
 use super::case_facts::UnhealedFault;
 use super::decision::{CaseResult, Decision, decide_case};
+use super::declared_outage::DeclaredOutage;
 use super::invariant_monitor::{InvariantMonitor, invariant_event};
 use super::task::{self, RunningCase, TaskResult, stop_for_cleanup};
 use crate::cluster::Cluster;
-use crate::event::{Event, Outcome};
+use crate::event::{Event, ExpectationKey, Outcome};
 use crate::fault::TaskVerdict;
+use crate::invariant::{Prober, probe_cluster_at_end, probe_ready_cluster};
 use crate::plan::{Plan, Step, Task};
 use crate::state::Bus;
 use crate::step::{self, CaseContext, StepError};
@@ -45,13 +47,17 @@ pub async fn run_case(
     }
 
     let sequence = TaskSequence {
+        plan,
         case: &case,
         invariants: &invariants,
         run_stop: stop,
         tasks_stop: &tasks_stop,
         retain,
+        first_failure: None,
+        outage: DeclaredOutage::new(plan),
+        has_judged_end: false,
     };
-    let SequenceEnd { may_have_nodes } = sequence.run_all(&plan.tasks, context).await;
+    let SequenceEnd { may_have_nodes } = sequence.run_all(context).await;
     heal_remaining_faults(context, stop, &case).await;
 
     let mut facts = case.facts.into_inner();
@@ -75,6 +81,7 @@ struct SequenceEnd {
 
 /// What is needed to run the top-level tasks of a case one after the other.
 struct TaskSequence<'a> {
+    plan: &'a Plan,
     case: &'a RunningCase<'a>,
     invariants: &'a InvariantMonitor,
     /// Requested by a signal.
@@ -83,38 +90,114 @@ struct TaskSequence<'a> {
     tasks_stop: &'a Stop,
     /// Whether the user wants to keep the cluster.
     retain: bool,
+    /// Why only tasks with `force: true` still run.
+    first_failure: Option<String>,
+    outage: DeclaredOutage<'a>,
+    /// Whether `alive-at-end` was judged, and no task has worked on a cluster since. With `--retain`, a cluster outlives its `delete`.
+    has_judged_end: bool,
 }
 
 impl TaskSequence<'_> {
     /// Runs or skips each task in order. After the first failure, the nodes' logs are saved, and
     /// only tasks with `force: true` still run.
-    async fn run_all(&self, tasks: &[Task], context: &mut CaseContext) -> SequenceEnd {
-        let mut first_failure: Option<String> = None;
+    async fn run_all(mut self, context: &mut CaseContext) -> SequenceEnd {
         let mut may_have_nodes = false;
-        for task in tasks {
-            // Faults can only be healed and judged while their nodes exist.
+        for task in &self.plan.tasks {
+            // The cluster and its faults can only be judged while their nodes exist.
             if matches!(task.step, Step::Delete(_)) {
+                self.judge_end_of_cluster(context).await;
                 heal_remaining_faults(context, self.run_stop, self.case).await;
             }
 
             let result = self
-                .run_or_skip(task, context, first_failure.as_deref())
+                .run_or_skip(task, context, self.first_failure.as_deref())
                 .await;
             may_have_nodes = may_have_nodes_after(task, &result.outcome, may_have_nodes);
-
-            if first_failure.is_none()
-                && let Some(failure) = reason_to_skip_later_tasks(task, &result, self.invariants)
-            {
-                first_failure = Some(failure);
-                save_diagnostics(context, self.run_stop).await;
+            if !matches!(result.outcome, Outcome::Skipped { .. }) {
+                self.outage.record_task(task);
+                self.has_judged_end &= matches!(task.step, Step::Cmd(_) | Step::Export(_));
             }
-            // Note after each task whether Ctrl-C was pressed, so that later failures are put down to it.
-            self.case
-                .facts
-                .borrow_mut()
-                .record_signal_if_any(self.run_stop);
+
+            if result.fails_case || result.has_known_failure {
+                self.skip_later_tasks(format!("task {:?} failed", task.name), context)
+                    .await;
+            }
+            self.probe_if_nodes_are_ready(task, context).await;
+            self.notice_violation_and_signal(context).await;
         }
+
+        self.judge_end_of_cluster(context).await;
         SequenceEnd { may_have_nodes }
+    }
+
+    /// Tries whether the cluster can be used, if the task has found its nodes Ready. This is not part of the task's time.
+    async fn probe_if_nodes_are_ready(&self, task: &Task, context: &CaseContext) {
+        if self.first_failure.is_some() || self.tasks_stop.soft.is_cancelled() || task.ignore_error
+        {
+            return;
+        }
+
+        let met_expectation = task.with_group_tasks().find_map(|task| {
+            let is_met = self
+                .case
+                .facts
+                .borrow()
+                .has_met_expectation(task.index, ExpectationKey::Nodes);
+            task.expect.nodes.as_ref().filter(|_| is_met)
+        });
+        if let Some(nodes) = met_expectation {
+            Box::pin(probe_ready_cluster(self.prober(context), nodes.ready)).await;
+        }
+    }
+
+    /// Tries whether the cluster is alive. A case that has failed, even by a known bug, is exempt.
+    async fn judge_end_of_cluster(&mut self, context: &CaseContext) {
+        let Some(cluster) = context.cluster.as_ref().filter(|_| !self.has_judged_end) else {
+            return;
+        };
+        self.has_judged_end = true;
+
+        let exemption = self.first_failure.clone().or_else(|| {
+            context
+                .events
+                .read_state(|state| self.outage.find_exemption(cluster, &state.cluster))
+        });
+        Box::pin(probe_cluster_at_end(
+            self.prober(context),
+            cluster,
+            exemption,
+        ))
+        .await;
+        self.notice_violation_and_signal(context).await;
+    }
+
+    fn prober<'a>(&'a self, context: &'a CaseContext) -> Prober<'a> {
+        Prober {
+            case: context,
+            invariants: &self.plan.invariants,
+            // A violation by one probe does not end the others, so that all that is broken is reported.
+            stop: self.run_stop,
+        }
+    }
+
+    async fn notice_violation_and_signal(&mut self, context: &CaseContext) {
+        if let Some(invariant) = self.invariants.fatal_violation() {
+            self.skip_later_tasks(format!("{invariant} does not hold"), context)
+                .await;
+        }
+        // Note whether Ctrl-C was pressed, so that later failures are put down to it.
+        self.case
+            .facts
+            .borrow_mut()
+            .record_signal_if_any(self.run_stop);
+    }
+
+    /// Records a failure, even one that is a known bug. At the first one, saves the nodes' logs.
+    async fn skip_later_tasks(&mut self, failure: String, context: &CaseContext) {
+        if self.first_failure.is_none() {
+            self.first_failure = Some(failure);
+            save_diagnostics(context, self.run_stop).await;
+        }
     }
 
     /// Runs a task, or reports it as skipped if there is a reason for that, such as the failure of
@@ -216,21 +299,6 @@ fn may_have_nodes_after(task: &Task, outcome: &Outcome, had_nodes: bool) -> bool
         // The tasks inside a group need not be checked: they never create the first nodes.
         _ => had_nodes || task.step.changes_nodes(),
     }
-}
-
-/// The reason to skip the following tasks: this task has failed, even if as a known bug, or an
-/// invariant was violated. `None` if the case can go on.
-fn reason_to_skip_later_tasks(
-    task: &Task,
-    result: &TaskResult,
-    invariants: &InvariantMonitor,
-) -> Option<String> {
-    if result.fails_case || result.has_known_failure {
-        return Some(format!("task {:?} failed", task.name));
-    }
-    invariants
-        .fatal_violation()
-        .map(|invariant| format!("{invariant} does not hold"))
 }
 
 /// Ends the faults that `fault` steps have injected and no `heal` step has removed. Then records for each whether it

@@ -1,6 +1,6 @@
 //! Everything that the result of a case depends on. A live run collects it as it goes, and a replay from the events.
 
-use crate::event::{Judgement, Outcome, StepFailure};
+use crate::event::{ExpectationKey, Judgement, Outcome, StepFailure, Verdict};
 use crate::expect::{Assessment, Build, Builds};
 use crate::invariant::InvariantVerdict;
 use crate::sys::stop::Stop;
@@ -28,6 +28,16 @@ impl CaseFacts {
         if stop.soft.is_cancelled() {
             self.tasks_before_signal.get_or_insert(self.tasks.len());
         }
+    }
+
+    pub(super) fn has_met_expectation(&self, task_index: usize, key: ExpectationKey) -> bool {
+        self.tasks
+            .iter()
+            .filter(|task| task.index == task_index)
+            .flat_map(TaskFacts::judgements)
+            .any(|judgement| {
+                judgement.name.is_expectation(key) && judgement.verdict == Verdict::Pass
+            })
     }
 
     pub(super) fn has_seen_signal(&self) -> bool {

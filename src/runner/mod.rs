@@ -7,6 +7,7 @@ mod case;
 mod case_facts;
 mod case_setup;
 mod decision;
+mod declared_outage;
 mod existing_cluster;
 mod frontend;
 mod images;

@@ -30,6 +30,7 @@ pub(super) fn describe(event: &Event) -> Option<String> {
         Event::Noticed { node, notice, .. } => describe_notice(node, notice),
         Event::ClientCallFinished { call } => Some(describe_call(call)),
         Event::Inspected { node, .. } => Some(format!("{node} was inspected")),
+        Event::Probed { invariant, .. } => Some(format!("the last attempt of {invariant} ended")),
         _ => None,
     }
 }

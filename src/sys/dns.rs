@@ -41,10 +41,20 @@ pub(crate) async fn resolve(host: &str) -> Result<Vec<IpAddr>, ResolveError> {
     Sources::from_system().resolve(host).await
 }
 
-fn local_name_server() -> ResolverConfig {
+/// Finds the addresses of a host by asking only this name server.
+pub(crate) async fn resolve_at(server: IpAddr, host: &str) -> Result<Vec<IpAddr>, ResolveError> {
+    let sources = Sources {
+        hosts: Hosts::default(),
+        servers: single_name_server(server),
+        options: ResolverOpts::default(),
+    };
+    sources.resolve(host).await
+}
+
+fn single_name_server(address: IpAddr) -> ResolverConfig {
     let domain = None;
     let search_domains = Vec::new();
-    let server = NameServerConfig::udp_and_tcp(Ipv4Addr::LOCALHOST.into());
+    let server = NameServerConfig::udp_and_tcp(address);
     ResolverConfig::from_parts(domain, search_domains, vec![server])
 }
 
@@ -61,7 +71,10 @@ impl Sources {
     fn from_system() -> Self {
         let (servers, options) = match system_conf::read_system_conf() {
             Ok(configured) => configured,
-            Err(_) => (local_name_server(), ResolverOpts::default()),
+            Err(_) => (
+                single_name_server(Ipv4Addr::LOCALHOST.into()),
+                ResolverOpts::default(),
+            ),
         };
 
         Self {

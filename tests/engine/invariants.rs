@@ -8,7 +8,7 @@ use joinder::runner::CaseResult;
 use crate::support::{Behavior, FinishedRun, REFUSE, Rig, every_call, plan, standard_plan};
 
 /// The judgements of invariants, which belong to no task of the workflow.
-fn invariant_judgements(run: &FinishedRun) -> Vec<&Judgement> {
+pub(crate) fn invariant_judgements(run: &FinishedRun) -> Vec<&Judgement> {
     let mut judgements = Vec::new();
     for event in &run.events {
         if let Event::Judged {
@@ -25,7 +25,7 @@ fn invariant_judgements(run: &FinishedRun) -> Vec<&Judgement> {
 }
 
 /// The verdict on an invariant; `None` if it was not judged.
-fn verdict(run: &FinishedRun, invariant: Invariant) -> Option<Verdict> {
+pub(crate) fn verdict(run: &FinishedRun, invariant: Invariant) -> Option<Verdict> {
     invariant_judgements(run)
         .into_iter()
         .find(|judgement| judgement.name == invariant.check_id())

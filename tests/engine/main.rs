@@ -31,3 +31,4 @@ mod steps;
 mod stops;
 mod support;
 mod wanted_failures;
+mod working_cluster;

@@ -7,7 +7,7 @@ use flate2::read::GzDecoder;
 use joinder::agent::Call;
 use joinder::engine::EngineErrorKind;
 use joinder::event::{
-    CheckId, Event, EventRecord, Evidence, Judgement, NotCollected, Notice, Verdict,
+    CheckId, Event, EventRecord, Evidence, Judgement, NotCollected, Notice, ProbeFailure, Verdict,
 };
 use joinder::expect::{Expectations, JudgeContext, RunningVersions};
 use joinder::invariant::{CaseSetup, Invariant, InvariantChecker, InvariantVerdict, Invariants};
@@ -235,6 +235,7 @@ fn no_expectation_passes_or_fails_without_evidence() {
 fn fail_to_collect(event: &mut Event) -> bool {
     match event {
         Event::Inspected { inspection, .. } => *inspection = Err(no_answer()),
+        Event::Probed { result, .. } => *result = Err(ProbeFailure::NotCollected(no_answer())),
         Event::Noticed { notice, .. } if matches!(notice, Notice::DataHash { .. }) => {
             let reason = "no answer".to_owned();
             *notice = Notice::NoDataHash { reason };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use joinder::event::{
     CallOutcome, EtcdSample, Event, EventRecord, Member, MemberId, MemberMilestone, MemberStatus,
-    Notice, Operation, Outcome,
+    Notice, Operation, Outcome, ProbeFailure,
 };
 use joinder::invariant::Invariant;
 
@@ -70,6 +70,12 @@ pub(crate) fn violate(invariant: Invariant, records: &mut Vec<EventRecord>) {
                 .expect("a flaw");
             change(inspection(records, JOINER));
         }
+        Invariant::Services
+        | Invariant::Dns
+        | Invariant::PodLogs
+        | Invariant::Leases
+        | Invariant::NoCrashLoop
+        | Invariant::AliveAtEnd => fail_probe(invariant, records),
         // Each sample has a new term, which makes more elections than joins can explain.
         Invariant::StableLeader => {
             for (status, term) in statuses(after_last_promotion(records)).zip(3..) {
@@ -270,6 +276,18 @@ fn never_promote(records: &mut Vec<EventRecord>) {
         if let Some(status) = &mut sample.status {
             status.is_learner = node != FIRST;
             status.raft_index = 100;
+        }
+    }
+}
+
+fn fail_probe(failing: Invariant, records: &mut [EventRecord]) {
+    for record in records {
+        if let Event::Probed {
+            invariant, result, ..
+        } = &mut record.event
+            && *invariant == failing.check_id()
+        {
+            *result = Err(ProbeFailure::Broken(vec!["no response".into()]));
         }
     }
 }

@@ -61,7 +61,7 @@ impl KeptCluster {
     }
 
     /// Runs a shell script in the first node, asserts that it succeeds, and returns its standard output.
-    fn run_script(&self, script: &str) -> String {
+    pub(crate) fn run_script(&self, script: &str) -> String {
         let output = self.exec(&self.first_node(), &["sh", "-ec", script]);
         assert_exit_code(&output, 0);
         String::from_utf8_lossy(&output.stdout).into_owned()

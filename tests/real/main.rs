@@ -16,10 +16,12 @@ mod engines;
 mod etcd;
 mod explore;
 mod faults;
+mod isolation;
 mod kinder;
 mod own_config;
 mod steps;
 mod variant;
+mod working_cluster;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output};
@@ -37,7 +39,8 @@ fn binary() -> PathBuf {
     }
 }
 
-/// A command for joinder in the repository's root. It has its own `KUBECONFIG`, because `create cluster` writes to that file.
+/// A command for joinder in the repository's root. It has its own `KUBECONFIG`, because `create cluster` writes to that file,
+/// and its clusters are offline.
 fn joinder(args: &[&str]) -> Command {
     let kubeconfig = concat!(env!("CARGO_TARGET_TMPDIR"), "/kubeconfig");
 
@@ -45,7 +48,8 @@ fn joinder(args: &[&str]) -> Command {
     command
         .args(args)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .env("KUBECONFIG", kubeconfig);
+        .env("KUBECONFIG", kubeconfig)
+        .env("JOINDER_OFFLINE", "1");
     command
 }
 

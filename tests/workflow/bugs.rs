@@ -237,6 +237,7 @@ fn known_bad_covers_the_images_that_kind_has_published() {
         "join-read-refused",
         "killed-between-renames",
         "member-leaves-during-join",
+        "reset-after-failed-join",
         "reset-founds-empty-cluster",
         "reset-read-refused",
         "reset-without-manifest",

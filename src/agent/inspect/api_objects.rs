@@ -1,4 +1,4 @@
-//! Reads and writes objects through this node's API server, with this node's `admin.conf`.
+//! Reads and writes objects through an API server, with this node's `admin.conf`.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ const PROBE_CONFIG_MAP: &str = "joinder-probe";
 /// Reads the YAML document that kubeadm has stored under `key` in a `ConfigMap` of `kube-system`.
 pub(super) async fn read_stored_config(config_map: &str, key: &str) -> Result<Value, InspectError> {
     let path = format!("{CONFIG_MAPS_PATH}/{config_map}");
-    let object = request(Method::Get, &path).await?;
+    let object = request(ApiClient::LOCAL_ADMIN, Method::Get, &path).await?;
 
     let text = object["data"][key]
         .as_str()
@@ -27,7 +27,7 @@ pub(super) async fn read_stored_config(config_map: &str, key: &str) -> Result<Va
 /// Reads the labels and taints of a Node object.
 pub(super) async fn read_node_object(name: &str) -> Result<NodeObject, InspectError> {
     let path = format!("/api/v1/nodes/{name}");
-    let object = request(Method::Get, &path).await?;
+    let object = request(ApiClient::LOCAL_ADMIN, Method::Get, &path).await?;
 
     let labels = object["metadata"].get("labels").cloned();
     Ok(NodeObject {
@@ -36,9 +36,9 @@ pub(super) async fn read_node_object(name: &str) -> Result<NodeObject, InspectEr
     })
 }
 
-/// Tests that a write through this API server succeeds, by applying a `ConfigMap`. It contains the current time, because the
+/// Tests that a write through the client's API server succeeds, by applying a `ConfigMap`. It contains the current time, because the
 /// API server would not store an unchanged object.
-pub(super) async fn write_probe(node: &str) -> Result<(), InspectError> {
+pub(super) async fn write_probe(client: ApiClient, node: &str) -> Result<(), InspectError> {
     let object = json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -47,14 +47,13 @@ pub(super) async fn write_probe(node: &str) -> Result<(), InspectError> {
     });
     let path = format!("{CONFIG_MAPS_PATH}/{PROBE_CONFIG_MAP}?fieldManager=joinder&force=true");
 
-    request(Method::Apply(object.to_string()), &path).await?;
+    request(client, Method::Apply(object.to_string()), &path).await?;
     Ok(())
 }
 
 /// Sends a request with the administrator's credentials, and returns the JSON of the response. A status other than 2xx is an
 /// error, with the API server's message.
-async fn request(method: Method, path: &str) -> Result<Value, InspectError> {
-    let client = ApiClient::LOCAL_ADMIN;
+async fn request(client: ApiClient, method: Method, path: &str) -> Result<Value, InspectError> {
     let HttpResponse { status, body } = client.request(method, path).await?;
     if (200..300).contains(&status) {
         return Ok(serde_json::from_str(&body)?);

@@ -13,6 +13,7 @@ use super::etcd_process::EtcdProcess;
 use super::kubeadm_inputs::{NodeConfig, kubeadm_version};
 use super::{InspectError, api_objects, kubeadm_files, retry};
 use crate::agent::etcd::{Credentials, EtcdAccess, EtcdClient};
+use crate::agent::http_client::ApiClient;
 use crate::event::inspection::{
     AdvertisedUrl, InspectedFile, KubeadmInputs, Listener, ProbeResults, StoredFile,
 };
@@ -117,7 +118,10 @@ async fn run_probes(
         // This probe needs no credentials, but like the next one it is skipped if etcd is external.
         retry_with_etcd(options, |_| probe_etcd_without_certificate()),
         retry_with_etcd(options, |etcd| write_to_etcd(etcd, node)),
-        retry(options.retry_for, || api_objects::write_probe(node)),
+        retry(options.retry_for, || api_objects::write_probe(
+            ApiClient::LOCAL_ADMIN,
+            node
+        )),
         read_advertised_urls(options, files)
     );
 

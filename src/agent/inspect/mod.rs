@@ -15,11 +15,13 @@ mod kubeadm_inputs;
 mod kubeconfig;
 mod probe_connection;
 mod retry;
+mod single_probe;
 
 pub(super) use advertised_urls::reach_neighbour;
 pub use control_plane::InspectOptions;
 pub(super) use control_plane::inspect_node;
 pub(super) use failure_facts::collect_node_facts;
 pub(super) use inspect_error::InspectError;
+pub use single_probe::Probe;
 
 use retry::retry;

@@ -2,7 +2,6 @@
 //! spans.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde::Serialize;
 

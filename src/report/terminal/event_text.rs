@@ -163,6 +163,14 @@ fn describe_detail(entry: &EventRecord) -> Option<String> {
                 human_duration(entry.time.since(*began))
             )
         }
+        Event::Probed {
+            invariant, began, ..
+        } => {
+            format!(
+                "  {invariant}: probed in {}",
+                human_duration(entry.time.since(*began))
+            )
+        }
         Event::NodeUp { node, address, .. } => format!("  {node} is up at {address}"),
         Event::KubeadmStarted { node, argv } => format!("  {node}: {}", argv.join(" ")),
         Event::KubeadmPhase { node, phase, .. } => format!("  {node}: [{phase}]"),

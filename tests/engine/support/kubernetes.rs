@@ -28,6 +28,7 @@ pub(super) struct Kubernetes {
     unready_pods: BTreeSet<String>,
     /// Nodes that have another name than their container, by container.
     renamed: BTreeMap<String, RenamedNode>,
+    pub(super) has_lost_quorum: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -284,6 +285,16 @@ impl Kubernetes {
                     .collect();
                 json!({"items": items})
             }
+            _ if path.contains("/services?") => {
+                json!({"items": [{"spec": {"clusterIP": "10.96.0.1"}}]})
+            }
+            _ if path.contains("/leases?") => {
+                json!({"items": [{"spec": {"holderIdentity": node, "renewTime": Stamp::now().wall}}]})
+            }
+            _ if path.ends_with("/pods") || path.contains("/pods?") => {
+                let spec = json!({"nodeName": node, "containers": [{"name": "etcd"}]});
+                json!({"items": [{"metadata": {"name": "etcd"}, "spec": spec}]})
+            }
             _ if path.ends_with("/cluster-info") => self.cluster_info(),
             _ if path.starts_with("/api/v1/nodes/") => {
                 json!({"status": {"nodeInfo": {"kubeletVersion": "v1.37.2"}}})
@@ -335,7 +346,7 @@ impl Kubernetes {
 
     /// The store, for a client of Kubernetes. Fails if no API server is ready.
     pub(super) fn store_via_api_server(&mut self) -> Result<&mut Store, String> {
-        if self.ready_api_servers.is_empty() {
+        if self.ready_api_servers.is_empty() || self.has_lost_quorum {
             Err("connection refused".into())
         } else {
             Ok(&mut self.store)
@@ -345,6 +356,7 @@ impl Kubernetes {
     /// The member list, as this node's member answers it. Fails unless that is a voter that has started.
     pub(super) fn members_from_voter(&self, node: &str) -> Result<Vec<Member>, String> {
         match self.members.get(node) {
+            Some(_) if self.has_lost_quorum => Err("etcdserver: no leader".into()),
             Some(local) if local.has_started() && !local.is_learner => Ok(self.member_list()),
             Some(_) => Err("etcdserver: rpc not supported for learner".into()),
             None => Err("connection refused".into()),

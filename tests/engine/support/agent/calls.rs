@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use joinder::agent::{Call, CallResult, LoadClient, LoadSpec, MemberChange, Pipe, Reply};
+use joinder::agent::{Call, CallResult, LoadClient, LoadSpec, MemberChange, Pipe, Probe, Reply};
 use joinder::event::upstream::etcd::CallFailure;
 use joinder::event::{EtcdSample, MemberId, Notice, ResourceUsage};
 use joinder::sys::clock::Stamp;
@@ -118,6 +118,9 @@ impl CallHandler {
             Call::Reach { urls, .. } => CallResult::Reached {
                 neighbour: inspection::reach(&urls),
             },
+            Call::Probe { probe } => CallResult::Probed {
+                problem: self.find_problem(&probe),
+            },
             Call::Load { load } => self.run_client(&load).await,
             Call::FinalRead { node, .. } => self.read_store(&node),
         };
@@ -170,6 +173,21 @@ impl CallHandler {
             Ok((status, body)) => CallResult::HttpResponse { status, body },
             Err(error) => failed(error),
         }
+    }
+
+    fn find_problem(&self, probe: &Probe) -> Option<String> {
+        if self
+            .nodes
+            .lock()
+            .failing_probes
+            .is_some_and(|matches| matches(probe))
+        {
+            return Some("no response".into());
+        }
+        self.with_cluster(|cluster| match probe {
+            Probe::EtcdQuorum { .. } => cluster.members_from_voter(&self.node).err(),
+            _ => cluster.store_via_api_server().err(),
+        })
     }
 
     fn list_members(&self) -> CallResult {

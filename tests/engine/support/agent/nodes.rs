@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use joinder::agent::{Call, CallFault, Reply};
+use joinder::agent::{Call, CallFault, Probe, Reply};
 use joinder::sys::clock::Stamp;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -42,6 +42,7 @@ pub(super) struct NodesState {
     /// How far the monotonic clock of all nodes is ahead of the host's, in nanoseconds.
     clock_offset_ns: i64,
     pub(super) refused_calls: Option<fn(&Call) -> bool>,
+    pub(super) failing_probes: Option<fn(&Probe) -> bool>,
     pub(super) cancelled: Vec<String>,
     pub(super) programs: BTreeMap<NodeItem, ProgramOutput>,
     pub(super) restart_counts: BTreeMap<NodeItem, usize>,
@@ -153,6 +154,11 @@ impl Nodes {
     /// Makes all agents answer the calls that match with the error `out of file descriptors`.
     pub(crate) fn refuse_calls(&self, matches: fn(&Call) -> bool) {
         self.lock().refused_calls = Some(matches);
+    }
+
+    /// Makes the probes that match get no response, on all nodes.
+    pub(crate) fn fail_probes(&self, matches: fn(&Probe) -> bool) {
+        self.lock().failing_probes = Some(matches);
     }
 
     pub(super) fn now(&self) -> Stamp {

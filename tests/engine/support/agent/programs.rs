@@ -2,6 +2,7 @@
 
 use joinder::agent::CallResult;
 use nix::sys::signal::Signal;
+use serde_json::json;
 
 use super::calls::{CallHandler, exited, failed, killed_by};
 use super::nodes::NodeItem;
@@ -15,10 +16,24 @@ impl CallHandler {
     pub(super) async fn run_command(&self, argv: &[String]) -> CallResult {
         match argv[0].as_str() {
             "kubeadm" => self.run_kubeadm(argv).await,
+            "crictl" if argv.iter().any(|arg| arg == "--output=json") => self.list_containers(),
             // joinder runs its scripts as `sh FLAGS SCRIPT joinder ARGS...`.
             "sh" if argument(argv, 3) == "joinder" => self.run_script(&argv[2], &argv[4..]),
             _ => self.run_program(argv).await,
         }
+    }
+
+    /// Prints the lists of both `crictl pods` and `crictl ps`, with one container that has never restarted.
+    fn list_containers(&self) -> CallResult {
+        let container = json!({
+            "metadata": {"name": "kube-proxy", "attempt": 0},
+            "state": "CONTAINER_RUNNING",
+            "createdAt": "1",
+            "labels": {"io.kubernetes.pod.name": "kube-proxy", "io.kubernetes.pod.uid": "1"},
+        });
+        let lists = json!({"items": [{"metadata": {"uid": "1"}}], "containers": [container]});
+        self.print(&lists.to_string());
+        exited(0)
     }
 
     /// Imitates one of joinder's shell scripts, which it recognizes by a command in the text. Unknown scripts succeed without output.
@@ -75,8 +90,8 @@ impl CallHandler {
         }
     }
 
-    /// Prints the output that a test has set for this program. Four names are special: `missing` cannot be started, `forget PREFIX`
-    /// deletes keys from etcd, `endless` runs until it is cancelled, and `fill-up` raises etcd's NOSPACE alarm.
+    /// Prints the output that a test has set for this program. Five names are special: `missing` cannot be started, `forget PREFIX`
+    /// deletes keys from etcd, `endless` runs until it is cancelled, `lose-quorum` does that, and `fill-up` raises etcd's NOSPACE alarm.
     async fn run_program(&self, argv: &[String]) -> CallResult {
         let program = NodeItem::new(&self.node, &argv[0]);
         let output = self
@@ -102,6 +117,7 @@ impl CallHandler {
                 self.nodes.lock().cancelled.push(self.node.clone());
                 return killed_by(Signal::SIGTERM);
             }
+            "lose-quorum" => self.with_cluster(|cluster| cluster.has_lost_quorum = true),
             "fill-up" => self.nodes.lock().nodes_with_alarm.push(self.node.clone()),
             _ => {}
         }

@@ -1,0 +1,79 @@
+//! Tries one thing from this node, once. The host repeats it, and compares the results of all nodes.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use tokio::net::TcpStream;
+
+use super::{InspectError, api_objects};
+use crate::agent::etcd::EtcdAccess;
+use crate::agent::etcd_calls::{EtcdCallError, read_members};
+use crate::agent::http_client::ApiClient;
+use crate::sys::dns::{ResolveError, resolve_at};
+use crate::sys::wait::timeout;
+
+/// Packets to a Service are dropped until kube-proxy has written its rules, so a new attempt succeeds sooner than a long one.
+const SERVICE_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Probe {
+    /// A linearizable read from the node's member, which needs a quorum.
+    EtcdQuorum { etcd: EtcdAccess },
+    /// A write through the cluster's endpoint, with the `admin.conf` of this node.
+    ApiWrite { node: String },
+    /// A TCP connection.
+    Connect { address: SocketAddr },
+    /// A DNS query for a fully qualified name.
+    Resolve {
+        server: IpAddr,
+        name: String,
+        expected: IpAddr,
+    },
+}
+
+#[derive(Debug, Error)]
+pub(in crate::agent) enum ProbeError {
+    #[error("no response")]
+    TimedOut(#[from] tokio::time::error::Elapsed),
+    #[error("the response has {actual:?} instead of {expected}")]
+    WrongAddress {
+        actual: Vec<IpAddr>,
+        expected: IpAddr,
+    },
+    #[error(transparent)]
+    Connect(#[from] std::io::Error),
+    #[error(transparent)]
+    Resolve(#[from] ResolveError),
+    #[error(transparent)]
+    Etcd(#[from] EtcdCallError),
+    #[error(transparent)]
+    Api(#[from] InspectError),
+}
+
+impl Probe {
+    pub(in crate::agent) async fn run(self) -> Result<(), ProbeError> {
+        match self {
+            Self::EtcdQuorum { etcd } => {
+                read_members(&etcd).await?;
+            }
+            Self::ApiWrite { node } => api_objects::write_probe(ApiClient::ADMIN, &node).await?,
+            Self::Connect { address } => {
+                timeout(SERVICE_TIMEOUT, TcpStream::connect(address)).await??;
+            }
+            Self::Resolve {
+                server,
+                name,
+                expected,
+            } => {
+                let actual = timeout(SERVICE_TIMEOUT, resolve_at(server, &name)).await??;
+                if !actual.contains(&expected) {
+                    return Err(ProbeError::WrongAddress { actual, expected });
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,97 @@
+//! Judges an invariant by the recorded results of its probes.
+
+use super::after_join::list_flaws;
+use super::{Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Event, EventRecord, ProbeFailure};
+use crate::sys::clock::human_duration;
+use crate::sys::time_range::TimeRange;
+
+/// The invariant that each of its probes succeeds. Each field has the last result of its kind.
+#[derive(Default)]
+pub(super) struct ProbeRule {
+    inconclusive_reason: Option<String>,
+    known_bug: Option<Violation>,
+    success: Option<RuleResult>,
+    not_applicable_reason: Option<String>,
+}
+
+impl Rule for ProbeRule {
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let Event::Probed {
+            invariant,
+            began,
+            result,
+        } = &record.event
+        else {
+            return Ok(());
+        };
+        if *invariant != context.invariant.check_id() {
+            return Ok(());
+        }
+
+        match result {
+            Ok(actual) => self.success = Some(RuleResult::held(actual, [record.seq])),
+            Err(ProbeFailure::NotApplicable(reason)) => {
+                self.not_applicable_reason = Some(reason.clone())
+            }
+            Err(ProbeFailure::NotCollected(reason)) => {
+                self.inconclusive_reason = Some(reason.to_string())
+            }
+            Err(ProbeFailure::KnownBug { issue, problems }) => {
+                let actual = format!("{issue}: {}", list_flaws(problems));
+                self.known_bug = Some(Violation::new(actual, [record.seq]));
+            }
+            Err(ProbeFailure::Broken(problems)) => {
+                let attempts = TimeRange::new(*began, record.time);
+                self.blame_cluster_or_busy_machine(problems, attempts, record.seq, context)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The worst result of any probe.
+    fn final_result(&self, _: &RuleContext) -> RuleResult {
+        if let Some(reason) = &self.inconclusive_reason {
+            RuleResult::Inconclusive(reason.clone())
+        } else if let Some(violation) = &self.known_bug {
+            RuleResult::KnownBug(violation.clone())
+        } else if let Some(success) = &self.success {
+            success.clone()
+        } else {
+            let reason = self.not_applicable_reason.as_deref();
+            RuleResult::NotApplicable(reason.unwrap_or("no probe was due in this case").into())
+        }
+    }
+}
+
+impl ProbeRule {
+    fn blame_cluster_or_busy_machine(
+        &mut self,
+        problems: &[String],
+        attempts: TimeRange,
+        seq: u64,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let actual = format!(
+            "after {}, {}",
+            human_duration(attempts.duration()),
+            list_flaws(problems)
+        );
+        if let Some(busy_machine) = context.state.measurements.detect_busy_machine(attempts) {
+            self.inconclusive_reason = Some(format!("{actual}; but {}", busy_machine.description));
+            return Ok(());
+        }
+
+        if context.is_violation_expected {
+            return Err(Violation::new(actual, [seq]));
+        }
+        let name = context.invariant.as_str();
+        let advice =
+            format!("If that is intended, add `invariants: {{off: [{name}]}}` to the workflow");
+        Err(Violation::new(format!("{actual}. {advice}"), [seq]))
+    }
+}

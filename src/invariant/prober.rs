@@ -1,0 +1,147 @@
+//! Runs the probes of invariants: tries something until it works or its time is up, and publishes the result.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::{Invariant, Invariants};
+use crate::agent::{Call, CallResult, Probe};
+use crate::cluster::node::Node;
+use crate::event::{Event, ProbeFailure, ProbeResult};
+use crate::step::CaseContext;
+use crate::sys::clock::Stamp;
+use crate::sys::stop::Stop;
+use crate::sys::wait::{WaitOptions, sample_until};
+
+/// Longer than any single attempt in a node.
+pub(super) const AGENT_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
+/// No task runs during a probe, so after this time the user is told what the run waits for.
+const SILENT_TIME: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy)]
+pub(crate) struct Prober<'a> {
+    pub(crate) case: &'a CaseContext,
+    pub(crate) invariants: &'a Invariants,
+    pub(crate) stop: &'a Stop,
+}
+
+impl Prober<'_> {
+    /// Runs the probe of an invariant unless that is turned off. Publishes its result unless the run is stopped first.
+    pub(super) async fn run(&self, invariant: Invariant, probe: impl Future<Output = ProbeResult>) {
+        if self.invariants.off.contains(&invariant) {
+            return;
+        }
+
+        let began = Stamp::now();
+        let result = tokio::select! {
+            biased;
+            () = self.stop.soft.cancelled() => return,
+            result = probe => result,
+            never = self.announce_long_wait(invariant) => never,
+        };
+        self.case.events.publish(Event::Probed {
+            invariant: invariant.check_id(),
+            began,
+            result,
+        });
+    }
+
+    async fn announce_long_wait(&self, invariant: Invariant) -> ! {
+        sleep(SILENT_TIME).await;
+        let requirement = invariant.info().requirement;
+        self.case
+            .events
+            .note(format!("waiting for {}: {requirement}", invariant.as_str()));
+        std::future::pending().await
+    }
+}
+
+/// Repeats an attempt for as long as waiting may change its result, and returns the last result.
+pub(super) async fn retry<T>(
+    limit: Duration,
+    attempt: impl AsyncFnMut() -> Result<T, ProbeFailure>,
+) -> Result<T, ProbeFailure> {
+    // `Prober::run` drops this wait when the run is stopped.
+    let options = WaitOptions::without_stop(limit, RETRY_INTERVAL);
+    sample_until(&options, attempt, |result| {
+        !matches!(
+            result,
+            Err(ProbeFailure::Broken(_) | ProbeFailure::NotCollected(_))
+        )
+    })
+    .await
+}
+
+/// Lets a node try something once. A problem is reported as `NODE ACTION: ERROR`, where `failed_action` is such as "cannot connect".
+pub(super) async fn probe_from(
+    node: &Node,
+    probe: Probe,
+    failed_action: &str,
+) -> Result<(), ProbeFailure> {
+    let name = &node.name;
+    match node
+        .agent()
+        .request(Call::Probe { probe }, AGENT_TIMEOUT)
+        .await
+    {
+        Ok(CallResult::Probed { problem: None }) => Ok(()),
+        Ok(CallResult::Probed {
+            problem: Some(problem),
+        }) => Err(ProbeFailure::broken(format!(
+            "{name} {failed_action}: {problem}"
+        ))),
+        Ok(other) => Err(ProbeFailure::not_collected(format!(
+            "{name}: unexpected reply {other:?}"
+        ))),
+        Err(error) => match node.container_problem().await {
+            Ok(Some(problem)) => Err(ProbeFailure::broken(format!("container {name} {problem}"))),
+            _ => Err(ProbeFailure::not_collected(error)),
+        },
+    }
+}
+
+/// Combines the results of attempts that all have to succeed. Neither missing evidence nor a known bug hides a problem.
+pub(super) fn require_all(
+    results: impl IntoIterator<Item = Result<(), ProbeFailure>>,
+) -> Result<(), ProbeFailure> {
+    let mut all_problems = Vec::new();
+    let mut other_failure = None;
+    for failure in results.into_iter().filter_map(Result::err) {
+        match failure {
+            ProbeFailure::Broken(problems) => all_problems.extend(problems),
+            ProbeFailure::NotCollected(_) => other_failure = Some(failure),
+            _ => other_failure = other_failure.or(Some(failure)),
+        }
+    }
+
+    if !all_problems.is_empty() {
+        return Err(ProbeFailure::Broken(all_problems));
+    }
+    other_failure.map_or(Ok(()), Err)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_worst_of_several_results_counts_in_any_order() {
+        let from_best_to_worst = [
+            Ok(()),
+            Err(ProbeFailure::KnownBug {
+                issue: "x/y#1".into(),
+                problems: Vec::new(),
+            }),
+            Err(ProbeFailure::not_collected("lost the agent")),
+            Err(ProbeFailure::broken("refused")),
+        ];
+
+        for (index, worse) in from_best_to_worst.iter().enumerate() {
+            for better in &from_best_to_worst[..index] {
+                assert_eq!(require_all([better.clone(), worse.clone()]), *worse);
+                assert_eq!(require_all([worse.clone(), better.clone()]), *worse);
+            }
+        }
+    }
+}

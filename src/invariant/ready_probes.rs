@@ -1,0 +1,37 @@
+//! Tries what a user tries first, once all nodes are Ready.
+
+use super::{Invariant, Prober, ReadyCluster, dns, leases, no_crash_loop, pod_logs, services};
+use crate::event::{ProbeFailure, ProbeResult};
+use crate::workflow::Bounds;
+
+/// Runs the probes after a task that has expected this many Ready nodes. They only apply if those are all nodes.
+pub(crate) async fn probe_ready_cluster(prober: Prober<'_>, expected_ready: Bounds<usize>) {
+    let cluster = tokio::select! {
+        () = prober.stop.soft.cancelled() => return,
+        cluster = ReadyCluster::find(prober.case, expected_ready) => cluster,
+    };
+
+    tokio::join!(
+        prober.run(Invariant::Services, if_found(&cluster, services::probe)),
+        prober.run(Invariant::Dns, if_found(&cluster, dns::probe)),
+        prober.run(Invariant::PodLogs, if_found(&cluster, pod_logs::probe)),
+        prober.run(Invariant::Leases, if_found(&cluster, leases::probe)),
+    );
+    // This comes last, so that new containers have had time to crash.
+    prober
+        .run(
+            Invariant::NoCrashLoop,
+            if_found(&cluster, no_crash_loop::probe),
+        )
+        .await;
+}
+
+async fn if_found(
+    cluster: &Result<ReadyCluster, ProbeFailure>,
+    probe: impl AsyncFnOnce(&ReadyCluster) -> ProbeResult,
+) -> ProbeResult {
+    match cluster {
+        Ok(cluster) => Box::pin(probe(cluster)).await,
+        Err(failure) => Err(failure.clone()),
+    }
+}

@@ -1,0 +1,41 @@
+//! A Service answers from each node.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::prober::retry;
+use super::{InvariantInfo, ProbeRule, ReadyCluster};
+use crate::agent::Probe;
+use crate::event::ProbeResult;
+
+pub(super) const INFO: InvariantInfo = InvariantInfo {
+    requirement: "a Service answers from each node",
+    evidence: "once all nodes are Ready: a TCP connection from each to the cluster IP of the Service `kubernetes`",
+    tolerance: "1 min",
+    inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
+    origin: "a node is Ready without kube-proxy",
+    ..InvariantInfo::DEFAULTS
+};
+
+const TIMEOUT: Duration = Duration::from_mins(1);
+const API_SERVICE_PORT: u16 = 443;
+
+pub(super) type Services = ProbeRule;
+
+pub(super) async fn probe(cluster: &ReadyCluster) -> ProbeResult {
+    cluster.require_service_network().await?;
+
+    let result = retry(TIMEOUT, async || connect_from_each_node(cluster).await).await;
+    cluster.add_state_of_addon("kube-proxy", result).await
+}
+
+async fn connect_from_each_node(cluster: &ReadyCluster) -> ProbeResult {
+    let cluster_ip = cluster.read_cluster_ip("default", "kubernetes").await?;
+    let address = SocketAddr::new(cluster_ip, API_SERVICE_PORT);
+
+    let failed_action = format!("cannot connect to {address}");
+    cluster
+        .probe_from_each_node(&Probe::Connect { address }, &failed_action)
+        .await?;
+    Ok(format!("each node connects to {address}"))
+}

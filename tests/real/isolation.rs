@@ -1,0 +1,167 @@
+//! Which packets leave a cluster's network. A rule of the host counts and rejects them, so none leaves the machine.
+
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::process::Command;
+use std::time::Duration;
+
+use crate::assertions::assert_contains;
+use crate::cluster::KeptCluster;
+use crate::{assert_exit_code, combined_output, joinder, succeeds, trimmed_stdout};
+
+const NODE_SUBNET: &str = "10.213.201.0/24";
+const GATEWAY: &str = "10.213.201.1";
+/// These are all reserved for tests and documentation.
+const POD_SUBNET: &str = "198.18.0.0/16";
+const SERVICE_SUBNET: &str = "198.19.0.0/16";
+const OUTSIDE: &str = "192.0.2.1";
+const UNUSED_POD_AND_SERVICE: [&str; 2] = ["198.18.200.9", "198.19.200.9"];
+const RULE_COMMENT: &str = "joinder-isolation-test";
+
+/// Rejects what the host would forward from the test's nodes and pods to anywhere else, until it is dropped.
+struct HostGuard;
+
+impl HostGuard {
+    fn install() -> Self {
+        Self::change_rules("--insert");
+        Self
+    }
+
+    fn change_rules(action: &str) {
+        iptables(&format!(
+            "{action} DOCKER-USER -s {NODE_SUBNET},{POD_SUBNET} -i br-+ ! -o br-+ -m comment --comment {RULE_COMMENT} -j REJECT"
+        ));
+    }
+}
+
+impl Drop for HostGuard {
+    fn drop(&mut self) {
+        Self::change_rules("--delete");
+    }
+}
+
+fn iptables(args: &str) -> String {
+    let output = Command::new("iptables")
+        .args(args.split(' '))
+        .output()
+        .expect("iptables starts");
+    assert_exit_code(&output, 0);
+    trimmed_stdout(&output)
+}
+
+fn count_escaped_packets() -> u64 {
+    iptables("--list DOCKER-USER --verbose --numeric --exact")
+        .lines()
+        .filter(|rule| rule.contains(RULE_COMMENT))
+        .filter_map(|rule| rule.split_whitespace().next())
+        .map(|packets| packets.parse::<u64>().expect("a count"))
+        .sum()
+}
+
+/// Starts one node, on which DNS works when this returns.
+fn start_cluster(name: &'static str, flags: &[&str]) -> KeptCluster {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("isolation.yaml");
+    let workflow = format!(
+        "version: 2
+cluster:
+  subnet: {NODE_SUBNET}
+  kubeadm: '{{kind: ClusterConfiguration, networking: {{podSubnet: {POD_SUBNET}, serviceSubnet: {SERVICE_SUBNET}}}}}'
+tasks: [{{name: init, init: {{}}, expect: {{nodes: {{ready: 1}}}}}}]"
+    );
+    std::fs::write(&file, workflow).expect("written");
+
+    let cluster = KeptCluster { name };
+    let output = joinder(&["run", "--fast", "--retain", "--name", name])
+        .args(flags)
+        .arg("--artifacts")
+        .args([folder.path().join("artifacts"), file])
+        .env_remove("JOINDER_OFFLINE")
+        .output()
+        .expect("joinder starts");
+    assert_exit_code(&output, 0);
+    cluster
+}
+
+/// Sends a datagram and opens a connection, from the node and from a pod. Returns how many of the two connections were accepted.
+fn send_from_node_and_pod(cluster: &KeptCluster, address: &str, port: u16) -> usize {
+    let script = format!(
+        r"for pid in 1 $(pgrep -o -x coredns); do
+            nsenter --net --target $pid timeout 1 bash -c '
+              echo sending; echo >/dev/udp/{address}/{port}; : >/dev/tcp/{address}/{port} && echo accepted' || true
+          done"
+    );
+    let output = cluster.run_script(&script);
+    assert_eq!(output.matches("sending").count(), 2, "{output}");
+    output.matches("accepted").count()
+}
+
+fn count_connections_to_host(cluster: &KeptCluster) -> usize {
+    let listener = TcpListener::bind((GATEWAY, 0)).expect("the host has the gateway's address");
+    let port = listener.local_addr().expect("an address").port();
+    send_from_node_and_pod(cluster, GATEWAY, port)
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn traffic_to_pods_and_services_never_leaves_but_other_traffic_does() {
+    let _guard = HostGuard::install();
+    let cluster = start_cluster("real-online", &[]);
+    // The engine's resolver may have passed on queries, which an online node is allowed to make.
+    let escaped_at_start = count_escaped_packets();
+
+    for address in UNUSED_POD_AND_SERVICE {
+        send_from_node_and_pod(&cluster, address, 443);
+    }
+    assert_eq!(count_escaped_packets(), escaped_at_start);
+
+    send_from_node_and_pod(&cluster, OUTSIDE, 443);
+    assert!(count_escaped_packets() >= escaped_at_start + 4);
+    assert_eq!(count_connections_to_host(&cluster), 2);
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn nothing_leaves_an_offline_cluster_and_the_host_still_reaches_its_api() {
+    let _guard = HostGuard::install();
+    let cluster = start_cluster("real-offline", &["--offline"]);
+
+    send_from_node_and_pod(&cluster, OUTSIDE, 443);
+    assert_eq!(count_connections_to_host(&cluster), 0);
+    assert_queries_for_outside_names_stay_in_the_node(&cluster);
+    assert_published_port_responds(&cluster);
+
+    assert_eq!(count_escaped_packets(), 0);
+}
+
+/// The engine's resolver can send queries from the host, where the guard would not count them.
+fn assert_queries_for_outside_names_stay_in_the_node(cluster: &KeptCluster) {
+    cluster.run_script("iptables --insert INPUT -d 127.0.0.1 -p udp --dport 53");
+
+    let lookup = cluster.exec("cp1", &["getent", "hosts", "outside.example"]);
+
+    assert!(!lookup.status.success(), "{}", combined_output(&lookup));
+    let rule = cluster.run_script("iptables-save --counters | grep 'INPUT -d 127.0.0.1/32'");
+    assert!(!rule.starts_with("[0:"), "{rule}");
+    cluster.run_script(&format!(
+        "getent hosts {0}-control-plane-1.{0}",
+        cluster.name
+    ));
+}
+
+fn assert_published_port_responds(cluster: &KeptCluster) {
+    let kubeconfig = succeeds(&["get", "kubeconfig", "--name", cluster.name]);
+    let server = kubeconfig
+        .split_whitespace()
+        .find_map(|word| word.strip_prefix("https://"));
+
+    let mut stream = TcpStream::connect(server.expect("a server")).expect("connected");
+    stream
+        .set_read_timeout(Some(Duration::from_secs(10)))
+        .expect("set");
+    stream.write_all(b"GET / HTTP/1.0\r\n\r\n").expect("sent");
+    let mut status_line = [0; 12];
+    stream.read_exact(&mut status_line).expect("a response");
+
+    assert_contains(&String::from_utf8_lossy(&status_line), "400");
+}
