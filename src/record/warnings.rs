@@ -93,6 +93,17 @@ impl ReadWarnings {
     }
 }
 
+/// Sums up the warnings about a record for the files that are made from it. `None` if there are none.
+pub(crate) fn describe_damage(warnings: &[String]) -> Option<String> {
+    if warnings.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "The record is damaged or incomplete, and may hide a failure: {}.",
+        warnings.join("; ")
+    ))
+}
+
 fn describe_events(count: usize, problem: &str) -> String {
     if count == 1 {
         format!("1 event is {problem}")

@@ -121,7 +121,7 @@ impl ArtifactsWriter {
     pub(super) fn finish(&mut self, run: &RunState) -> Result<PathBuf, ArtifactsError> {
         // If this run is merged into another one later, that one writes these files.
         if !self.will_be_merged {
-            for file in render_run_files(run) {
+            for file in render_run_files(run, None) {
                 self.write_file(file);
             }
         }
@@ -150,7 +150,7 @@ impl ArtifactsWriter {
         if self.will_be_merged {
             return;
         }
-        for file in render_case_files(run, case, entry.time) {
+        for file in render_case_files(run, case, entry.time, None) {
             self.write_file(file);
         }
     }
@@ -165,7 +165,7 @@ impl ArtifactsWriter {
                 .junit_changes
                 .is_multiple_of(changes_per_junit_write(case));
             if is_write_due {
-                self.write_file(render_junit_file(case, entry.time));
+                self.write_file(render_junit_file(case, entry.time, None));
             }
         }
 

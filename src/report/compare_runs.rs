@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use super::case_files::READABLE_BY_ALL;
 use super::html::{COMPARISON_FILE, CaseWithRun, render_comparison};
-use crate::record::{EndEvent, RecordError, read_events};
+use crate::record::{EndEvent, RecordError, describe_damage, read_events};
 use crate::state::RunState;
 use crate::sys::file::write_atomic;
 
@@ -119,16 +119,15 @@ impl RecordedRun {
         if let Some(case) = &state.current_case {
             cases.push(CaseWithRun::new(&state, case));
         }
+        // `finished` is set by the run's last event. If that is missing, there is a warning too.
+        let warnings = warnings.messages(EndEvent::present_if_some(state.finished));
         // A case's page shows how the run has finished, which was not known yet when the case ended.
         for case in &mut cases {
             case.run.finished = state.finished;
+            case.damage = describe_damage(&warnings);
         }
 
-        Ok(Self {
-            cases,
-            // `finished` is set by the run's last event. If that is missing, there is a warning too.
-            warnings: warnings.messages(EndEvent::present_if_some(state.finished)),
-        })
+        Ok(Self { cases, warnings })
     }
 }
 

@@ -6,7 +6,7 @@ use super::case_files::{ReportFile, render_case_files, render_run_files};
 use super::case_queries::has_several_cases;
 use super::html;
 use super::terminal::summary::render_summary;
-use crate::record::{EndEvent, RecordError, events_file, read_events};
+use crate::record::{EndEvent, RecordError, describe_damage, events_file, read_events};
 use crate::state::RunState;
 use crate::sys::clock::Stamp;
 
@@ -23,13 +23,19 @@ pub struct RebuiltReport {
 /// Recreates the pages, traces and JUnit files of the run in `dir` from its recorded events.
 pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
     let mut run = RunState::default();
-    let warnings = replay_and_write_cases(dir, &mut run)?;
+    let warnings = replay_and_write_cases(dir, &mut run, None)?;
+    // Defects are only known once the whole record is read, so the files of a damaged one are written twice.
+    let damage = describe_damage(&warnings);
+    if damage.is_some() {
+        run = RunState::default();
+        replay_and_write_cases(dir, &mut run, damage.as_deref())?;
+    }
     if run.cases().next().is_none() {
         return Err(RecordError::NoCase {
             path: events_file(dir),
         });
     }
-    write_files(dir, render_run_files(&run))?;
+    write_files(dir, render_run_files(&run, damage.as_deref()))?;
 
     let first_page = if has_several_cases(&run) {
         html::INDEX_FILE
@@ -47,7 +53,11 @@ pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
 
 /// Applies the events that are recorded in `dir` to `run`, and writes the files of each case. Returns
 /// warnings about defects of the record.
-fn replay_and_write_cases(dir: &Path, run: &mut RunState) -> Result<Vec<String>, RecordError> {
+fn replay_and_write_cases(
+    dir: &Path,
+    run: &mut RunState,
+    damage: Option<&str>,
+) -> Result<Vec<String>, RecordError> {
     let mut last_event_time = Stamp::default();
     // The callback cannot return an error, so it keeps the first one here and writes nothing more.
     let mut write_result = Ok(());
@@ -58,14 +68,17 @@ fn replay_and_write_cases(dir: &Path, run: &mut RunState) -> Result<Vec<String>,
         if write_result.is_ok()
             && let Some(case) = run.just_ended()
         {
-            write_result = write_files(dir, render_case_files(run, case, entry.time));
+            write_result = write_files(dir, render_case_files(run, case, entry.time, damage));
         }
     })?;
     write_result?;
 
     // A run that was killed leaves a case without an end.
     if let Some(unfinished) = &run.current_case {
-        write_files(dir, render_case_files(run, unfinished, last_event_time))?;
+        write_files(
+            dir,
+            render_case_files(run, unfinished, last_event_time, damage),
+        )?;
     }
 
     // `finished` is set by the run's last event. If that is missing, there is a warning too.
@@ -282,5 +295,41 @@ mod tests {
             ["01-case", "02-case", "events.jsonl"],
             "a thousand rounds do not fit into memory"
         );
+    }
+
+    #[test]
+    fn the_page_and_the_junit_file_of_a_damaged_record_say_so_and_do_not_pass() {
+        let lines = json_lines(&RunFixture::passing().entries);
+        let garbage = ["not json".to_owned()];
+        for (lines, is_damaged) in [
+            (lines.clone(), false),
+            ([&lines[..4], &lines[5..]].concat(), true),
+            ([&lines[..5], &lines[4..]].concat(), true),
+            ([&lines[..], &garbage[..]].concat(), true),
+            (lines[..lines.len() - 1].to_vec(), true),
+        ] {
+            let dir = run_folder(&(lines.join("\n") + "\n"));
+
+            let report = rebuild_report(dir.path()).expect("made");
+
+            let page = fs::read_to_string(report.page).expect("a page");
+            assert_eq!(page.contains("The record is damaged"), is_damaged);
+            assert_eq!(page.contains(r#"<header class="pass">"#), !is_damaged);
+            let junit = fs::read_to_string(dir.path().join("junit_runner.xml")).expect("a file");
+            assert_eq!(junit.contains("The record is damaged"), is_damaged);
+            assert_eq!(junit.contains("<error"), is_damaged);
+        }
+    }
+
+    #[test]
+    fn the_index_of_a_damaged_record_says_so() {
+        let mut lines = json_lines(&RunFixture::matrix().entries);
+        lines.remove(3);
+        let dir = run_folder(&lines.join("\n"));
+
+        let report = rebuild_report(dir.path()).expect("made");
+
+        let index = fs::read_to_string(report.page).expect("a page");
+        assert!(index.contains("1 event is missing"), "{index}");
     }
 }

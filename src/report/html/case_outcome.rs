@@ -21,19 +21,21 @@ pub(super) struct CaseOutcome {
 
 impl CaseOutcome {
     /// The badge and the sentence that sum up a case's result. The sentence also counts the expectations that have
-    /// failed because of a known bug, and those whose failure is ignored.
-    pub(super) fn new(case: &Case) -> Self {
+    /// failed because of a known bug, and those whose failure is ignored. No case passes if its record has `damage`.
+    pub(super) fn new(case: &Case, damage: Option<&str>) -> Self {
         let badge = match case.status() {
             CaseStatus::Failed => Badge::new(StatusClass::Fail, "Failed"),
             CaseStatus::Stopped => Badge::new(StatusClass::Inconclusive, "Stopped"),
             CaseStatus::Inconclusive => Badge::new(StatusClass::Inconclusive, "Inconclusive"),
+            _ if damage.is_some() => Badge::new(StatusClass::Inconclusive, "Inconclusive"),
             CaseStatus::PassedWithLeftovers => {
                 Badge::new(StatusClass::Fail, "Passed, not cleaned up")
             }
             CaseStatus::Passed => Badge::new(StatusClass::Pass, "Passed"),
         };
 
-        let mut parts = vec![describe_result(case)];
+        let mut parts = Vec::from_iter(damage.map(str::to_owned));
+        parts.push(describe_result(case));
         let known = case.count_verdicts(Verdict::KnownFailure);
         if known > 0 {
             parts.push(format!("{known} failed as known."));
@@ -188,7 +190,7 @@ mod tests {
         }
         fixture.finish_case(1, failed_task);
 
-        CaseOutcome::new(&final_state(&fixture).finished_cases[0]).sentence
+        CaseOutcome::new(&final_state(&fixture).finished_cases[0], None).sentence
     }
 
     #[test]

@@ -39,8 +39,12 @@ const NO_CALLS: &str = "–";
 type Table = Vec<Vec<String>>;
 
 /// The page of a case that has ended or was interrupted.
-pub(in crate::report) fn render_page(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
-    let view = PageView::new(run, case, Scale::for_case(run, case));
+pub(in crate::report) fn render_page(
+    run: &RunState,
+    case: &Case,
+    damage: Option<&str>,
+) -> io::Result<Vec<u8>> {
+    let view = PageView::new(run, case, Scale::for_case(run, case), damage);
     render_template("page.html", &view)
 }
 
@@ -94,12 +98,17 @@ pub(super) struct PageView<'a> {
 impl<'a> PageView<'a> {
     /// Gathers all that the page of a case shows. `scale` is the time axis of its timeline and
     /// plots.
-    pub(super) fn new(run: &'a RunState, case: &'a Case, scale: Scale) -> Self {
+    pub(super) fn new(
+        run: &'a RunState,
+        case: &'a Case,
+        scale: Scale,
+        damage: Option<&str>,
+    ) -> Self {
         Self {
             // The header.
             title: &case.name,
             index_link: is_one_of_several_cases(case).then_some("../index.html"),
-            outcome: CaseOutcome::new(case),
+            outcome: CaseOutcome::new(case, damage),
             summary: &case.summary,
             highlights: highlights(&run.cluster, case, scale),
             facts: header_facts(run, case),

@@ -18,6 +18,8 @@ pub(in crate::report) const COMPARISON_FILE: &str = "compare.html";
 pub(in crate::report) struct CaseWithRun {
     pub(in crate::report) run: RunState,
     pub(in crate::report) case: Case,
+    /// What is wrong with the record of its run.
+    pub(in crate::report) damage: Option<String>,
 }
 
 impl CaseWithRun {
@@ -28,6 +30,7 @@ impl CaseWithRun {
         Self {
             run,
             case: case.clone(),
+            damage: None,
         }
     }
 }
@@ -72,8 +75,18 @@ pub(in crate::report) fn render_comparison(
 ) -> io::Result<Vec<u8>> {
     let scale_a = Scale::for_case(&a.run, &a.case);
     let scale_b = Scale::for_case(&b.run, &b.case);
-    let view_a = PageView::new(&a.run, &a.case, scale_a.at_least_as_long_as(scale_b));
-    let view_b = PageView::new(&b.run, &b.case, scale_b.at_least_as_long_as(scale_a));
+    let view_a = PageView::new(
+        &a.run,
+        &a.case,
+        scale_a.at_least_as_long_as(scale_b),
+        a.damage.as_deref(),
+    );
+    let view_b = PageView::new(
+        &b.run,
+        &b.case,
+        scale_b.at_least_as_long_as(scale_a),
+        b.damage.as_deref(),
+    );
 
     let comparison = ComparisonView {
         verdicts: pair_by_name(

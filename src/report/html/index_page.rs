@@ -31,7 +31,7 @@ struct CaseRow<'a> {
 }
 
 /// Renders the page that lists all cases of a run, the worst first.
-pub(in crate::report) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
+pub(in crate::report) fn render_index(run: &RunState, damage: Option<&str>) -> io::Result<Vec<u8>> {
     let mut cases: Vec<&Case> = run.cases().collect();
     cases.sort_by_key(|case| (case.status(), case.index));
 
@@ -43,7 +43,10 @@ pub(in crate::report) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
     let view = IndexView {
         title: format!("run {run_id}"),
         sentence: format!("{} of {planned} cases ran; {end}.", cases.len()),
-        cases: cases.into_iter().map(CaseRow::new).collect(),
+        cases: cases
+            .into_iter()
+            .map(|case| CaseRow::new(case, damage))
+            .collect(),
     };
     render_template("index.html", &view)
 }
@@ -60,12 +63,12 @@ fn describe_run_end(run: &RunState) -> String {
 }
 
 impl<'a> CaseRow<'a> {
-    fn new(case: &'a Case) -> Self {
+    fn new(case: &'a Case, damage: Option<&str>) -> Self {
         Self {
             name: &case.name,
             // `./` makes any folder name a relative link
             link: format!("./{}/{CASE_PAGE_FILE}", case.folder),
-            outcome: CaseOutcome::new(case),
+            outcome: CaseOutcome::new(case, damage),
             passed: case.count_verdicts(Verdict::Pass),
             failed: case.count_verdicts(Verdict::Fail),
             inconclusive: case.count_verdicts(Verdict::Inconclusive),

@@ -109,7 +109,7 @@ fn the_state_after_an_hour_is_hardly_larger_than_after_half_an_hour() {
     assert!(sizes[1] < sizes[0] * 3 / 2, "{sizes:?} characters");
 
     let case = run.cases().last().expect("a case");
-    let html = render_page(&run, case).expect("rendered");
+    let html = render_page(&run, case, None).expect("rendered");
     assert!(
         (50_000..1_500_000).contains(&html.len()),
         "{} bytes",
@@ -234,7 +234,7 @@ fn times_that_jump_give_a_page_and_a_trace_all_the_same() {
 
     let run = final_state(&fixture);
     let case = run.cases().last().expect("a case");
-    let html = render_page(&run, case).expect("rendered");
+    let html = render_page(&run, case, None).expect("rendered");
 
     assert!(html.len() < 5_000_000, "{} bytes", html.len());
     trace::tests::assert_valid(&render_trace(&run, case).expect("written"));
