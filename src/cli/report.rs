@@ -17,7 +17,12 @@ pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
         let message = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
         return Err(EnvironmentError(message.into()).into());
     }
-    stdout::print_document(&summary.table)
+    let exit = stdout::print_document(&summary.table)?;
+    Ok(if summary.lacks_part {
+        Exit::Inconclusive
+    } else {
+        exit
+    })
 }
 
 pub(super) fn print_issue(run: &Path) -> CommandResult {

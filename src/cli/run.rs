@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
 
 use anyhow::anyhow;
+use sha2::{Digest, Sha256};
 
 use super::args::{CountAs, NodeFlag, RunArgs};
 use super::frontend::CliFrontend;
@@ -17,6 +18,7 @@ use super::{
     CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, UsageError, dry_run,
     list_cases, rerun, stderr, stdout,
 };
+use crate::ledger::file::RunPart;
 use crate::plan::{ArtifactsLocation, Plan, PlanOptions};
 use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
 use crate::report::ArtifactsError;
@@ -53,12 +55,14 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
 
     let identity = identify_run(args, &placement)?;
     let mut options = run_options(args, style, &identity.run_id, &placement)?;
-    check_outputs_leave_inputs_alone(args, &options, &identity.run_id)?;
 
     let cases = plan_cases(args, &mut options.plan_options, identity.seed, &placement).await?;
     // With `--repeat`, each case is scheduled several times. This process may get only a share of that schedule.
     let all_rounds = schedule_rounds(&cases, &options.rounds)?;
-    let schedule = select_part(all_rounds, args, &placement)?;
+    let schedule = select_part(all_rounds.clone(), args, &placement)?;
+    options.rounds.part = describe_part(args, &all_rounds, &schedule);
+    check_outputs_leave_inputs_alone(args, &options, &identity.run_id)?;
+
     let plans = scheduled_plans(&cases, &schedule);
     if args.list {
         let format = args.output.unwrap_or_else(OutputFormat::default_for_stdout);
@@ -195,6 +199,29 @@ fn select_part(
     Ok(selected)
 }
 
+/// What the ledger says about this process's share of the rounds. `None` without `--part`.
+fn describe_part(
+    args: &RunArgs,
+    all_rounds: &[ScheduledCase],
+    own_rounds: &[ScheduledCase],
+) -> Option<RunPart> {
+    let part = args.placement.part?;
+    let mut hasher = Sha256::new();
+    for case in all_rounds {
+        hasher.update(mask(&case.plan.case).as_bytes());
+        hasher.update(case.plan.cluster.kubernetes.as_deref().unwrap_or_default());
+    }
+
+    Some(RunPart {
+        number: part.number(),
+        count: part.count,
+        rounds: own_rounds.len(),
+        total_rounds: all_rounds.len(),
+        until_fail: args.rounds.until_fail,
+        schedule: format!("{:.8x}", hasher.finalize()),
+    })
+}
+
 /// Describes the Kubernetes Job that runs `schedule` for `--on`. It first makes the checks that each pod would make,
 /// so that a mistake is reported before any pod starts.
 fn describe_kubernetes_job(
@@ -289,7 +316,8 @@ fn round_options(args: &RunArgs) -> RoundOptions {
     RoundOptions {
         repeat: args.rounds.repeat,
         until_fail: args.rounds.until_fail,
-        is_part_of_split_run: args.placement.part.is_some(),
+        // Set once the cases are scheduled.
+        part: None,
         ledger: args.rounds.ledger.clone(),
     }
 }

@@ -13,7 +13,7 @@ use super::case_files::{
 use super::ci::junit;
 use super::task_logs::TaskLogs;
 use crate::event::{Event, EventRecord};
-use crate::ledger::file::LedgerWriter;
+use crate::ledger::file::{LedgerWriter, RunPart};
 use crate::record::{FinishError, RecordWriter};
 use crate::state::{Case, RunState};
 
@@ -84,8 +84,9 @@ impl ArtifactsWriter {
     }
 
     /// From now on, also appends each round to this ledger.
-    pub(crate) fn open_ledger(&mut self, path: &Path) -> io::Result<()> {
-        let ledger = LedgerWriter::open(path).map_err(|error| with_path(&error, path))?;
+    pub(crate) fn open_ledger(&mut self, path: &Path, part: Option<RunPart>) -> io::Result<()> {
+        let mut ledger = LedgerWriter::open(path).map_err(|error| with_path(&error, path))?;
+        ledger.part = part;
         self.ledger = Some(ledger);
         Ok(())
     }

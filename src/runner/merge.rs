@@ -13,8 +13,9 @@ use super::run_folder::RunFolder;
 use super::schedule::ScheduledCase;
 use crate::event::{Event, EventRecord};
 use crate::pods::{IN_PROGRESS_FOLDER, with_local_paths};
-use crate::record::read_events;
+use crate::record::{EndEvent, describe_damage, read_events};
 use crate::report::{Activities, ArtifactsWriter, Reporter};
+use crate::sys::secret::MASK;
 
 /// The folder with a case's own record.
 pub(super) fn own_record_folder(run_folder: &Path, case: &ScheduledCase) -> PathBuf {
@@ -94,13 +95,20 @@ impl Run<'_> {
     }
 }
 
-/// Fails if a `CaseStarted` event has another case number or another number of cases than this process's schedule.
+/// Fails if a `CaseStarted` event is not that of this scheduled case: its name, its number or the number of cases differs.
 fn check_matches_schedule(start: &EventRecord, case: &ScheduledCase) -> io::Result<()> {
-    if let Event::CaseStarted {
-        index, case_count, ..
+    let Event::CaseStarted {
+        index,
+        case_count,
+        case: name,
+        ..
     } = &start.event
-        && (*index != case.number || *case_count != case.schedule_length)
-    {
+    else {
+        return Ok(());
+    };
+    // A name with a masked secret cannot be compared.
+    let has_other_name = *name != case.name() && !name.contains(MASK);
+    if has_other_name || *index != case.number || *case_count != case.schedule_length {
         return Err(io::Error::other(
             "a pod has planned other cases; do the workflows depend on the environment?",
         ));
@@ -108,10 +116,20 @@ fn check_matches_schedule(start: &EventRecord, case: &ScheduledCase) -> io::Resu
     Ok(())
 }
 
+/// Reads the record of one case. Fails if it is damaged.
 fn read_all_events(record_folder: &Path) -> io::Result<Vec<EventRecord>> {
     let mut events = Vec::new();
-    read_events(record_folder, |entry| events.push(entry.clone())).map_err(io::Error::other)?;
-    Ok(events)
+    let warnings =
+        read_events(record_folder, |entry| events.push(entry.clone())).map_err(io::Error::other)?;
+
+    // Such a record ends with its case, so it needs no end of a run.
+    match describe_damage(&warnings.messages(EndEvent::Present)) {
+        Some(damage) => Err(io::Error::other(format!(
+            "{}: {damage}",
+            record_folder.display()
+        ))),
+        None => Ok(events),
+    }
 }
 
 /// A case that has ended.
@@ -142,6 +160,8 @@ impl RecordedCase {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::{PlanOptions, plan_text};
+    use crate::record::fixture::{record_text, run_folder};
     use crate::state::fixture::RunFixture;
 
     #[test]
@@ -152,5 +172,32 @@ mod tests {
         fixture.start_case(&[]);
 
         assert!(RecordedCase::cut_from(fixture.entries).is_none());
+    }
+
+    #[test]
+    fn a_record_that_has_lost_an_event_is_not_merged() {
+        let mut entries = RunFixture::passing().entries;
+        entries.remove(4);
+
+        let error =
+            read_all_events(run_folder(&record_text(&entries)).path()).expect_err("refused");
+
+        assert!(error.to_string().contains("1 event is missing"), "{error}");
+    }
+
+    #[test]
+    fn another_case_with_the_same_number_is_not_merged() {
+        let mut fixture = RunFixture::new();
+        fixture.start_case(&[]);
+        let start = fixture.entries.last().expect("an event");
+        let text = "{version: 2, tasks: [{name: init, init: {}}]}";
+
+        for (path, is_accepted) in [("parallel.yaml", true), ("other.yaml", false)] {
+            let mut file =
+                plan_text(Path::new(path), text, &PlanOptions::default(), None).expect("it plans");
+            let case = ScheduledCase::single(file.plans.remove(0), 1);
+
+            assert_eq!(check_matches_schedule(start, &case).is_ok(), is_accepted);
+        }
     }
 }

@@ -4,6 +4,7 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
 use super::decision::InconclusivePolicy;
+use crate::ledger::file::RunPart;
 use crate::plan::PlanOptions;
 
 #[derive(Debug)]
@@ -35,8 +36,8 @@ pub(crate) struct RoundOptions {
     pub(crate) repeat: Option<NonZeroU32>,
     /// End the run after the first case that fails.
     pub(crate) until_fail: bool,
-    /// Whether this is one of several runs whose ledgers are merged.
-    pub(crate) is_part_of_split_run: bool,
+    /// Set if this is one of several runs whose ledgers are merged.
+    pub(crate) part: Option<RunPart>,
     /// The ledger, if the user has named one.
     pub(crate) ledger: Option<PathBuf>,
 }

@@ -199,7 +199,7 @@ impl Run<'_> {
     fn start_recording(&self, folder: &RunFolder, ledger: Option<&Path>) -> io::Result<Recording> {
         let mut artifacts = ArtifactsWriter::create(folder.path())?;
         if let Some(ledger) = ledger {
-            artifacts.open_ledger(ledger)?;
+            artifacts.open_ledger(ledger, self.options.rounds.part.clone())?;
         }
 
         let reporter = if self.options.is_quiet {

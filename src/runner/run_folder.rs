@@ -76,8 +76,7 @@ impl RunFolder {
         if rounds.ledger.is_some() {
             return rounds.ledger.clone();
         }
-        let needs_ledger =
-            rounds.repeat.is_some() || rounds.until_fail || rounds.is_part_of_split_run;
+        let needs_ledger = rounds.repeat.is_some() || rounds.until_fail || rounds.part.is_some();
         if !needs_ledger {
             return None;
         }

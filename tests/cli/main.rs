@@ -11,4 +11,5 @@ mod files;
 mod input;
 mod output_safety;
 mod pods;
+mod results;
 mod support;

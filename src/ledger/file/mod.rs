@@ -4,6 +4,7 @@
 //! A ledger may come from other versions of joinder and may be merged by hand, so its lines are not trusted.
 
 mod check_path;
+mod parts;
 mod reader;
 mod round;
 mod table;
@@ -14,6 +15,6 @@ mod writer;
 pub(crate) use check_path::CheckPath;
 pub(crate) use reader::{LedgerContents, read_ledgers};
 pub use round::LedgerEntry;
-pub(crate) use round::Reason;
+pub(crate) use round::{Reason, RunPart};
 pub use table::merge_ledgers;
 pub(crate) use writer::LedgerWriter;

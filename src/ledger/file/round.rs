@@ -76,6 +76,24 @@ pub struct LedgerEntry {
         skip_serializing_if = "Option::is_none"
     )]
     other_cluster_count: Option<usize>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) part: Option<RunPart>,
+}
+
+/// What a call of `joinder run --part` has to run, so that a merge can tell what is missing.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct RunPart {
+    /// Counted from 1.
+    pub(crate) number: usize,
+    pub(crate) count: usize,
+    /// The rounds of all cases in this part.
+    pub(crate) rounds: usize,
+    /// The rounds of all cases in all parts.
+    pub(crate) total_rounds: usize,
+    /// Whether the part ends at its first failure.
+    pub(crate) until_fail: bool,
+    /// A hash that is the same in all parts of one command.
+    pub(crate) schedule: String,
 }
 
 /// Why a round failed, or is inconclusive.
@@ -112,7 +130,7 @@ pub(super) struct RowKey {
 impl LedgerEntry {
     /// Describes one execution (round) of a case that has just ended, as a line for the ledger. `None` if the round
     /// does not count: a signal has stopped it, or the start of its run is unknown.
-    pub(super) fn from_case(run: &RunState, case: &Case) -> Option<Self> {
+    pub(super) fn from_case(run: &RunState, case: &Case, part: Option<RunPart>) -> Option<Self> {
         let outcome = RoundOutcome::from_case(case)?;
         let run_info = run.info.as_ref()?;
         let workflow_file = Path::new(&case.file);
@@ -154,6 +172,7 @@ impl LedgerEntry {
             processors: std::thread::available_parallelism().ok().map(usize::from),
             machine: machine_name(),
             other_cluster_count: case.neighbours,
+            part,
         })
     }
 

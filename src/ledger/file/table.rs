@@ -5,6 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::parts::{describe_missing_parts, describe_skipped_numbers};
 use super::round::RowKey;
 use super::{LedgerEntry, Reason, read_ledgers};
 use crate::ledger::statistics::{RoundOutcome, Tally};
@@ -20,6 +21,8 @@ pub struct LedgerSummary {
     pub table: String,
     /// What was left out, and why.
     pub warnings: Vec<String>,
+    /// Whether a part of a split run is missing, or lacks rounds.
+    pub lacks_part: bool,
 }
 
 /// Reads ledgers, which are files with one line for each execution (round) of a case, and sums them up in one Markdown
@@ -31,14 +34,28 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
     let mut contents = read_ledgers(paths)?;
     disambiguate_workflows(&mut contents.entries);
 
-    let table = if contents.entries.is_empty() {
+    let mut table = if contents.entries.is_empty() {
         String::new()
     } else {
         format_table(&contents.entries)
     };
+
+    let missing_parts = describe_missing_parts(&contents.entries);
+    let lacks_part = !missing_parts.is_empty();
+    if lacks_part {
+        table = format!("**Incomplete:** {}.\n\n{table}", missing_parts.join("; "));
+    }
+    contents.warnings.extend(missing_parts);
+    // An unreadable line leaves a gap too, and has its own warning.
+    if !contents.is_incomplete {
+        contents
+            .warnings
+            .extend(describe_skipped_numbers(&contents.entries));
+    }
     Ok(LedgerSummary {
         table,
         warnings: contents.warnings,
+        lacks_part,
     })
 }
 

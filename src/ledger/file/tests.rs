@@ -46,7 +46,9 @@ fn merge_with_changed_copy(from: &str, to: &str) -> LedgerSummary {
 #[test]
 fn cases_of_one_run_that_only_differ_in_a_version_are_all_counted() {
     for (from, to) in [("v1.36.3", "v1.37.3"), ("3.6.16", "3.7.3")] {
-        let LedgerSummary { table, warnings } = merge_with_changed_copy(from, to);
+        let LedgerSummary {
+            table, warnings, ..
+        } = merge_with_changed_copy(from, to);
         assert!(
             warnings.is_empty() && table.contains(from) && table.contains(to),
             "{warnings:?}\n{table}"
@@ -56,8 +58,9 @@ fn cases_of_one_run_that_only_differ_in_a_version_are_all_counted() {
 
 #[test]
 fn a_custom_image_has_separate_rows() {
-    let LedgerSummary { table, warnings } =
-        merge_with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
+    let LedgerSummary {
+        table, warnings, ..
+    } = merge_with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
     assert!(
         warnings.is_empty() && table.matches("0123456789ab").count() == 1,
         "{warnings:?}\n{table}"
@@ -66,8 +69,9 @@ fn a_custom_image_has_separate_rows() {
 
 #[test]
 fn fast_rounds_have_separate_rows() {
-    let LedgerSummary { table, warnings } =
-        merge_with_changed_copy(r#""custom":"#, r#""fast":true,"custom":"#);
+    let LedgerSummary {
+        table, warnings, ..
+    } = merge_with_changed_copy(r#""custom":"#, r#""fast":true,"custom":"#);
     assert!(
         warnings.is_empty() && table.matches(", fast |").count() == 1,
         "{warnings:?}\n{table}"
@@ -118,8 +122,9 @@ fn a_known_bug_is_listed_although_its_round_passed() {
 
 #[test]
 fn a_copy_that_passed_does_not_hide_a_failure() {
-    let LedgerSummary { table, warnings } =
-        merge_with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
+    let LedgerSummary {
+        table, warnings, ..
+    } = merge_with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
     assert!(table.contains("| 1 | 1 | ≤ 100.0 % |"), "{table}");
     let warning = only_warning(&warnings);
     assert!(warning.contains("another result"), "{warning}");
@@ -283,4 +288,11 @@ fn a_round_is_read_as_it_was_written_whatever_its_texts() {
             written
         );
     });
+}
+
+#[test]
+fn a_gap_in_the_numbers_of_rounds_is_pointed_out() {
+    let merged = merge_with_changed_copy(r#""round":1,"#, r#""round":3,"#);
+
+    assert!(only_warning(&merged.warnings).starts_with("round 2 of "));
 }

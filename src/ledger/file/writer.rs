@@ -6,7 +6,7 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use super::LedgerEntry;
+use super::{LedgerEntry, RunPart};
 use crate::state::{Case, RunState};
 use crate::sys::file::check_replaceable;
 use crate::sys::input;
@@ -19,6 +19,8 @@ pub(crate) struct LedgerWriter {
     file: File,
     /// The lines that [`Self::append_once`] leaves out.
     known_lines: HashSet<String>,
+    /// Is written into each line.
+    pub(crate) part: Option<RunPart>,
 }
 
 impl LedgerWriter {
@@ -55,6 +57,7 @@ impl LedgerWriter {
         Ok(Self {
             file,
             known_lines: HashSet::new(),
+            part: None,
         })
     }
 
@@ -78,7 +81,7 @@ impl LedgerWriter {
 
     /// Appends a case that has ended, unless a signal stopped it.
     pub(crate) fn append(&mut self, run: &RunState, case: &Case) -> io::Result<()> {
-        let Some(round) = LedgerEntry::from_case(run, case) else {
+        let Some(round) = LedgerEntry::from_case(run, case, self.part.clone()) else {
             return Ok(());
         };
         self.append_line(&serde_json::to_string(&round)?)
