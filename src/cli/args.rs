@@ -13,7 +13,7 @@ use super::arg_parsers::{
 use super::placement::PlacementArgs;
 use crate::config_file::ConfigFile;
 use crate::plan::ClusterFlags;
-use crate::runner::{LoadError, NodeOptions};
+use crate::runner::{InconclusivePolicy, LoadError, NodeOptions};
 use crate::workflow::{CaseFilter, Endpoint, IpFamily, value_name};
 
 #[derive(Debug, Args)]
@@ -239,6 +239,14 @@ pub(super) enum CountAs {
     Fail,
 }
 
+pub(super) fn inconclusive_policy(flag: Option<CountAs>) -> InconclusivePolicy {
+    match flag {
+        None => InconclusivePolicy::Report,
+        Some(CountAs::Pass) => InconclusivePolicy::CountAsPassed,
+        Some(CountAs::Fail) => InconclusivePolicy::CountAsFailed,
+    }
+}
+
 /// Values for `vars`.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct VarArgs {
@@ -274,7 +282,7 @@ pub(super) struct RoundArgs {
     /// Seed for random choices; round R uses SEED + R - 1 [default: random, printed with the command that repeats the run]
     #[arg(long, allow_negative_numbers = true, value_parser = parse_seed)]
     pub(super) seed: Option<u64>,
-    /// Run the failed and inconclusive cases of an earlier run again, with the same seeds; DIR is that run's artifacts folder
+    /// Run the failed, inconclusive and stopped cases of an earlier run again, with the same seeds; DIR is that run's artifacts folder
     #[arg(long, value_name = "DIR", conflicts_with_all = ["files", "cases", "partition", "seed", "on"])]
     pub(super) rerun_failed: Option<PathBuf>,
 }

@@ -15,7 +15,8 @@ use crate::pods::PodsError;
 use crate::qualify::QualifyError;
 use crate::record::RecordError;
 use crate::runner::{
-    CaseResult, Conclusion, InconclusivePolicy, LoadError, RunError, SetupError, TooManyRounds,
+    CaseResult, InconclusivePolicy, LoadError, ResultCode, RunError, SetupError, TooManyRounds,
+    decide_exit_code,
 };
 use crate::sys::signal::CaughtSignal;
 use crate::sys::wait::WaitError;
@@ -50,7 +51,7 @@ impl Exit {
     pub fn of_case(result: &CaseResult, signal: Option<CaughtSignal>) -> Self {
         match signal {
             Some(signal) => Self::Signal(signal),
-            None => result.conclusion(InconclusivePolicy::Report).into(),
+            None => decide_exit_code(result.conclusions(), InconclusivePolicy::Report).into(),
         }
     }
 
@@ -96,13 +97,13 @@ impl From<Exit> for ExitCode {
     }
 }
 
-impl From<Conclusion> for Exit {
-    fn from(conclusion: Conclusion) -> Self {
-        match conclusion {
-            Conclusion::Passed => Self::Passed,
-            Conclusion::Leftovers => Self::Leftovers,
-            Conclusion::Inconclusive => Self::Inconclusive,
-            Conclusion::Failed => Self::Failed,
+impl From<ResultCode> for Exit {
+    fn from(code: ResultCode) -> Self {
+        match code {
+            ResultCode::Passed => Self::Passed,
+            ResultCode::Leftovers => Self::Leftovers,
+            ResultCode::Inconclusive => Self::Inconclusive,
+            ResultCode::Failed => Self::Failed,
         }
     }
 }
@@ -363,9 +364,14 @@ mod tests {
             inconclusive: true,
             ..failed.clone()
         };
+        let stopped = CaseResult {
+            stopped: true,
+            ..passed.clone()
+        };
 
         for (result, signal, code) in [
             (&passed, None, 0),
+            (&stopped, None, 102),
             (&with_leftovers, None, 101),
             (&inconclusive, None, 102),
             (&failed_and_inconclusive, None, 100),

@@ -200,7 +200,7 @@ fn local_runner<'a>(
         nodes,
         ledger: folder.path().join("rounds.jsonl"),
         stop: &signals.stop,
-        exit_code: |conclusion| Exit::from(conclusion).code(),
+        exit_code: |code| Exit::from(code).code(),
     }
 }
 

@@ -7,20 +7,19 @@ use anyhow::anyhow;
 use super::args::RunArgs;
 use super::{Exit, Failure, stderr};
 use crate::plan::{Plan, PlanOptions};
-use crate::record::{self, FailedCase, FailedCases};
-use crate::runner::{SeededCase, load_workflows};
+use crate::runner::{self, FailedCase, FailedCases, SeededCase, load_workflows};
 use crate::sys::secret::{MASK, mask};
 use crate::text::make_printable;
 use crate::workflow::{CaseFilter, find_example};
 
-/// For `--rerun-failed`: reads which cases of the earlier run in `dir` failed or were inconclusive, and plans them again from their
-/// workflow files, with their seeds. `plan_options` are those of this command line.
+/// For `--rerun-failed`: plans the `failed_cases` of the earlier run in `dir` again from their workflow files, with their
+/// seeds. `plan_options` are those of this command line.
 pub(super) fn plan_failed_cases(
+    failed_cases: &[FailedCase],
     dir: &Path,
     plan_options: &PlanOptions,
     args: &RunArgs,
 ) -> Result<Vec<SeededCase>, Failure> {
-    let failed_cases = read_failed_cases(dir)?;
     // All cases of a run have the same flags, so the first one is enough.
     if let Some(case) = failed_cases.first() {
         warn_of_missing_flags(&case.repeat_command, args);
@@ -38,14 +37,19 @@ pub(super) fn plan_failed_cases(
     Ok(cases)
 }
 
-/// Reads the failed and inconclusive cases of the run in `dir`, and prints the warnings about its record.
-fn read_failed_cases(dir: &Path) -> Result<Vec<FailedCase>, Failure> {
-    let FailedCases { cases, warnings } = record::read_failed_cases(dir)
+/// Reads which cases of the run in `dir` have not passed, and prints the warnings about its record.
+pub(super) fn read_failed_cases(dir: &Path) -> Result<FailedCases, Failure> {
+    let failed = runner::read_failed_cases(dir)
         .map_err(|error| Exit::BadFile.because(anyhow!("--rerun-failed: {error}")))?;
-    for warning in warnings {
+    for warning in &failed.warnings {
         stderr::warn(format!("--rerun-failed {}: {warning}", dir.display()));
     }
-    Ok(cases)
+    if failed.lacks_cases {
+        stderr::warn(
+            "cases that never started cannot be repeated, so this run cannot pass; repeat the original command to run them",
+        );
+    }
+    Ok(failed)
 }
 
 /// Whether `case` was already planned along with one of `earlier_cases`. Cases that differ only in a secret matrix

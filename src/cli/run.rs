@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use sha2::{Digest, Sha256};
 
-use super::args::{CountAs, NodeFlag, RunArgs};
+use super::args::{NodeFlag, RunArgs, inconclusive_policy};
 use super::frontend::CliFrontend;
 use super::kinder::workflow_output::{self, KinderConsole};
 use super::placement::{JobCount, Placement, avoid_subnets_of, files_needed_by};
@@ -23,7 +23,7 @@ use crate::plan::{ArtifactsLocation, Plan, PlanOptions};
 use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
 use crate::report::ArtifactsError;
 use crate::runner::{
-    ConnectedEngine, EndedRun, ExtraJob, FolderLayout, InconclusivePolicy, LATEST_LINK, LoadError,
+    ConnectedEngine, EndedRun, ExtraJob, FailedCases, FolderLayout, LATEST_LINK, LoadError,
     NodeOptions, Recording, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSummary,
     ScheduledCase, SeededCase, base_plan_options, check_replaced_programs, is_kinder_workflow,
     load_workflows, renumber, schedule_rounds,
@@ -56,7 +56,16 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     let identity = identify_run(args, &placement)?;
     let mut options = run_options(args, style, &identity.run_id, &placement)?;
 
-    let cases = plan_cases(args, &mut options.plan_options, identity.seed, &placement).await?;
+    let rerun_dir = args.rounds.rerun_failed.as_deref();
+    let earlier_run = rerun_dir.map(rerun::read_failed_cases).transpose()?;
+    let cases = plan_cases(
+        args,
+        earlier_run.as_ref(),
+        &mut options.plan_options,
+        identity.seed,
+        &placement,
+    )
+    .await?;
     // With `--repeat`, each case is scheduled several times. This process may get only a share of that schedule.
     let all_rounds = schedule_rounds(&cases, &options.rounds)?;
     let schedule = select_part(all_rounds.clone(), args, &placement)?;
@@ -98,6 +107,7 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         options,
         placement,
         cases,
+        earlier_run,
         signals: Signals::listen(),
     };
     let result = match job_request {
@@ -124,11 +134,12 @@ fn check_outputs_leave_inputs_alone(
 /// networks to `plan_options`, and plans them again.
 async fn plan_cases(
     args: &RunArgs,
+    earlier_run: Option<&FailedCases>,
     plan_options: &mut PlanOptions,
     seed: u64,
     placement: &Placement,
 ) -> Result<Vec<SeededCase>, Failure> {
-    let cases = load_cases(args, plan_options, seed)?;
+    let cases = load_cases(args, earlier_run, plan_options, seed)?;
 
     let creates_clusters_here =
         !args.list && !args.dry_run && !matches!(placement, Placement::StartsPods);
@@ -136,7 +147,7 @@ async fn plan_cases(
         && let Some(networks) = all_networks_if_subnet_is_taken(&plans_of(&cases)).await
     {
         plan_options.networks = networks;
-        return load_cases(args, plan_options, seed);
+        return load_cases(args, earlier_run, plan_options, seed);
     }
     Ok(cases)
 }
@@ -322,14 +333,6 @@ fn round_options(args: &RunArgs) -> RoundOptions {
     }
 }
 
-fn inconclusive_policy(flag: Option<CountAs>) -> InconclusivePolicy {
-    match flag {
-        None => InconclusivePolicy::Report,
-        Some(CountAs::Pass) => InconclusivePolicy::CountAsPassed,
-        Some(CountAs::Fail) => InconclusivePolicy::CountAsFailed,
-    }
-}
-
 fn redirect_outputs_to_outbox(options: &mut RunOptions, outbox: &Outbox) {
     options.artifacts = Some(outbox.artifacts());
     options.plan_options.artifacts = ArtifactsLocation::Fixed(outbox.artifacts());
@@ -362,11 +365,14 @@ fn absolute_if_possible(path: &Path) -> PathBuf {
 /// selected ones of the files.
 fn load_cases(
     args: &RunArgs,
+    earlier_run: Option<&FailedCases>,
     plan_options: &PlanOptions,
     seed: u64,
 ) -> Result<Vec<SeededCase>, Failure> {
-    if let Some(dir) = &args.rounds.rerun_failed {
-        return rerun::plan_failed_cases(dir, plan_options, args);
+    if let Some(dir) = &args.rounds.rerun_failed
+        && let Some(earlier_run) = earlier_run
+    {
+        return rerun::plan_failed_cases(&earlier_run.cases, dir, plan_options, args);
     }
 
     let plans = load_selected_cases(&args.files, plan_options, &args.select)?;
@@ -456,6 +462,8 @@ struct RunCommand<'a> {
     placement: Placement,
     /// The cases of one round, including those that belong to another part.
     cases: Vec<SeededCase>,
+    /// The run of `--rerun-failed`.
+    earlier_run: Option<FailedCases>,
     signals: Signals,
 }
 
@@ -515,7 +523,7 @@ impl RunCommand<'_> {
         for job_index in 1..job_count {
             self.placement
                 .set_cluster_name(&mut options, base_name, job_index);
-            let cases = load_cases(self.args, &options, seed)?;
+            let cases = load_cases(self.args, self.earlier_run.as_ref(), &options, seed)?;
             avoid_subnets_of(plans_of(&cases), &mut options);
             jobs.push(ExtraJob::new(&first_plans, cases));
         }
@@ -655,10 +663,13 @@ impl RunCommand<'_> {
     }
 
     /// The exit code of the run: that of a signal, else that of a failure to set up a case, else that of the cases' results.
-    fn exit_code(&self, summary: RunSummary, setup_failure: Option<&Failure>) -> Exit {
+    fn exit_code(&self, mut summary: RunSummary, setup_failure: Option<&Failure>) -> Exit {
+        if self.earlier_run.as_ref().is_some_and(|run| run.lacks_cases) {
+            summary.account_for_missing_result(self.options.inconclusive);
+        }
         let exit_without_signal = match setup_failure {
             Some(failure) => failure.exit,
-            None => summary.conclusion.into(),
+            None => summary.code.into(),
         };
         let exit = self.signals.exit_code_or(exit_without_signal);
 

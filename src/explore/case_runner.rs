@@ -10,7 +10,7 @@ use super::error::ExploreError;
 use crate::event::EventRecord;
 use crate::plan::{Plan, PlanOptions};
 use crate::runner::{
-    Conclusion, ConnectedEngine, FolderLayout, Frontend, InconclusivePolicy, NodeOptions,
+    ConnectedEngine, FolderLayout, Frontend, InconclusivePolicy, NodeOptions, ResultCode,
     RoundOptions, Run, RunOptions, ScheduledCase,
 };
 use crate::state::Bus;
@@ -46,7 +46,7 @@ pub(crate) struct LocalRunner<'a> {
     pub(crate) ledger: PathBuf,
     pub(crate) stop: &'a Stop,
     /// The exit code that a run's record ends with.
-    pub(crate) exit_code: fn(Conclusion) -> u8,
+    pub(crate) exit_code: fn(ResultCode) -> u8,
 }
 
 #[async_trait(?Send)]
@@ -114,11 +114,11 @@ impl LocalRunner<'_> {
         let ended = Box::pin(run.execute(cases)).await?;
 
         // Errors are returned only after the run's record has got its last event, with the exit code and the duration.
-        let conclusion = match ended.setup_error {
-            Some(_) => Conclusion::Inconclusive,
-            None => ended.summary.conclusion,
+        let code = match ended.setup_error {
+            Some(_) => ResultCode::Inconclusive,
+            None => ended.summary.code,
         };
-        let exit_code = (self.exit_code)(conclusion);
+        let exit_code = (self.exit_code)(code);
         let duration = Stamp::now().since(started);
         // `finish` returns the error of writing the run's files, if there was one.
         let artifacts_error = ended.recording.finish(exit_code, duration).await;

@@ -44,7 +44,7 @@ pub(crate) fn events_file(dir: &Path) -> PathBuf {
 
 /// Calls `on_event` with each event of the run in `dir` as it is stored. Records of joinder 0.2.0 may contain secrets, so these events
 /// must not be printed. Lines that cannot be read are skipped, and counted in the result.
-pub(super) fn read_events_with_secrets(
+pub(crate) fn read_events_with_secrets(
     dir: &Path,
     mut on_event: impl FnMut(EventRecord),
 ) -> Result<ReadWarnings, RecordError> {

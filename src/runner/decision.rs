@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::case_facts::{CaseFacts, TaskFacts};
+use super::conclusion::Conclusion;
 use crate::event::{Judgement, Outcome, Verdict};
 use crate::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad, TaskPass};
 use crate::invariant::{Invariant, InvariantVerdict};
@@ -21,44 +22,17 @@ pub struct CaseResult {
 }
 
 impl CaseResult {
-    /// Sums up the result in one word. `policy` says what an inconclusive case counts as.
-    pub(crate) fn conclusion(&self, policy: InconclusivePolicy) -> Conclusion {
-        if self.first_failure.is_some() {
-            return Conclusion::Failed;
-        }
-        if self.inconclusive {
-            match policy {
-                InconclusivePolicy::CountAsFailed => return Conclusion::Failed,
-                InconclusivePolicy::Report => return Conclusion::Inconclusive,
-                InconclusivePolicy::CountAsPassed => {}
-            }
-        }
-
-        if self.has_leftovers {
-            Conclusion::Leftovers
-        } else {
-            Conclusion::Passed
-        }
+    /// All that keeps the case from being a plain pass.
+    pub(crate) fn conclusions(&self) -> impl Iterator<Item = Conclusion> {
+        [
+            self.first_failure.is_some().then_some(Conclusion::Failed),
+            self.stopped.then_some(Conclusion::Unfinished),
+            self.inconclusive.then_some(Conclusion::Inconclusive),
+            self.has_leftovers.then_some(Conclusion::Leftovers),
+        ]
+        .into_iter()
+        .flatten()
     }
-}
-
-/// The result of a case or a run in one word, from best to worst.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Conclusion {
-    #[default]
-    Passed,
-    /// All passed, but something could not be removed.
-    Leftovers,
-    Inconclusive,
-    Failed,
-}
-
-/// What an inconclusive case means for its run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum InconclusivePolicy {
-    Report,
-    CountAsPassed,
-    CountAsFailed,
 }
 
 /// The result of a case, and the verdicts that can only be given at its end.

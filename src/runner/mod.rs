@@ -6,9 +6,11 @@
 mod case;
 mod case_facts;
 mod case_setup;
+mod conclusion;
 mod decision;
 mod declared_outage;
 mod existing_cluster;
+mod failed_cases;
 mod frontend;
 mod images;
 mod invariant_monitor;
@@ -30,6 +32,7 @@ mod task_expectations;
 mod task_faults;
 
 pub use case::run_case;
+pub use conclusion::ResultCode;
 pub use decision::CaseResult;
 pub use replay::Replay;
 
@@ -37,10 +40,11 @@ pub(crate) use case::run_and_keep_on_success;
 pub(crate) use case_setup::{
     CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, check_replaced_programs,
 };
-pub(crate) use decision::{Conclusion, InconclusivePolicy};
+pub(crate) use conclusion::{Conclusion, InconclusivePolicy, Loss, decide_exit_code};
 pub(crate) use existing_cluster::{
     put_cluster_into_context, read_topology, reuse_programs_of_first_node,
 };
+pub(crate) use failed_cases::{FailedCase, FailedCases, read_failed_cases};
 pub(crate) use frontend::{Frontend, PreflightError};
 pub(crate) use images::{describe_node_image, external_etcd_image, unpublished_needs};
 pub(crate) use jobs::ExtraJob;

@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
-use super::decision::InconclusivePolicy;
+use super::conclusion::InconclusivePolicy;
 use crate::ledger::file::RunPart;
 use crate::plan::PlanOptions;
 

@@ -8,7 +8,8 @@ use super::case::run_case_and_delete_if_aborted;
 use super::case_setup::{
     CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, WithNeighbours,
 };
-use super::decision::{CaseResult, Conclusion, InconclusivePolicy};
+use super::conclusion::{Conclusion, InconclusivePolicy, ResultCode, decide_exit_code};
+use super::decision::CaseResult;
 use super::frontend::Frontend;
 use super::kinder_case::{is_kinder_workflow, run_kinder_case};
 use super::options::{FolderLayout, RunOptions};
@@ -66,27 +67,24 @@ pub(crate) struct EndedRun {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RunSummary {
     /// The worst of all cases that ran.
-    pub(crate) conclusion: Conclusion,
+    pub(crate) code: ResultCode,
     /// Regardless of what an inconclusive case counts as.
     pub(crate) has_inconclusive_case: bool,
 }
 
 impl RunSummary {
     pub(super) fn add(&mut self, result: &CaseResult, policy: InconclusivePolicy) {
-        self.conclusion = self.conclusion.max(result.conclusion(policy));
+        self.code = self
+            .code
+            .max(decide_exit_code(result.conclusions(), policy));
         self.has_inconclusive_case |= result.inconclusive;
     }
 
-    /// Counts a case that has no result as inconclusive, or as failed if `policy` says so. The case never counts as
-    /// passed, because `--inconclusive pass` is only meant for cases that have run.
-    pub(super) fn account_for_missing_result(&mut self, policy: InconclusivePolicy) {
-        let conclusion = match policy {
-            InconclusivePolicy::CountAsFailed => Conclusion::Failed,
-            InconclusivePolicy::Report | InconclusivePolicy::CountAsPassed => {
-                Conclusion::Inconclusive
-            }
-        };
-        self.conclusion = self.conclusion.max(conclusion);
+    /// Counts a case that should have a result, but has none.
+    pub(crate) fn account_for_missing_result(&mut self, policy: InconclusivePolicy) {
+        self.code = self
+            .code
+            .max(decide_exit_code([Conclusion::Unfinished], policy));
     }
 }
 
@@ -266,7 +264,7 @@ impl Run<'_> {
 
     /// Whether the run has `--until-fail`, and a case has failed.
     pub(super) fn has_found_wanted_failure(&self, summary: RunSummary) -> bool {
-        self.options.rounds.until_fail && summary.conclusion == Conclusion::Failed
+        self.options.rounds.until_fail && summary.code == ResultCode::Failed
     }
 
     pub(super) async fn run_one_case(

@@ -58,3 +58,35 @@ fn a_merge_of_runs_notices_a_missing_part_and_missing_rounds() {
         assert_contains(&stderr_of(&output), gap);
     }
 }
+
+#[test]
+fn a_rerun_repeats_a_stopped_case_and_does_not_pass_cases_that_never_started() {
+    for (files, code) in [("a.yaml", 0), ("a.yaml b.yaml", 102)] {
+        // The first time, the task terminates the joinder that has started it.
+        let dir =
+            project_with_script("if mkdir first; then kill $PPID; sleep 60; else touch again; fi");
+        assert_exit_code(
+            &joinder_in(&dir, &format!("run {files} --artifacts out")),
+            143,
+        );
+
+        let rerun = joinder_in(&dir, "run --rerun-failed out --inconclusive pass");
+
+        assert_exit_code(&rerun, code);
+        assert!(dir.path().join("again").exists());
+    }
+}
+
+#[test]
+fn a_rerun_does_not_need_the_rounds_that_until_fail_has_left_out() {
+    for (files, code) in [("a.yaml", 0), ("a.yaml b.yaml", 102)] {
+        let dir = project_with_script("! mkdir first");
+        let first = joinder_in(
+            &dir,
+            &format!("run {files} --repeat 3 --until-fail --artifacts out"),
+        );
+        assert_exit_code(&first, 100);
+
+        assert_exit_code(&joinder_in(&dir, "run --rerun-failed out"), code);
+    }
+}

@@ -1,15 +1,16 @@
-//! The cases of an earlier run that failed or were inconclusive, from its events.
+//! The cases of an earlier run that have not passed, from its events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::error::RecordError;
-use super::read::{events_file, read_events_with_secrets};
-use super::warnings::EndEvent;
+use super::conclusion::Conclusion;
+use super::recording::recorded_result;
 use crate::event::Event;
+use crate::record::{EndEvent, RecordError, events_file, read_events_with_secrets};
 
-/// The exit codes of a run with a failed case, and with an inconclusive one.
-const FAILURE_EXIT_CODES: [u8; 2] = [100, 102];
+/// The exit codes of a run whose cases have all passed: without leftovers, and with them.
+const PASSING_EXIT_CODES: [u8; 2] = [0, 101];
+const FAILING_EXIT_CODE: u8 = 100;
 
 /// A case to be run again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,9 +32,11 @@ pub(crate) struct FailedCases {
     pub(crate) cases: Vec<FailedCase>,
     /// What is missing or damaged in its record.
     pub(crate) warnings: Vec<String>,
+    /// Whether the run had cases that its record does not describe. They can neither be run again nor count as passed.
+    pub(crate) lacks_cases: bool,
 }
 
-/// Reads which cases of the run in `dir` failed, were inconclusive or never ended, so that they can be run again.
+/// Reads which cases of the run in `dir` failed, were inconclusive, were stopped or never ended, so that they can be run again.
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure but are incomplete.
@@ -46,15 +49,20 @@ pub(crate) fn read_failed_cases(dir: &Path) -> Result<FailedCases, RecordError> 
     let mut warnings = file_warnings.messages(end_event);
     warnings.extend(progress.describe_unstarted_cases());
 
+    let lacks_cases = progress.lacks_cases();
     let cases: Vec<FailedCase> = progress.not_passed.into_values().collect();
     if cases.is_empty() {
         confirm_nothing_failed(dir, progress.exit_code, &warnings)?;
     }
-    Ok(FailedCases { cases, warnings })
+    Ok(FailedCases {
+        cases,
+        warnings,
+        lacks_cases,
+    })
 }
 
 /// Checks that a run whose events show no failed case really had no failure. The events cannot be trusted if the run's
-/// exit code reports a failure, or if there are `warnings` about missing or damaged events.
+/// exit code is not that of a pass, or if there are `warnings` about missing or damaged events.
 fn confirm_nothing_failed(
     dir: &Path,
     exit_code: Option<u8>,
@@ -63,7 +71,7 @@ fn confirm_nothing_failed(
     let path = events_file(dir);
 
     if let Some(exit_code) = exit_code
-        && FAILURE_EXIT_CODES.contains(&exit_code)
+        && !PASSING_EXIT_CODES.contains(&exit_code)
     {
         return Err(RecordError::FailureNotRecorded { path, exit_code });
     }
@@ -78,6 +86,7 @@ fn confirm_nothing_failed(
 #[derive(Default)]
 struct RunProgress {
     planned_count: usize,
+    cases_per_round: usize,
     started: BTreeSet<usize>,
     not_passed: BTreeMap<usize, FailedCase>,
     exit_code: Option<u8>,
@@ -91,6 +100,7 @@ impl RunProgress {
             Event::CaseStarted {
                 index,
                 case_count,
+                rounds,
                 case: name,
                 file,
                 matrix_values,
@@ -100,6 +110,7 @@ impl RunProgress {
                 ..
             } => {
                 self.planned_count = case_count;
+                self.cases_per_round = case_count.div_ceil(rounds.max(1) as usize);
                 self.started.insert(index);
                 let case = FailedCase {
                     name,
@@ -111,20 +122,22 @@ impl RunProgress {
                 };
                 self.not_passed.insert(index, case);
             }
-            Event::CaseFinished {
-                index,
-                failed_task,
-                inconclusive,
-                ..
-            } => {
-                let has_passed = failed_task.is_none() && !inconclusive;
-                if has_passed {
-                    self.not_passed.remove(&index);
-                }
+            Event::CaseFinished { index, .. } if ends_passed_case(&event) => {
+                self.not_passed.remove(&index);
             }
             Event::RunFinished { exit_code, .. } => self.exit_code = Some(exit_code),
             _ => {}
         }
+    }
+
+    fn lacks_cases(&self) -> bool {
+        // `--until-fail` leaves out the rounds after a failure on purpose.
+        let required_count = if self.exit_code == Some(FAILING_EXIT_CODE) {
+            self.cases_per_round.max(self.started.len())
+        } else {
+            self.planned_count
+        };
+        (1..=required_count).any(|index| !self.started.contains(&index))
     }
 
     /// A warning if some of the planned cases never started, as when `--until-fail` has ended the run early.
@@ -135,6 +148,15 @@ impl RunProgress {
             unstarted => Some(format!("{unstarted} of {planned} cases never started")),
         }
     }
+}
+
+/// Leftovers are no reason to run a case again.
+fn ends_passed_case(event: &Event) -> bool {
+    recorded_result(event).is_some_and(|result| {
+        result
+            .conclusions()
+            .all(|conclusion| conclusion == Conclusion::Leftovers)
+    })
 }
 
 #[cfg(test)]
@@ -203,5 +225,16 @@ mod tests {
         let error = read_failed_cases(dir.path()).expect_err("refused");
 
         assert!(error.to_string().contains("events.jsonl.gz"), "{error}");
+    }
+
+    #[test]
+    fn a_run_that_ended_before_its_first_case_is_refused() {
+        let mut fixture = RunFixture::new();
+        fixture.publish(Event::RunFinished {
+            exit_code: 143,
+            duration: std::time::Duration::ZERO,
+        });
+
+        assert!(error_for(&fixture.entries).contains("exit code 143"));
     }
 }

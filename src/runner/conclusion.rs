@@ -1,0 +1,107 @@
+//! The results of cases, tests and trials, and the exit code that they add up to. `run`, `qualify` and `explore` each
+//! say what has come of their work, and only [`decide_exit_code`] says what passes.
+
+use crate::event::{CheckId, ExpectationKey};
+
+/// What has come of one piece of work: a case of `run`, a test of `qualify`, or a trial of `explore`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Conclusion {
+    Passed,
+    /// It has failed with the symptom of a known bug.
+    Known,
+    /// It was never attempted, and the budget excuses that.
+    NotAttempted,
+    /// Something could not be removed.
+    Leftovers,
+    /// Its evidence shows neither a pass nor a failure of the version in question.
+    Inconclusive,
+    /// It was stopped, or its result is lost.
+    Unfinished,
+    Failed,
+}
+
+/// What an inconclusive result means for its command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum InconclusivePolicy {
+    Report,
+    CountAsPassed,
+    CountAsFailed,
+}
+
+/// The exit codes that report a result, from best to worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ResultCode {
+    #[default]
+    Passed,
+    Leftovers,
+    Inconclusive,
+    Failed,
+}
+
+/// The exit code of a command whose work has these results. The worst one decides.
+pub(crate) fn decide_exit_code(
+    conclusions: impl IntoIterator<Item = Conclusion>,
+    policy: InconclusivePolicy,
+) -> ResultCode {
+    use Conclusion::{Failed, Inconclusive, Known, Leftovers, NotAttempted, Passed, Unfinished};
+    use InconclusivePolicy::{CountAsFailed, CountAsPassed};
+
+    let codes = conclusions
+        .into_iter()
+        .map(|conclusion| match (conclusion, policy) {
+            (Failed, _) | (NotAttempted | Inconclusive | Unfinished, CountAsFailed) => {
+                ResultCode::Failed
+            }
+            // `--inconclusive pass` is not meant for work that has broken off.
+            (Passed | Known | NotAttempted, _) | (Inconclusive, CountAsPassed) => {
+                ResultCode::Passed
+            }
+            (Inconclusive | Unfinished, _) => ResultCode::Inconclusive,
+            (Leftovers, _) => ResultCode::Leftovers,
+        });
+    codes.max().unwrap_or_default()
+}
+
+/// Damage that is reported even if it was seen only once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Loss {
+    Data,
+    Quorum,
+}
+
+impl Loss {
+    /// What is lost if this check fails.
+    pub(crate) fn shown_by(check: &CheckId) -> Option<Self> {
+        if check.is_expectation(ExpectationKey::LostWrites)
+            || check.is_invariant("data-equal")
+            || check.is_invariant("one-cluster")
+        {
+            return Some(Self::Data);
+        }
+        check.is_invariant("alive-at-end").then_some(Self::Quorum)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_worst_result_decides_and_no_policy_passes_unfinished_work() {
+        use InconclusivePolicy::{CountAsFailed, CountAsPassed, Report};
+        use ResultCode::{Failed, Inconclusive, Leftovers, Passed};
+
+        for (conclusion, expected) in [
+            (Conclusion::Known, [Passed; 3]),
+            (Conclusion::NotAttempted, [Passed, Passed, Failed]),
+            (Conclusion::Leftovers, [Leftovers; 3]),
+            (Conclusion::Inconclusive, [Inconclusive, Passed, Failed]),
+            (Conclusion::Unfinished, [Inconclusive, Inconclusive, Failed]),
+            (Conclusion::Failed, [Failed; 3]),
+        ] {
+            let codes = [Report, CountAsPassed, CountAsFailed]
+                .map(|policy| decide_exit_code([conclusion, Conclusion::Passed], policy));
+            assert_eq!(codes, expected, "{conclusion:?}");
+        }
+    }
+}
