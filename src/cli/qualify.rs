@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::arg_parsers::{Partition, parse_duration};
-use super::args::CountAs;
+use super::args::{CountAs, inconclusive_policy};
 use super::placement::{Placement, PlacementArgs};
 use super::signals::{connect_engine_unless_stopped, open_engine_client};
 use super::stdout::Printout;
@@ -21,10 +21,10 @@ use super::{
 use crate::image::ImageProvider;
 use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::qualify::{
-    self, Candidate, Comparison, ComparisonFolder, Finding, ImagePair, Page, RoundReceiver,
-    RoundRunner, Side, Test, VersionPair, next_round,
+    self, Candidate, Comparison, ComparisonFolder, ImagePair, Page, RoundReceiver, RoundRunner,
+    Side, Test, VersionPair, next_round,
 };
-use crate::runner::ARTIFACTS_ROOT;
+use crate::runner::{ARTIFACTS_ROOT, Conclusion, decide_exit_code};
 use crate::sys::random;
 use crate::workflow::DurationSpec;
 
@@ -34,8 +34,8 @@ const AFTER_HELP: &str = "\
 Runs the most valuable tests first: joins, known bugs, the upgrade from the old version, faults, recovery. Each release gets the etcd that its \
 kubeadm installs. If you call it again, it continues where it stopped. docs/guides/qualify.md explains the page.
 
-Exit codes: 0 no new problem in the tests that have run, 100 a new problem, 102 no test has finished, a failure is not compared yet, a ledger \
-is damaged, or with --merge a test has no result.
+Exit codes: 0 no new problem in the tests that have run, 100 a new problem, 102 no test has finished, a test is inconclusive, a failure \
+is unexplained in both versions or not compared yet, a ledger is damaged, or with --merge a part is missing.
 
 Examples:
   joinder qualify v1.37.3 --against v1.36.3
@@ -72,7 +72,7 @@ pub(super) struct QualifyArgs {
     /// Run nothing, and print the page of these ledgers, which other machines have written
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["partition", "part", "on", "artifacts", "dry_run", "list"])]
     merge: Vec<PathBuf>,
-    /// What an inconclusive or incomplete comparison counts as [default: exit code 102, but 0 if it is only incomplete and not merged]
+    /// What an inconclusive or incomplete comparison counts as [default: exit code 102, but 0 if the budget has only kept tests from starting]
     #[arg(long, value_name = "RESULT")]
     inconclusive: Option<CountAs>,
     /// Print what would be compared and which tests have a result, and touch nothing
@@ -113,6 +113,10 @@ impl QualifyArgs {
             .check_image_is_pinned(self.image.as_deref())?;
         self.placement
             .check_image_is_pinned(self.against_image.as_deref())
+    }
+
+    fn exit_code(&self, conclusions: Vec<Conclusion>) -> Exit {
+        decide_exit_code(conclusions, inconclusive_policy(self.inconclusive)).into()
     }
 
     fn list_format(&self) -> OutputFormat {
@@ -243,13 +247,12 @@ fn new_comparison(
 
 /// Reads the result files (ledgers) that `--merge` names, and prints the page that compares the two versions.
 fn print_merged_page(args: &QualifyArgs, mut comparison: Comparison) -> CommandResult {
-    let warnings = comparison.read_ledgers(&args.merge)?;
+    let warnings = comparison.merge_parts(&args.merge)?;
     stderr::warn_each(&warnings);
 
     let page = Page::render(&comparison);
     stdout::print_document(&page.markdown)?;
-    let if_incomplete = Exit::Inconclusive;
-    Ok(exit_code(page.finding, args.inconclusive, if_incomplete))
+    Ok(args.exit_code(page.conclusions))
 }
 
 /// Continues a comparison of two versions of Kubernetes: runs the tests that have no result in `folder` yet, until the time budget
@@ -292,9 +295,14 @@ async fn run_missing_tests(
             .await?;
     }
 
-    let finding = write_and_announce_page(&comparison, folder)?;
-    let has_finished_own_share = placement.part().is_some() && !has_tests_to_run(&comparison);
-    let exit = exit_code_of_local_run(finding, args.inconclusive, has_finished_own_share);
+    let conclusions = write_and_announce_page(&comparison, folder)?;
+    // There may be more parts than tests.
+    let is_empty_part = placement.part().is_some() && comparison.tests().is_empty();
+    let exit = if is_empty_part {
+        Exit::Passed
+    } else {
+        args.exit_code(conclusions)
+    };
     Ok(signals.exit_code_or(exit))
 }
 
@@ -302,13 +310,13 @@ async fn run_missing_tests(
 fn write_and_announce_page(
     comparison: &Comparison,
     folder: &ComparisonFolder,
-) -> Result<Finding, Failure> {
-    let finding = folder.write_page(comparison)?;
+) -> Result<Vec<Conclusion>, Failure> {
+    let page = folder.write_page(comparison)?;
     stderr::print(&format!(
         "the result is in {}",
         folder.page_path().display()
     ));
-    Ok(finding)
+    Ok(page.conclusions)
 }
 
 /// Returns a cluster name for each of the `--jobs`.
@@ -358,9 +366,11 @@ async fn compare_on_pods(
     // The page is made from all results in the folder, old and new.
     let warnings = folder.read_rounds(&mut comparison)?;
     stderr::warn_each(&warnings);
-    let finding = write_and_announce_page(&comparison, folder)?;
-    let exit = exit_code_of_pods(finding, args.inconclusive, collected.is_complete);
-    Ok(signals.exit_code_or(exit))
+    let mut conclusions = write_and_announce_page(&comparison, folder)?;
+    if !collected.is_complete {
+        conclusions.push(Conclusion::Unfinished);
+    }
+    Ok(signals.exit_code_or(args.exit_code(conclusions)))
 }
 
 /// Describes the Kubernetes Job that runs the comparison. Each test runs with both versions, and needs no local files.
@@ -460,59 +470,4 @@ fn describe_next_round(comparison: &Comparison) -> String {
 fn has_tests_to_run(comparison: &Comparison) -> bool {
     let excluded_rounds = [];
     next_round(comparison, &excluded_rounds).is_some()
-}
-
-/// The exit code of a comparison that has run on this machine. `inconclusive_flag` is the value of `--inconclusive`.
-fn exit_code_of_local_run(
-    finding: Finding,
-    inconclusive_flag: Option<CountAs>,
-    has_finished_own_share: bool,
-) -> Exit {
-    // A process that was given only a share of the tests has only some results. Whether any are really missing only
-    // shows when the shares are merged.
-    if has_finished_own_share && matches!(finding, Finding::Unknown | Finding::Incomplete) {
-        return Exit::Passed;
-    }
-
-    // Tests that did not fit into `--budget` are no reason to fail.
-    let if_incomplete = Exit::Passed;
-    exit_code(finding, inconclusive_flag, if_incomplete)
-}
-
-/// The exit code of a comparison that has run in pods.
-fn exit_code_of_pods(
-    finding: Finding,
-    inconclusive_flag: Option<CountAs>,
-    has_results_of_all_pods: bool,
-) -> Exit {
-    if has_results_of_all_pods {
-        // Tests can only be missing because they did not fit into `--budget`, which is no reason to fail.
-        let if_incomplete = Exit::Passed;
-        return exit_code(finding, inconclusive_flag, if_incomplete);
-    }
-
-    // The results of some pod are lost, so the comparison cannot pass, not even with `--inconclusive pass`.
-    if finding == Finding::Worse || inconclusive_flag == Some(CountAs::Fail) {
-        Exit::Failed
-    } else {
-        Exit::Inconclusive
-    }
-}
-
-/// The exit code for what a comparison of two versions has found. `--inconclusive` decides about a finding that is not
-/// clear. Without that flag, a comparison whose only problem is that some tests have not run gets `if_incomplete`.
-fn exit_code(finding: Finding, inconclusive_flag: Option<CountAs>, if_incomplete: Exit) -> Exit {
-    match finding {
-        Finding::Worse => Exit::Failed,
-        Finding::NoNewProblem => Exit::Passed,
-        Finding::Incomplete => inconclusive_flag.map_or(if_incomplete, exit_code_of_choice),
-        Finding::Unknown => inconclusive_flag.map_or(Exit::Inconclusive, exit_code_of_choice),
-    }
-}
-
-fn exit_code_of_choice(choice: CountAs) -> Exit {
-    match choice {
-        CountAs::Fail => Exit::Failed,
-        CountAs::Pass => Exit::Passed,
-    }
 }

@@ -9,6 +9,9 @@ use super::{Conclusion, FailedPart, Failure, Residues};
 use crate::event::{CheckId, Judgement, Verdict};
 use crate::workflow::{Residue, VersionConstraint};
 
+/// Begins the verdict on a known bug whose symptom the user's own build has shown. Ledgers store it, so it must not change.
+const SHOWN_BY_CUSTOM_BUILD: &str = "this build has the bug";
+
 /// A known failure. With these versions, failing in exactly this way is `known`. Any other failure counts, and so does a pass, unless
 /// `strict: false`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -238,6 +241,12 @@ fn match_all_residues(residue_by_failed_join: &Residues, expected: Residue) -> B
 }
 
 impl KnownBad {
+    /// Whether a failed verdict on a known bug, of which a ledger has only the text, is about the bug's own symptom.
+    /// Such a verdict also fails if the task has passed, or has failed in another way.
+    pub(crate) fn is_shown_by_custom_build(verdict_text: &str) -> bool {
+        verdict_text.starts_with(SHOWN_BY_CUSTOM_BUILD)
+    }
+
     /// Whether the kubeadm and the etcd that ran have this known bug. If the bug lists versions
     /// of both programs, both must match.
     pub fn affects(&self, builds: &Builds) -> Affected {
@@ -453,7 +462,7 @@ impl FailedTask<'_> {
         }
         let failures_text = self.describe_failures(bug);
         Some(Conclusion::fail(format!(
-            "this build has the bug: {failures_text}"
+            "{SHOWN_BY_CUSTOM_BUILD}: {failures_text}"
         )))
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::event::UsedImage;
+use crate::expect::KnownBad;
 use crate::ledger::file::{LedgerEntry, Reason};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -303,7 +304,9 @@ pub(super) fn reclassify_known_bugs(round: &mut LedgerEntry) {
 
     let known_bugs: Vec<Reason> = round
         .reasons
-        .extract_if(.., |reason| reason.known_bad_issue().is_some())
+        .extract_if(.., |reason| {
+            reason.known_bad_issue().is_some() && KnownBad::is_shown_by_custom_build(&reason.actual)
+        })
         .collect();
     for bug in &known_bugs {
         remove_consequences_of_bug(&mut round.reasons, bug);

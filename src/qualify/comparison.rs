@@ -1,5 +1,6 @@
 //! The tests of two versions of Kubernetes, with the rounds that ledgers have for them.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 
@@ -9,6 +10,7 @@ use super::test_definition::Test;
 use crate::event::UsedImage;
 use crate::ledger::file::{self, LedgerContents, LedgerEntry};
 use crate::ledger::statistics::RoundOutcome;
+use crate::runner::Conclusion;
 
 /// The task of `lifecycle/upgrade` in which the new version first runs.
 const UPGRADE_TASK: &str = "upgrade";
@@ -18,6 +20,10 @@ pub(crate) struct Comparison {
     candidates: Candidates,
     tests: Vec<Test>,
     ledger: LedgerContents,
+    /// The tests, by name, whose process has ended without a line in the ledger.
+    attempts_without_result: BTreeSet<(String, Side)>,
+    /// Whether the ledgers are those of several parts. A missing result may then be lost, so no budget excuses it.
+    is_merged: bool,
 }
 
 impl Comparison {
@@ -27,6 +33,8 @@ impl Comparison {
             candidates: Candidates::new(new, old),
             tests,
             ledger: LedgerContents::default(),
+            attempts_without_result: BTreeSet::new(),
+            is_merged: false,
         }
     }
 
@@ -52,6 +60,72 @@ impl Comparison {
             reclassify_known_bugs(round);
         }
         Ok(self.warnings().to_vec())
+    }
+
+    /// Like [`Self::read_ledgers`], for ledgers that together must have each test with each version.
+    pub(crate) fn merge_parts(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
+        self.is_merged = true;
+        self.read_ledgers(ledgers)
+    }
+
+    pub(super) fn record_attempt_without_result(&mut self, test_index: usize, side: Side) {
+        self.attempts_without_result
+            .insert((self.tests[test_index].name(), side));
+    }
+
+    /// The result of each test, and one more if the ledgers as a whole are no evidence.
+    pub(super) fn conclusions(&self) -> Vec<Conclusion> {
+        let mut conclusions: Vec<Conclusion> =
+            self.tests.iter().map(|test| self.conclude(test)).collect();
+        let has_attempted_nothing = conclusions
+            .iter()
+            .all(|conclusion| *conclusion == Conclusion::NotAttempted);
+        if has_attempted_nothing || self.has_unreadable_results() {
+            conclusions.push(Conclusion::Inconclusive);
+        }
+        conclusions
+    }
+
+    /// What a test says about the new version.
+    pub(super) fn conclude(&self, test: &Test) -> Conclusion {
+        let new = self.results(test, Side::New);
+        let old = self.results(test, Side::Old);
+        let lacks_old_result =
+            test.runs_separately_with_old_version() && old.conclusive_count() == 0;
+
+        if !lacks_old_result && new.is_worse_than(&old) {
+            return Conclusion::Failed;
+        }
+        // This holds even if the old version fails in the same way: the test has not got to what it should show.
+        if new.has_failure_besides_known_bugs() || self.lacks_part_with(test) {
+            return Conclusion::Inconclusive;
+        }
+        if !test.is_assigned_to_this_machine(Side::New) {
+            // Another part runs the new version, and the merge compares the two.
+            return if lacks_old_result {
+                old.conclude_without_result()
+            } else {
+                Conclusion::Passed
+            };
+        }
+
+        if new.fully_judged_count() == 0 {
+            new.conclude_without_result()
+        } else if !new.has_failures() {
+            Conclusion::Passed
+        } else if lacks_old_result && test.is_assigned_to_this_machine(Side::Old) {
+            Conclusion::Inconclusive
+        } else {
+            Conclusion::Known
+        }
+    }
+
+    /// Whether merged ledgers have no round of this test with one of the versions.
+    pub(super) fn lacks_part_with(&self, test: &Test) -> bool {
+        let lacks_new = self.round_count(test, Side::New) == 0;
+        let lacks_old =
+            test.runs_separately_with_old_version() && self.round_count(test, Side::Old) == 0;
+        self.is_merged && (lacks_new || lacks_old)
     }
 
     pub(super) fn warnings(&self) -> &[String] {
@@ -100,11 +174,15 @@ impl Comparison {
                 results.inconclusive += 1;
             } else if has_failure_or_known_bug(round) {
                 results.failed.push(round);
+                results.inconclusive += usize::from(round.outcome == RoundOutcome::Inconclusive);
             } else if round.outcome == RoundOutcome::Inconclusive {
                 results.inconclusive += 1;
             } else {
                 results.passed += 1;
             }
+        }
+        if self.attempts_without_result.contains(&(test.name(), side)) {
+            results.inconclusive += 1;
         }
         results
     }

@@ -8,7 +8,7 @@ use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 
 use super::comparison::Comparison;
 use super::error::QualifyError;
-use super::page::{Finding, Page};
+use super::page::Page;
 use super::test_definition::Test;
 use crate::event::UsedImage;
 use crate::sys::file::write_atomic;
@@ -81,13 +81,13 @@ impl ComparisonFolder {
             .map_err(QualifyError::ReadLedger)
     }
 
-    pub(crate) fn write_page(&self, comparison: &Comparison) -> Result<Finding, QualifyError> {
+    pub(crate) fn write_page(&self, comparison: &Comparison) -> Result<Page, QualifyError> {
         let page = Page::render(comparison);
         let path = self.page_path();
 
         write_atomic(&path, page.markdown.as_bytes(), 0o644)
             .map_err(|source| QualifyError::WriteFile { path, source })?;
-        Ok(page.finding)
+        Ok(page)
     }
 
     /// Creates the folder and locks it, so that only one `joinder qualify` uses it. If another one has locked it, this

@@ -22,7 +22,7 @@ pub(crate) use folder::ComparisonFolder;
 pub(crate) use images::ImagePair;
 pub(crate) use next_round::next_round;
 pub(crate) use on_pods::RoundReceiver;
-pub(crate) use page::{Finding, Page};
+pub(crate) use page::Page;
 pub(crate) use round_runner::RoundRunner;
 pub(crate) use split::{expected_time, limit_timed_rounds, select_part};
 pub(crate) use test_definition::Test;

@@ -169,7 +169,7 @@ impl Stage<'_> {
         let results = self.comparison.results(test, round.side);
 
         !self.excluded.contains(&round)
-            && results.conclusive_count() < required
+            && results.fully_judged_count() < required
             && results.inconclusive < CONFIRMATION_ROUNDS
     }
 }

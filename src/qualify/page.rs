@@ -7,12 +7,13 @@ use std::time::Duration;
 use super::candidate::Side;
 use super::comparison::Comparison;
 use super::next_round::TIMED_TEST_INDEX;
-use super::results::RoundFailure;
+use super::results::{RoundFailure, find_loss};
 use super::test_definition::Test;
 use super::timing::{MIN_TIMED_ROUNDS, TimeComparison};
 use crate::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
 use crate::ledger::file::LedgerEntry;
 use crate::ledger::statistics::RoundOutcome;
+use crate::runner::Conclusion;
 use crate::sys::shell;
 use crate::text::markdown::{code_cell, code_span, escape_markdown};
 
@@ -23,66 +24,26 @@ const NO_RESULT_NOTE: &str =
 const TIMES_NOTE: &str = "the median, and the middle half of all rounds in brackets. \
                           *No clear difference* means that chance can explain it; with few rounds, that can hide a real one";
 
-/// The worst finding of a comparison.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Finding {
-    /// A test does worse with the new version.
-    Worse,
-    /// No test does worse with the new version.
-    NoNewProblem,
-    /// Some tests have no result, and none of the others does worse.
-    Incomplete,
-    /// No test has finished, a failure has not been compared yet, or a ledger is damaged.
-    Unknown,
-}
-
-/// What the page's headline says. It is a [`Finding`] with its reason.
-#[derive(Clone, Copy)]
-enum Conclusion {
-    /// This many tests do worse with the new version.
-    NewProblems(usize),
-    NothingFinished,
-    /// A test fails with the new version, and has not run with the old one yet.
-    FailureWithoutOldResult,
-    UnreadableResults,
-    SomeWithoutResult,
-    NoNewProblem,
-}
-
-impl Conclusion {
-    /// Reduces the conclusion in the page's headline to the coarser result that decides the exit code of `joinder
-    /// qualify`.
-    fn finding(self) -> Finding {
-        match self {
-            Self::NewProblems(_) => Finding::Worse,
-            Self::NothingFinished | Self::FailureWithoutOldResult | Self::UnreadableResults => {
-                Finding::Unknown
-            }
-            Self::SomeWithoutResult => Finding::Incomplete,
-            Self::NoNewProblem => Finding::NoNewProblem,
-        }
-    }
-}
-
 pub(crate) struct Page {
     pub(crate) markdown: String,
-    pub(crate) finding: Finding,
+    /// What the exit code is decided from.
+    pub(crate) conclusions: Vec<Conclusion>,
 }
 
 impl Page {
     pub(crate) fn render(comparison: &Comparison) -> Self {
         let writer = PageWriter::new(comparison);
-        let conclusion = writer.conclude();
         let times = compare_times(comparison);
 
-        let mut markdown = writer.overview(&writer.headline(conclusion), &times);
+        let mut markdown = writer.overview(&writer.headline(), &times);
         markdown += &writer.method_paragraph();
         markdown += &writer.warnings();
+        markdown += &writer.losses_section();
         markdown += &writer.test_sections();
         markdown += &writer.times_section(&times);
         Self {
             markdown,
-            finding: conclusion.finding(),
+            conclusions: comparison.conclusions(),
         }
     }
 }
@@ -91,6 +52,7 @@ impl Page {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Section {
     NewProblems,
+    UnexplainedInBoth,
     Fixed,
     ProblemsOfBoth,
     Passed,
@@ -102,25 +64,16 @@ impl Section {
     fn for_test(test: &Test, comparison: &Comparison) -> Self {
         let new = comparison.results(test, Side::New);
         let old = comparison.results(test, Side::Old);
-        if new.conclusive_count() == 0 {
-            return Self::NoResult;
-        }
+        let is_compared = new.conclusive_count() > 0 && old.conclusive_count() > 0;
 
-        if !new.has_failures() {
+        match comparison.conclude(test) {
+            Conclusion::Failed => Self::NewProblems,
+            Conclusion::Known if is_compared => Self::ProblemsOfBoth,
+            _ if is_compared && new.has_failure_besides_known_bugs() => Self::UnexplainedInBoth,
+            _ if new.passed == 0 || new.has_failures() => Self::NoResult,
             // If the new version still had the old one's problem, so many passes would be unlikely.
-            let is_fixed = old.fails_too_often_for_passes_in_a_row(new.passed);
-            return if is_fixed { Self::Fixed } else { Self::Passed };
-        }
-
-        // A failure cannot be classified before the old version has run too. Only the upgrade test has no such run.
-        let awaits_old_result =
-            test.runs_separately_with_old_version() && old.conclusive_count() == 0;
-        if awaits_old_result {
-            Self::NoResult
-        } else if new.is_worse_than(&old) {
-            Self::NewProblems
-        } else {
-            Self::ProblemsOfBoth
+            _ if old.fails_too_often_for_passes_in_a_row(new.passed) => Self::Fixed,
+            _ => Self::Passed,
         }
     }
 }
@@ -155,52 +108,76 @@ impl<'a> PageWriter<'a> {
         self.sections.get(&section).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the most serious thing that the tests' results say about the new version.
-    fn conclude(&self) -> Conclusion {
+    /// The sentence at the top of the page: the most serious thing that the results say about the new version.
+    fn headline(&self) -> String {
+        let new = &self.new_name;
+        let old = &self.old_name;
         let comparison = self.comparison;
-        let new_problem_count = self.tests_in(Section::NewProblems).len();
+        let new_problems = self.tests_in(Section::NewProblems);
+        let unexplained = self.tests_in(Section::UnexplainedInBoth);
         let without_result = self.tests_in(Section::NoResult);
-        let has_failure_without_old_result = without_result
-            .iter()
-            .any(|test| comparison.results(test, Side::New).has_failures());
 
-        if new_problem_count > 0 {
-            Conclusion::NewProblems(new_problem_count)
+        if !new_problems.is_empty() {
+            format!(
+                "{} found a new problem in {new}.",
+                count_tests(new_problems.len())
+            )
+        } else if !unexplained.is_empty() {
+            format!(
+                "Inconclusive: {} failed with both versions, and no known bug explains that.",
+                count_tests(unexplained.len())
+            )
         } else if without_result.len() == comparison.tests().len() {
-            Conclusion::NothingFinished
-        } else if has_failure_without_old_result {
-            Conclusion::FailureWithoutOldResult
+            "No test has finished.".to_owned()
+        } else if without_result
+            .iter()
+            .any(|test| self.awaits_old_result(test))
+        {
+            format!("A test fails with {new} and has no result with {old} yet.")
         } else if comparison.has_unreadable_results() {
-            Conclusion::UnreadableResults
-        } else if !without_result.is_empty() {
-            Conclusion::SomeWithoutResult
+            "A part of a ledger cannot be read, and may hide a problem.".to_owned()
+        } else if without_result
+            .iter()
+            .any(|test| comparison.results(test, Side::New).inconclusive > 0)
+        {
+            format!("Inconclusive: some tests have run with {new}, but gave no result.")
+        } else if !without_result.is_empty() || self.count_tests_of_missing_parts() > 0 {
+            "Too few tests have run to rule out a new problem.".to_owned()
         } else {
-            Conclusion::NoNewProblem
+            "No new problem was found.".to_owned()
         }
     }
 
-    /// The sentence that states the conclusion at the top of the page.
-    fn headline(&self, conclusion: Conclusion) -> String {
-        let new = &self.new_name;
-        let old = &self.old_name;
+    fn awaits_old_result(&self, test: &Test) -> bool {
+        self.comparison.results(test, Side::New).has_failures()
+            && self.comparison.results(test, Side::Old).conclusive_count() == 0
+    }
 
-        match conclusion {
-            Conclusion::NewProblems(1) => format!("1 test found a new problem in {new}."),
-            Conclusion::NewProblems(count) => {
-                format!("{count} tests found a new problem in {new}.")
+    fn count_tests_of_missing_parts(&self) -> usize {
+        let tests = self.comparison.tests().iter();
+        tests
+            .filter(|test| self.comparison.lacks_part_with(test))
+            .count()
+    }
+
+    /// Lists each loss of data or quorum that is not a known bug. The other sections show at most one error of a test.
+    fn losses_section(&self) -> String {
+        let mut items = String::new();
+        for test in self.comparison.tests() {
+            for (side, version) in [(Side::New, &self.new_name), (Side::Old, &self.old_name)] {
+                for failure in self.comparison.rounds(test, side).filter_map(find_loss) {
+                    let command = repeat_command(test, failure.round);
+                    let _ = writeln!(items, "- **{}**", test_title(test));
+                    items += &describe_failure(version, failure);
+                    let _ = writeln!(items, "  - Repeat it: {}", code_span(&command));
+                }
             }
-            Conclusion::NothingFinished => "No test has finished.".to_owned(),
-            Conclusion::FailureWithoutOldResult => {
-                format!("A test fails with {new} and has no result with {old} yet.")
-            }
-            Conclusion::UnreadableResults => {
-                "A part of a ledger cannot be read, and may hide a problem.".to_owned()
-            }
-            Conclusion::SomeWithoutResult => {
-                "Too few tests have run to rule out a new problem.".to_owned()
-            }
-            Conclusion::NoNewProblem => "No new problem was found.".to_owned(),
         }
+
+        if items.is_empty() {
+            return items;
+        }
+        format!("\n## Lost data or quorum\n\n{items}")
     }
 
     /// The top of the page: the title, the headline, the number of tests in each section, and a summary of the times.
@@ -230,6 +207,7 @@ impl<'a> PageWriter<'a> {
     fn heading(&self, section: Section) -> String {
         match section {
             Section::NewProblems => format!("New problems in {}", self.new_name),
+            Section::UnexplainedInBoth => "Unexplained failures of both versions".into(),
             Section::Fixed => format!("Fixed since {}", self.old_name),
             Section::ProblemsOfBoth => "Problems of both versions".into(),
             Section::Passed => "As expected".into(),
@@ -272,6 +250,14 @@ impl<'a> PageWriter<'a> {
                 let _ = writeln!(text, "\nWarning: {warning}");
             }
         }
+        let missing = self.count_tests_of_missing_parts();
+        if missing > 0 {
+            let _ = writeln!(
+                text,
+                "\nWarning: a part is missing or has not finished: {} did not run with both versions.",
+                count_tests(missing)
+            );
+        }
         for warning in self.comparison.warnings() {
             let _ = writeln!(text, "\nWarning: {}", escape_markdown(warning));
         }
@@ -286,7 +272,10 @@ impl<'a> PageWriter<'a> {
             let body = match section {
                 Section::Passed => self.test_table(PASSED_NOTE, tests),
                 Section::NoResult => self.test_table(NO_RESULT_NOTE, tests),
-                Section::NewProblems | Section::Fixed | Section::ProblemsOfBoth => tests
+                Section::NewProblems
+                | Section::UnexplainedInBoth
+                | Section::Fixed
+                | Section::ProblemsOfBoth => tests
                     .iter()
                     .map(|test| self.describe_problem(test))
                     .collect(),
@@ -381,6 +370,13 @@ impl<'a> PageWriter<'a> {
             );
         }
         text
+    }
+}
+
+fn count_tests(count: usize) -> String {
+    match count {
+        1 => "1 test".to_owned(),
+        _ => format!("{count} tests"),
     }
 }
 

@@ -1,7 +1,10 @@
 //! The results of one test with one version, and whether they are worse than those with another.
 
-use crate::ledger::file::{CheckPath, LedgerEntry, Reason};
+use std::collections::BTreeSet;
+
+use crate::ledger::file::{LedgerEntry, Reason};
 use crate::ledger::statistics::{RoundOutcome, count_as_f64};
+use crate::runner::{Conclusion, Loss};
 
 /// Rounds with each version for a test whose failure is not a known bug.
 pub(super) const CONFIRMATION_ROUNDS: usize = 3;
@@ -15,6 +18,7 @@ pub(super) struct TestResults<'a> {
     pub(super) passed: usize,
     /// Rounds that failed, also in a known way.
     pub(super) failed: Vec<&'a LedgerEntry>,
+    /// Includes those of the `failed` rounds that show a known bug, but lack the evidence for another check.
     pub(super) inconclusive: usize,
 }
 
@@ -24,10 +28,34 @@ pub(super) struct RoundFailure<'a> {
     pub(super) reason: &'a Reason,
 }
 
+impl RoundFailure<'_> {
+    fn is_known_bug(&self) -> bool {
+        self.round.known_failures.contains(self.reason)
+    }
+}
+
 impl<'a> TestResults<'a> {
     /// The number of rounds that have passed or failed.
     pub(super) fn conclusive_count(&self) -> usize {
         self.passed + self.failed.len()
+    }
+
+    /// The number of rounds that have passed or failed, without those in which a check besides a known bug is undecided.
+    pub(super) fn fully_judged_count(&self) -> usize {
+        let failed = self
+            .failed
+            .iter()
+            .filter(|round| round.outcome != RoundOutcome::Inconclusive);
+        self.passed + failed.count()
+    }
+
+    /// For a test that has neither passed nor failed: a budget excuses it only if it was never attempted.
+    pub(super) fn conclude_without_result(&self) -> Conclusion {
+        if self.inconclusive == 0 {
+            Conclusion::NotAttempted
+        } else {
+            Conclusion::Inconclusive
+        }
     }
 
     pub(super) fn has_failures(&self) -> bool {
@@ -42,26 +70,26 @@ impl<'a> TestResults<'a> {
 
     /// Is there a failure that is not a known bug?
     pub(super) fn has_failure_besides_known_bugs(&self) -> bool {
-        self.failures()
-            .any(|failure| !failure.round.known_failures.contains(failure.reason))
+        self.failures().any(|failure| !failure.is_known_bug())
     }
 
-    /// Finds a failure in these results whose check never fails in the `old` results, or fails much less often there.
-    /// The check of a known bug names its issue, so two different bugs do not count as the same failure.
+    /// Finds a failure in these results that the `old` results never have, or have much less often.
     fn find_regression(&self, old: &Self) -> Option<RoundFailure<'a>> {
         self.failures().find(|failure| {
-            let old_rate = old.failure_rate_of(&failure.reason.check);
-            let new_rate = self.failure_rate_of(&failure.reason.check);
+            let old_rate = old.failure_rate_of(failure.reason);
+            let new_rate = self.failure_rate_of(failure.reason);
             old_rate.failed == 0 || new_rate.is_much_higher_than(old_rate)
         })
     }
 
-    /// Returns a regression against the `old` results if there is one, and otherwise the first failure.
+    /// Returns a regression against the `old` results if there is one, and otherwise the first failure. One that is
+    /// not a known bug comes first.
     pub(super) fn regression_or_first_failure(&self, old: &Self) -> Option<RoundFailure<'a>> {
-        self.find_regression(old).or_else(|| self.failures().next())
+        self.find_regression(old)
+            .or_else(|| self.failures().min_by_key(RoundFailure::is_known_bug))
     }
 
-    /// Whether these results are worse than the `old` ones: they fail much more often, or in a check in which the old
+    /// Whether these results are worse than the `old` ones: they fail much more often, or in a way in which the old
     /// ones do not.
     pub(super) fn is_worse_than(&self, old: &Self) -> bool {
         self.failure_rate().is_much_higher_than(old.failure_rate())
@@ -99,17 +127,43 @@ impl<'a> TestResults<'a> {
         }
     }
 
-    /// How often this check has failed, out of all conclusive rounds.
-    fn failure_rate_of(&self, check: &CheckPath) -> FailureRate {
+    /// How often this failure has occurred, out of all conclusive rounds.
+    fn failure_rate_of(&self, failure: &Reason) -> FailureRate {
         let failed_rounds = self
             .failed
             .iter()
-            .filter(|round| failure_reasons(round).any(|reason| reason.check == *check));
+            .filter(|round| failure_reasons(round).any(|reason| is_same_failure(reason, failure)));
         FailureRate {
             failed: failed_rounds.count(),
             total: self.conclusive_count(),
         }
     }
+}
+
+/// Whether the same task or check has failed with the same error.
+fn is_same_failure(left: &Reason, right: &Reason) -> bool {
+    if left.check != right.check {
+        return false;
+    }
+    // The check of a known bug names its issue, and the run has matched its symptom.
+    let is_known_bug = left.known_bad_issue().is_some();
+    // The text of a write gap is no error, but lists what each client has seen.
+    let is_write_gap = left
+        .check
+        .check_id()
+        .is_some_and(|check| check.is_write_gap());
+
+    is_known_bug || is_write_gap || stable_words(&left.actual) == stable_words(&right.actual)
+}
+
+/// The words of an error without those that have a digit, because times, addresses, IDs and nodes differ between rounds.
+/// As a set, they do not depend on how many nodes have the error.
+fn stable_words(error: &str) -> BTreeSet<&str> {
+    error
+        .split_whitespace()
+        .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
+        .map(|word| word.trim_matches(|c: char| c.is_ascii_punctuation()))
+        .collect()
 }
 
 /// Numbers of rounds.
@@ -139,4 +193,13 @@ pub(super) fn failure_reasons(round: &LedgerEntry) -> impl Iterator<Item = &Reas
         .iter()
         .filter(move |reason| has_failed && reason.known_bad_issue().is_none());
     round.known_failures.iter().chain(other_failures)
+}
+
+/// The failure of a round that shows lost data or a lost quorum, unless that is a known bug.
+pub(super) fn find_loss(round: &LedgerEntry) -> Option<RoundFailure<'_>> {
+    let reason = failure_reasons(round).find(|reason| {
+        let check = reason.check.check_id();
+        check.as_ref().and_then(Loss::shown_by).is_some()
+    })?;
+    Some(RoundFailure { round, reason })
 }

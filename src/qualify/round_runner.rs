@@ -113,6 +113,8 @@ impl RoundRunner<'_> {
             let has_result = self.finish_round(comparison, &prepared, &exit)?;
             if !has_result {
                 slots.without_result.push(prepared.round);
+                comparison
+                    .record_attempt_without_result(prepared.round.test_index, prepared.round.side);
             }
             slots.release(prepared);
         }

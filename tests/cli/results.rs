@@ -1,13 +1,15 @@
 //! Exit codes of commands that sum up earlier results: nothing passes whose evidence is missing.
 
+use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::assertions::assert_contains;
-use crate::support::{assert_exit_code, command, stderr_of, stdout_of};
+use crate::support::{assert_exit_code, command, json_of, stderr_of, stdout_of};
 
 /// A directory with the workflows `a.yaml` and `b.yaml`, which run this script and need no engine.
 fn project_with_script(script: &str) -> TempDir {
@@ -89,4 +91,94 @@ fn a_rerun_does_not_need_the_rounds_that_until_fail_has_left_out() {
 
         assert_exit_code(&joinder_in(&dir, "run --rerun-failed out"), code);
     }
+}
+
+/// Two releases without an upgrade between them.
+const QUALIFY: &str = "qualify v1.37.3 --against v1.35.4";
+
+/// A directory whose `rounds.jsonl` has enough rounds of each test of [`QUALIFY`] with these versions. They have passed,
+/// unless `edit` changes them.
+fn qualification(versions: &[&str], edit: impl Fn(&mut Value)) -> TempDir {
+    let dir = tempfile::tempdir().expect("a directory");
+    let tests = json_of(&joinder_in(&dir, &format!("{QUALIFY} --list -o json")));
+
+    let mut ledger = String::new();
+    for test in tests.as_array().expect("a list") {
+        for version in versions {
+            for number in 1..=20 {
+                let mut round = json!({
+                    "format": 1, "run": version, "joinder": "0.3.0", "began": "2026-12-25T00:00:00Z",
+                    "workflow": test["workflow"], "case": test["case"], "round": number, "seed": 1,
+                    "kubernetes": version, "etcd": "3.6.16", "image": "joinder/node", "custom": [],
+                    "outcome": "passed", "reasons": [], "ms": {"case": 1},
+                });
+                edit(&mut round);
+                let _ = writeln!(ledger, "{round}");
+            }
+        }
+    }
+    fs::write(dir.path().join("rounds.jsonl"), ledger).expect("written");
+    dir
+}
+
+fn fail_at_init(round: &mut Value) {
+    round["outcome"] = json!("failed");
+    round["reasons"] =
+        json!([{"check": "init", "saw": "kubeadm init failed: no space left on device"}]);
+}
+
+#[test]
+fn an_own_build_does_not_qualify_if_nothing_works_on_either_side() {
+    let dir = qualification(&["v1.37.3", "own"], |round| {
+        fail_at_init(round);
+        if round["kubernetes"] == "own" {
+            round["kubernetes"] = json!("v1.37.3");
+            round["image"] = json!("my/node:fix");
+            round["own_id"] = json!("0123456789ab");
+        }
+    });
+    let merge = "qualify v1.37.3 --image my/node:fix --against v1.37.3 --merge rounds.jsonl";
+
+    let output = joinder_in(&dir, merge);
+
+    assert_exit_code(&output, 102);
+    assert_contains(&stdout_of(&output), "tests failed with both versions");
+    assert_exit_code(
+        &joinder_in(&dir, &format!("{merge} --inconclusive fail")),
+        100,
+    );
+}
+
+#[test]
+fn a_qualification_has_the_same_exit_code_on_one_machine_in_a_part_and_merged() {
+    let versions = ["v1.37.3", "v1.35.4"];
+    let without_evidence = qualification(&versions, |round| {
+        if round["kubernetes"] == "v1.37.3" && round["workflow"] != "join/parallel" {
+            round["outcome"] = json!("inconclusive");
+        }
+    });
+
+    for (dir, code) in [
+        (qualification(&versions, |_| {}), 0),
+        (qualification(&versions, fail_at_init), 102),
+        (without_evidence, 102),
+    ] {
+        for flags in [
+            "--artifacts .",
+            "--artifacts . --part 1/2",
+            "--merge rounds.jsonl",
+        ] {
+            assert_exit_code(&joinder_in(&dir, &format!("{QUALIFY} {flags}")), code);
+        }
+    }
+}
+
+#[test]
+fn a_merged_qualification_needs_the_parts_with_the_old_version_too() {
+    let dir = qualification(&["v1.37.3"], |_| {});
+
+    let output = joinder_in(&dir, &format!("{QUALIFY} --merge rounds.jsonl"));
+
+    assert_exit_code(&output, 102);
+    assert_contains(&stdout_of(&output), "a part is missing");
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::qualify::next_round::{PRIORITY_TESTS, Round, next_round, next_round_during};
-use crate::qualify::page::{Finding, Page};
+use crate::qualify::page::Page;
 use crate::qualify::timing::MAX_TIMED_ROUNDS;
 
 const NEW: &str = "v1.37.3";
@@ -24,6 +24,7 @@ enum RoundResult {
     KnownBug,
     OtherKnownBug,
     Fails,
+    Panics,
     FailsWithoutReason,
     LosesWrites,
     FailsAndLosesWrites,
@@ -45,6 +46,7 @@ impl RoundResult {
     fn reasons(self) -> Vec<Value> {
         match self {
             Fails => vec![reason("join", "etcd|mvcc: no space")],
+            Panics => vec![reason("join", "panic: nil pointer dereference")],
             LosesWrites => vec![reason("join / lostWrites", "3 lost")],
             FailsAndLosesWrites => vec![
                 reason("join", "no space"),
@@ -203,6 +205,19 @@ fn compare_releases(ledger: &str) -> Comparison {
     compare(release(NEW), release(OLD), None, ledger)
 }
 
+impl Page {
+    fn worst(&self) -> Conclusion {
+        [
+            Conclusion::Failed,
+            Conclusion::Inconclusive,
+            Conclusion::NotAttempted,
+        ]
+        .into_iter()
+        .find(|conclusion| self.conclusions.contains(conclusion))
+        .unwrap_or(Conclusion::Passed)
+    }
+}
+
 fn page_of_ledger(ledger: &str) -> Page {
     Page::render(&compare_releases(ledger))
 }
@@ -351,41 +366,45 @@ fn the_most_valuable_tests_are_compared_before_the_others_start() {
 
 #[test]
 fn a_failure_of_the_old_version_only_excuses_the_same_one() {
-    let table: [(&[RoundResult], &[RoundResult], Finding); 15] = [
-        (&[Fails], &[Fails], Finding::Incomplete),
-        (&[KnownBug], &[KnownBug], Finding::Incomplete),
-        (&[Fails], &[KnownBug], Finding::Worse),
-        (&[LosesWrites], &[KnownBug], Finding::Worse),
-        (&[OtherKnownBug], &[KnownBug], Finding::Worse),
-        (&[KnownBug], &[LosesWrites], Finding::Worse),
+    let table: [(&[RoundResult], &[RoundResult], Conclusion); 19] = [
+        (&[Fails], &[Fails], Conclusion::Inconclusive),
+        (&[KnownBug], &[KnownBug], Conclusion::NotAttempted),
+        (&[Fails], &[KnownBug], Conclusion::Failed),
+        (&[LosesWrites], &[KnownBug], Conclusion::Failed),
+        (&[OtherKnownBug], &[KnownBug], Conclusion::Failed),
+        (&[KnownBug], &[LosesWrites], Conclusion::Failed),
         (
             &[FailsAndLosesWrites; 3],
             &[FailsAndLosesWrites, Fails, Fails],
-            Finding::Worse,
+            Conclusion::Failed,
         ),
         (
             &[Fails, Fails, Passes],
             &[Fails, Passes, Passes],
-            Finding::Incomplete,
+            Conclusion::Inconclusive,
         ),
-        (&[Fails, LosesWrites], &[Fails], Finding::Worse),
+        (&[Fails, LosesWrites], &[Fails], Conclusion::Failed),
         (
             &[Fails, Fails, Fails],
             &[Fails, Passes, Passes],
-            Finding::Worse,
+            Conclusion::Failed,
         ),
-        (&[FailsWithoutReason], &[Passes], Finding::Worse),
-        (&[FailsAndLosesWrites], &[Fails], Finding::Worse),
-        (&[KnownBugAndLaterFailure], &[KnownBug], Finding::Worse),
-        (&[KnownBugButTooBusy], &[Passes], Finding::Worse),
-        (&[Fails], &[], Finding::Unknown),
+        (&[FailsWithoutReason], &[Passes], Conclusion::Failed),
+        (&[FailsAndLosesWrites], &[Fails], Conclusion::Failed),
+        (&[KnownBugAndLaterFailure], &[KnownBug], Conclusion::Failed),
+        (&[KnownBugButTooBusy], &[Passes], Conclusion::Failed),
+        (&[Fails], &[], Conclusion::Inconclusive),
+        (&[Panics; 3], &[Fails, Fails, Passes], Conclusion::Failed),
+        (&[TooBusy; 3], &[Passes], Conclusion::Inconclusive),
+        (&[KnownBugButTooBusy], &[KnownBug], Conclusion::Inconclusive),
+        (&[KnownBug], &[TooBusy; 3], Conclusion::Inconclusive),
     ];
 
-    for (row, (new, old, finding)) in table.into_iter().enumerate() {
+    for (row, (new, old, conclusion)) in table.into_iter().enumerate() {
         let mut rounds = vec![(JOIN, NEW, Passes)];
         rounds.extend(new.iter().map(|result| (BUG_ONE, NEW, *result)));
         rounds.extend(old.iter().map(|result| (BUG_ONE, OLD, *result)));
-        assert_eq!(page_of_rounds(&rounds).finding, finding, "row {row}");
+        assert_eq!(page_of_rounds(&rounds).worst(), conclusion, "row {row}");
     }
 }
 
@@ -419,24 +438,27 @@ fn a_failure_before_the_upgrade_is_not_one_of_the_new_version() {
     assert!(workflow.contains(&format!("- name: {UPGRADE_TASK}\n")));
 
     let before_upgrade = ledger(&[(UPGRADE, OLD, Fails)]);
-    assert_eq!(page_of_ledger(&before_upgrade).finding, Finding::Unknown);
+    assert_eq!(
+        page_of_ledger(&before_upgrade).worst(),
+        Conclusion::Inconclusive
+    );
 
     let in_upgrade = before_upgrade.replace(r#""ms":{"#, r#""ms":{"tasks":{"upgrade":1},"#);
-    assert_eq!(page_of_ledger(&in_upgrade).finding, Finding::Worse);
+    assert_eq!(page_of_ledger(&in_upgrade).worst(), Conclusion::Failed);
 }
 
 #[test]
 fn a_line_that_cannot_be_read_makes_the_result_inconclusive_but_a_double_does_not() {
     let good_line = ledger(&[(JOIN, NEW, Passes)]);
-    for (second_line, finding) in [
-        ("{\"format\":99}\n", Finding::Unknown),
-        (&good_line[..50], Finding::Unknown),
-        (&good_line, Finding::Incomplete),
+    for (second_line, conclusion) in [
+        ("{\"format\":99}\n", Conclusion::Inconclusive),
+        (&good_line[..50], Conclusion::Inconclusive),
+        (&good_line, Conclusion::NotAttempted),
     ] {
         let page = page_of_ledger(&format!("{good_line}{second_line}"));
 
         assert_contains(&page, "line 2 skipped");
-        assert_eq!(page.finding, finding);
+        assert_eq!(page.worst(), conclusion);
     }
 }
 
@@ -450,7 +472,7 @@ fn copies_of_a_round_that_differ_give_the_same_result_in_any_order() {
         format!("{old}{same_failure}{other_failure}"),
         format!("{old}{other_failure}{same_failure}"),
     ] {
-        assert_eq!(page_of_ledger(&merged).finding, Finding::Worse);
+        assert_eq!(page_of_ledger(&merged).worst(), Conclusion::Failed);
     }
 }
 
@@ -494,17 +516,14 @@ fn the_page_begins_with_what_is_new() {
         (UPGRADE, OLD, TooBusy),
     ]);
 
-    let Page {
-        markdown: page,
-        finding,
-    } = page_of_rounds(&rounds);
-    assert_eq!(finding, Finding::Worse);
-    insta::assert_snapshot!("qualify", page);
+    let page = page_of_rounds(&rounds);
+    assert_eq!(page.worst(), Conclusion::Failed);
+    insta::assert_snapshot!("qualify", page.markdown);
 
-    assert_eq!(page_of_rounds(&[]).finding, Finding::Unknown);
+    assert_eq!(page_of_rounds(&[]).worst(), Conclusion::Inconclusive);
     assert_eq!(
-        page_of_rounds(&[(JOIN, NEW, Passes), (JOIN, OLD, Passes)]).finding,
-        Finding::Incomplete
+        page_of_rounds(&[(JOIN, NEW, Passes), (JOIN, OLD, Passes)]).worst(),
+        Conclusion::NotAttempted
     );
 }
 
@@ -516,12 +535,12 @@ fn only_a_result_of_every_test_rules_out_a_new_problem() {
         (BUG_TWO, NEW, Passes),
     ];
     let page = page_of_rounds(&rounds);
-    assert_eq!(page.finding, Finding::Incomplete);
+    assert_eq!(page.worst(), Conclusion::NotAttempted);
     assert_lacks(&page, "No new problem");
 
     rounds.push((UPGRADE, OLD, Passes));
     let page = page_of_rounds(&rounds);
-    assert_eq!(page.finding, Finding::NoNewProblem);
+    assert_eq!(page.worst(), Conclusion::Passed);
     assert_contains(&page, "**No new problem was found.**");
 }
 
@@ -658,18 +677,84 @@ fn a_known_bug_of_both_sides_is_not_new_in_an_own_build() {
     let bug = reason("join / known bad: kubernetes#1", "this build has the bug");
     let step = reason("join", "tocommit");
     let besides = reason("join / besides the known bug", "3 lost");
+    let other_symptom = reason(
+        "join / known bad: kubernetes#1",
+        "task \"join\" failed: panic",
+    );
     let later = reason("later", "no space");
     let failed_own_build = ledger_of_own_image("a1", &[(BUG_ONE, NEW, Fails)]);
 
-    for (reasons, finding) in [
-        (json!([step, bug]), Finding::Incomplete),
-        (json!([step, bug, besides]), Finding::Worse),
-        (json!([step, bug, later]), Finding::Worse),
+    for (reasons, conclusion) in [
+        (json!([step, bug]), Conclusion::NotAttempted),
+        (json!([step, bug, besides]), Conclusion::Failed),
+        (json!([step, other_symptom]), Conclusion::Failed),
+        (json!([step, bug, later]), Conclusion::Failed),
     ] {
         let new = with_keys(&failed_own_build, &json!({"reasons": reasons}));
         let old = ledger(&[(BUG_ONE, OLD, KnownBug)]);
 
         let comparison = compare(own_candidate(), release(OLD), None, &format!("{new}{old}"));
-        assert_eq!(Page::render(&comparison).finding, finding, "{reasons}");
+        assert_eq!(Page::render(&comparison).worst(), conclusion, "{reasons}");
+    }
+}
+
+#[test]
+fn an_error_is_the_same_on_other_nodes_and_after_other_times() {
+    let failed_with = |version, error| {
+        with_keys(
+            &ledger(&[(JOIN, version, Fails)]),
+            &json!({"reasons": [reason("join", error)]}),
+        )
+    };
+    let new = failed_with(NEW, "cp-2: timeout after 3.1s; cp-3: timeout after 4s");
+    let old = failed_with(OLD, "cp-3: timeout after 2.9s");
+
+    assert_eq!(
+        page_of_ledger(&(new + &old)).worst(),
+        Conclusion::Inconclusive
+    );
+}
+
+#[test]
+fn no_budget_excuses_a_test_whose_process_has_left_no_result() {
+    let mut comparison = compare_releases(&ledger(&[(JOIN, NEW, Passes)]));
+
+    comparison.record_attempt_without_result(1, Side::New);
+
+    assert_eq!(Page::render(&comparison).worst(), Conclusion::Inconclusive);
+}
+
+#[test]
+fn a_part_with_one_version_of_a_test_leaves_the_comparison_to_the_merge() {
+    for (side, version, result, conclusion) in [
+        (Side::New, NEW, KnownBug, Conclusion::Known),
+        (Side::New, NEW, TooBusy, Conclusion::Inconclusive),
+        (Side::Old, OLD, Fails, Conclusion::Passed),
+    ] {
+        let mut comparison = compare_releases(&ledger(&[(BUG_ONE, version, result)]));
+        comparison.tests = vec![Test {
+            only_side: Some(side),
+            ..example_test(BUG_ONE, "")
+        }];
+
+        assert_eq!(comparison.conclusions(), [conclusion]);
+    }
+}
+
+#[test]
+fn data_that_was_lost_in_one_round_is_on_the_page() {
+    for rounds in [
+        [
+            (JOIN, NEW, Fails),
+            (JOIN, NEW, LosesWrites),
+            (JOIN, OLD, Passes),
+        ],
+        [
+            (JOIN, NEW, Passes),
+            (JOIN, OLD, LosesWrites),
+            (JOIN, OLD, Passes),
+        ],
+    ] {
+        assert_contains(&page_of_rounds(&rounds), "3 lost");
     }
 }
