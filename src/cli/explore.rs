@@ -27,7 +27,7 @@ use crate::image::version::VersionRequest;
 use crate::plan::{Plan, PlanOptions};
 use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::runner::{
-    ARTIFACTS_ROOT, ConnectedEngine, LoadError, NodeOptions, base_plan_options,
+    ARTIFACTS_ROOT, Conclusion, ConnectedEngine, LoadError, NodeOptions, base_plan_options,
     check_replaced_programs, describe_node_image, load_workflows,
 };
 use crate::split::{MAX_PARTS, Part};
@@ -40,7 +40,7 @@ const AFTER_HELP: &str = "\
 Runs kubeadm without faults, then disturbs each of its calls and phases in turn, and compares the results. What goes wrong three times is written as a \
 workflow. If you call it again, it continues where it stopped. docs/guides/explore.md explains the result.
 
-Exit codes: 0 nothing new, 100 a new finding, 102 trials are left untried or undecided.
+Exit codes: 0 only known bugs, 100 a new finding, 102 trials are left untried or undecided, or both versions have an unknown bug.
 
 Examples:
   joinder explore join
@@ -82,7 +82,7 @@ pub(super) struct ExploreArgs {
     /// Start no more trials after this time
     #[arg(long, value_name = "TIME", default_value = "2h", value_parser = parse_duration)]
     budget: DurationSpec,
-    /// Count only findings that this version does not have
+    /// Count as new only findings that this version does not have
     #[arg(long, value_name = "VERSION", value_parser = parse_version)]
     against: Option<String>,
     /// Explore this kubeadm
@@ -228,7 +228,12 @@ async fn list_or_search<'a>(
         search.reopen_undecided_trials()?;
     }
     let result = signals.set_exit_code_on_error(search.run_with_jobs(other_jobs).await)?;
-    Ok(print_summary(&result))
+    let exit = print_summary(&result);
+    // A pod sees only some trials of a finding, so the merge decides whether that is new.
+    if is_in_pod && exit == Exit::Failed {
+        return Ok(Exit::Inconclusive);
+    }
+    Ok(exit)
 }
 
 /// Opens the folder for the results of the search that `fingerprint` identifies. In a pod, each new result is also sent
@@ -288,10 +293,14 @@ async fn explore_on_pods(
 
     let result = collect_into_folder(request, &path, &mut search, &signals.stop).await;
     let collected = signals.set_exit_code_on_error(result)?;
-    let exit = print_summary(&search.conclude()?);
+    let mut merged = search.conclude()?;
+    // The journal need not show that, because a part can have trials that no other part knows of.
+    if !collected.is_complete {
+        merged.conclusions.push(Conclusion::Unfinished);
+    }
+    let exit = print_summary(&merged);
 
-    // A pod fails if it finds a new bug, which the summary shows, or if the task fails even without a fault. Only the
-    // pod's output shows the latter.
+    // A pod fails if the task fails even without a fault, which only the pod's output shows.
     let has_new_finding = exit == Exit::Failed;
     if !has_new_finding && let Some(output) = collected.output_of_failure {
         let error = anyhow!("the search has failed in a pod:\n{output}");
@@ -683,22 +692,8 @@ fn print_points(points: &[ListedPoint], format: Option<OutputFormat>) -> Command
         .print(format.unwrap_or_else(OutputFormat::default_for_stdout))
 }
 
-/// Prints the summary of a search, and returns its exit code: failed if there is a new finding, inconclusive if the
-/// search is incomplete or has shown nothing, and otherwise passed.
+/// Prints the summary of a search, and returns its exit code.
 fn print_summary(result: &SearchResult) -> Exit {
     stderr::print(&format!("\n{}", result.summary));
-    let has_open_trials = result.open > 0;
-    // `lacks_points` means that some of kubeadm's calls or phases could not be recorded, and so were not disturbed.
-    let is_incomplete = has_open_trials || result.lacks_points || result.has_unexplained_failure;
-    // Each finding, whether new or not, has a workflow that reproduces it.
-    let has_findings = !result.workflows.is_empty();
-    let has_no_results = result.passed == 0 && !has_findings;
-
-    if result.new_findings > 0 {
-        Exit::Failed
-    } else if is_incomplete || has_no_results {
-        Exit::Inconclusive
-    } else {
-        Exit::Passed
-    }
+    result.exit_code().into()
 }

@@ -121,6 +121,14 @@ impl Baseline {
         }
     }
 
+    /// Whether the good runs show that this kubeadm does not make the call, so that no fault there can take effect.
+    pub(super) fn never_reaches(&self, point: &Point) -> bool {
+        let Point::Call(call) = point else {
+            return false;
+        };
+        self.api_calls_unwatched.is_none() && !self.calls.contains(call)
+    }
+
     pub(super) fn has_calls_from_several_nodes(&self) -> bool {
         self.calls
             .windows(2)

@@ -8,7 +8,7 @@ use super::error::ExploreError;
 use super::explored_task::Subject;
 use super::fault_trials::Trial;
 use super::finding::RUNS_TO_CONFIRM;
-use super::journal::{Entry, Verification, VerificationVerdict};
+use super::journal::{Comparison, Entry, Verification, VerificationVerdict};
 use super::judge::{Judge, TrialResult};
 use super::options::OtherVersion;
 use super::search::Search;
@@ -27,6 +27,8 @@ struct Repetition<'a> {
     /// If given, the workflow only checks what has gone wrong in this symptom. Otherwise it checks everything.
     only_check: Option<&'a Symptom>,
     runner: &'a dyn CaseRunner,
+    /// Whether it runs with the version that the user compares with, whose losses are no findings.
+    is_other_version: bool,
 }
 
 impl Repetition<'_> {
@@ -55,6 +57,10 @@ impl RepetitionResult {
 
     fn has_passed(&self) -> bool {
         matches!(self.result, Some(TrialResult::Passed { .. }))
+    }
+
+    fn is_decided(&self) -> bool {
+        self.has_passed() || self.symptom().is_some()
     }
 
     fn shows_bug(&self, bug: &Symptom) -> bool {
@@ -92,6 +98,7 @@ impl Search<'_> {
             trial,
             only_check: Some(symptom_in_batch),
             runner: self.options.runner,
+            is_other_version: false,
         };
 
         let first = self.repeat(repetition).await?;
@@ -107,17 +114,22 @@ impl Search<'_> {
             return Ok(());
         }
 
-        self.show(describe_verdict(verification.verdict));
+        let verdict = verification.verdict;
         self.folder.append(&Entry::Verified {
             trial: trial.clone(),
             verification,
-        })
+        })?;
+        self.show(match self.folder.journal.unconfirmed_loss_of(trial) {
+            Some(_) => "not confirmed, but a loss is reported even if it was seen only once",
+            None => describe_verdict(verdict),
+        });
+        Ok(())
     }
 
     /// Makes the workflow that shows `bug` as small as possible, and then checks that it fails reliably. `failed_run`
     /// is the run of `original` in which the bug has appeared.
     async fn shrink_and_reproduce(
-        &self,
+        &mut self,
         original: Repetition<'_>,
         failed_run: RepetitionResult,
         bug: &Symptom,
@@ -136,7 +148,7 @@ impl Search<'_> {
     /// Repeats a failing workflow until `RUNS_TO_CONFIRM` runs have failed with this severity. The failure is
     /// intermittent if a run does not fail, or if `MAX_REPETITIONS` runs are not enough.
     async fn repeat_until_confirmed(
-        &self,
+        &mut self,
         repetition: Repetition<'_>,
         severity: Severity,
     ) -> Result<VerificationVerdict, ExploreError> {
@@ -161,7 +173,7 @@ impl Search<'_> {
     /// Decides on a fault that led to a failure on a shared cluster, but not in the `first` run on a cluster of its
     /// own. The failure is dismissed if that run and a second one both pass, and otherwise counts as intermittent.
     async fn dismiss_if_it_passes_twice(
-        &self,
+        &mut self,
         original: Repetition<'_>,
         first: RepetitionResult,
     ) -> Result<Verification, ExploreError> {
@@ -187,7 +199,7 @@ impl Search<'_> {
     /// Leaves tasks and nodes out of a workflow, one at a time, and keeps each change after which `bug` still appears.
     /// `failed_run` is the run of `original` that has shown the bug.
     async fn shrink(
-        &self,
+        &mut self,
         original: Repetition<'_>,
         failed_run: RepetitionResult,
         bug: &Symptom,
@@ -233,71 +245,89 @@ impl Search<'_> {
         let Some(other) = &self.options.other_version else {
             return Ok(());
         };
-        let has_bug = self.other_version_shows_bug(other, trial, bug).await?;
+        let comparison = self.try_with_other_version(other, trial, bug).await?;
         // An interrupted run proves nothing.
         if self.is_stopped() {
             return Ok(());
         }
 
         let version = other.version.clone();
-        let verb = if has_bug { "has" } else { "does not show" };
+        let verb = match comparison {
+            Comparison::SameBug => "has",
+            Comparison::NotSeen => "does not show",
+            Comparison::Undecided | Comparison::NotTried => "gives no result for",
+        };
         self.show(&format!("{version} {verb} this bug: {trial}"));
         self.folder.append(&Entry::Compared {
             trial: trial.clone(),
             version,
-            has_bug,
+            has_bug: comparison == Comparison::SameBug,
+            is_undecided: comparison == Comparison::Undecided,
         })
     }
 
     /// Injects the trial's fault into the `other` version of kubeadm, and returns whether that fails in the same way.
-    /// Returns `false` if there is nothing to run with that version.
-    async fn other_version_shows_bug(
+    async fn try_with_other_version(
         &mut self,
         other: &OtherVersion<'_>,
         trial: &Trial,
         bug: &Symptom,
-    ) -> Result<bool, ExploreError> {
+    ) -> Result<Comparison, ExploreError> {
         let Some(subject) = self.options.subject_with_other_version(&trial.subject) else {
-            return Ok(false);
+            return Ok(Comparison::Undecided);
         };
         // The result is compared with fault-free runs of that version, which are recorded on first use.
         let baseline_name = format!("{} with {}", trial.subject, other.version);
         self.record_baseline(subject, &baseline_name, other.runner)
             .await?;
-        let Some(baseline) = self.folder.journal.baselines.get(&baseline_name) else {
+        let Some(baseline) = self.folder.journal.baselines.get(&baseline_name).cloned() else {
             // The search was stopped during the recording.
-            return Ok(false);
+            return Ok(Comparison::Undecided);
         };
 
         let repetition = Repetition {
             subject,
-            baseline,
+            baseline: &baseline,
             trial,
             only_check: None,
             runner: other.runner,
+            is_other_version: true,
         };
         let result = self.repeat(repetition).await?;
-        Ok(result.shows_bug(bug))
+        if result.shows_bug(bug) {
+            Ok(Comparison::SameBug)
+        } else if result.is_decided() || baseline.never_reaches(&trial.first_fault().point) {
+            Ok(Comparison::NotSeen)
+        } else {
+            Ok(Comparison::Undecided)
+        }
     }
 
     /// Runs the trial alone on a new cluster. If the run neither passes nor shows a symptom, as when its cluster could
     /// not be set up, the trial runs once more.
-    async fn repeat(&self, repetition: Repetition<'_>) -> Result<RepetitionResult, ExploreError> {
+    async fn repeat(
+        &mut self,
+        repetition: Repetition<'_>,
+    ) -> Result<RepetitionResult, ExploreError> {
         let repeated = self.run_once(repetition).await?;
-        if repeated.has_passed() || repeated.symptom().is_some() {
+        if repeated.is_decided() {
             return Ok(repeated);
         }
         self.run_once(repetition).await
     }
 
     /// Tries one fault on a new cluster of its own, and judges the outcome. Runs nothing if the search is stopped.
-    async fn run_once(&self, repetition: Repetition<'_>) -> Result<RepetitionResult, ExploreError> {
+    async fn run_once(
+        &mut self,
+        repetition: Repetition<'_>,
+    ) -> Result<RepetitionResult, ExploreError> {
         let Repetition {
             subject,
             baseline,
             trial,
             only_check,
             runner,
+            is_other_version,
         } = repetition;
         let run_folder = self.folder.next_run_folder("alone");
         if self.is_stopped() {
@@ -316,6 +346,17 @@ impl Search<'_> {
             .await?;
         let tasks_of_only_trial = &tasks_by_trial[0];
         let result = Judge { subject, baseline }.judge(trial, tasks_of_only_trial, &log);
+
+        if let Some(TrialResult::Suspect { symptom }) = &result
+            && !is_other_version
+            && self.folder.journal.is_new_loss(trial, symptom)
+        {
+            self.folder.append(&Entry::LossSeen {
+                trial: trial.clone(),
+                symptom: symptom.clone(),
+                run: run_folder.clone(),
+            })?;
+        }
         Ok(RepetitionResult { result, run_folder })
     }
 }

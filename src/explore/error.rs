@@ -29,7 +29,7 @@ pub enum ExploreError {
     FolderInUse(PathBuf),
     #[error("{} has a search with another workflow, image or kubeadm; remove it, or name another folder with --artifacts", .0.display())]
     OtherSearch(PathBuf),
-    #[error("{}:{line}: this is not a line that this joinder has written: {source}\nremove the folder to start over", path.display())]
+    #[error("{}:{line}: this is not a line that this joinder has written: {source}\ndelete that line, and the search repeats its work", path.display())]
     DamagedJournal {
         path: PathBuf,
         line: usize,

@@ -1,14 +1,14 @@
 //! Merges the trials that have gone wrong for the same reason.
 
 use super::fault_trials::Trial;
-use super::journal::{Journal, Verification, VerificationVerdict};
+use super::journal::{Journal, ObservedLoss, Verification, VerificationVerdict};
 use super::judge::TrialResult;
 use super::symptom::{Severity, Symptom};
 
 pub(super) const RUNS_TO_CONFIRM: usize = 3;
 const MAX_NAME_LENGTH: usize = 80;
 
-/// A trial that has gone wrong in a batch.
+/// A trial that has gone wrong.
 #[derive(Clone, Copy)]
 pub(super) struct Suspect<'a> {
     pub(super) trial: &'a Trial,
@@ -38,7 +38,7 @@ impl Suspect<'_> {
         let other_fault = &other.trial.fault;
         let hit_same_call = fault.point == other_fault.point;
         if hit_same_call {
-            return true;
+            return self.symptom.ends_at_same_place(other.symptom);
         }
 
         // If kubeadm gives up at two different calls, each lacks its own retry, even if the message is the same.
@@ -55,39 +55,38 @@ impl Suspect<'_> {
     }
 }
 
-/// Trials with the same cause, of which one was confirmed.
+/// Trials with the same cause, of which one was confirmed, or has lost data or the quorum.
 pub(super) struct Finding<'a> {
-    pub(super) confirmed: Suspect<'a>,
-    pub(super) verification: &'a Verification,
-    /// The confirmed one and all others, as they have gone wrong in their batches.
+    /// The trial that the report describes.
+    pub(super) example: Suspect<'a>,
+    /// The folder of the run that shows it.
+    pub(super) run: &'a str,
+    /// False for a loss that repetitions have not shown each time.
+    pub(super) is_confirmed: bool,
+    /// The example, and then all others.
     pub(super) suspects: Vec<Suspect<'a>>,
+    /// How the confirmed trials have gone wrong on shared clusters, to compare them with other failures there.
+    in_batches: Vec<Suspect<'a>>,
 }
 
 impl<'a> Finding<'a> {
-    /// Starts the report of a bug from one failed trial. The trial has first failed on a shared cluster (`suspect`),
-    /// and then again on clusters of its own (`verification`).
-    fn new(suspect: Suspect<'a>, verification: &'a Verification) -> Self {
-        // The report describes the later failure, which had kubeadm's normal timeouts. The first failure is kept too,
-        // to compare it with other failures on shared clusters.
-        let confirmed = Suspect {
-            trial: suspect.trial,
-            symptom: verification.symptom.as_ref().unwrap_or(suspect.symptom),
-        };
+    fn seen_once(example: Suspect<'a>, run: &'a str) -> Self {
         Self {
-            confirmed,
-            verification,
-            suspects: vec![suspect],
+            example,
+            run,
+            is_confirmed: false,
+            suspects: vec![example],
+            in_batches: Vec::new(),
         }
     }
 
     pub(super) fn severity(&self) -> Severity {
-        self.confirmed.symptom.severity
+        self.example.symptom.severity
     }
 
     fn shares_cause_with(&self, suspect: &Suspect<'a>) -> bool {
-        self.suspects
-            .iter()
-            .any(|other| suspect.has_same_cause(other))
+        let mut failures = self.suspects.iter().chain(&self.in_batches);
+        failures.any(|other| suspect.has_same_cause(other))
     }
 
     pub(super) fn includes(&self, trial: &Trial) -> bool {
@@ -96,7 +95,7 @@ impl<'a> Finding<'a> {
 
     /// Returns the name of the finding's files, such as `join-cp2-memberlist-after-memberadd-refused`.
     pub(super) fn name(&self) -> String {
-        let trial = self.confirmed.trial;
+        let trial = self.example.trial;
         let text = format!("{} {}", trial.subject, trial.fault).to_ascii_lowercase();
         let words: Vec<&str> = text
             .split(|c: char| !c.is_ascii_alphanumeric())
@@ -105,9 +104,9 @@ impl<'a> Finding<'a> {
 
         let mut name = words.join("-");
         if name.len() > MAX_NAME_LENGTH {
-            // The number of the run that has confirmed the bug keeps the shortened name unique.
+            // The number of the run that shows the bug keeps the shortened name unique.
             name.truncate(MAX_NAME_LENGTH);
-            name.extend(self.verification.digits_of_run_folder());
+            name.extend(self.run.chars().filter(char::is_ascii_digit));
         }
         name
     }
@@ -118,22 +117,47 @@ impl<'a> Finding<'a> {
 pub(super) struct MergedSuspects<'a> {
     /// The worst first.
     pub(super) findings: Vec<Finding<'a>>,
-    pub(super) without_finding: Vec<Suspect<'a>>,
+    /// Those that belong to no confirmed finding.
+    pub(super) unconfirmed: Vec<Suspect<'a>>,
 }
 
 impl<'a> MergedSuspects<'a> {
-    fn add_confirmed(&mut self, suspect: Suspect<'a>, verification: &'a Verification) {
-        match self.finding_with_cause_of(&suspect) {
+    fn add_confirmed(&mut self, in_batch: Suspect<'a>, verification: &'a Verification) {
+        // The failure alone counts, because it had kubeadm's normal timeouts.
+        let alone = Suspect {
+            trial: in_batch.trial,
+            symptom: verification.symptom.as_ref().unwrap_or(in_batch.symptom),
+        };
+        match self.finding_with_cause_of(&alone) {
             // Jobs that run in parallel can each confirm the same bug.
-            Some(finding) => finding.suspects.push(suspect),
-            None => self.findings.push(Finding::new(suspect, verification)),
+            Some(finding) => {
+                finding.suspects.push(alone);
+                finding.in_batches.push(in_batch);
+            }
+            None => self.findings.push(Finding {
+                is_confirmed: true,
+                in_batches: vec![in_batch],
+                ..Finding::seen_once(alone, &verification.run)
+            }),
+        }
+    }
+
+    fn add_unconfirmed_loss(&mut self, suspect: Suspect<'a>, run: &'a str) {
+        let Some(finding) = self.finding_with_cause_of(&suspect) else {
+            self.findings.push(Finding::seen_once(suspect, run));
+            self.unconfirmed.push(suspect);
+            return;
+        };
+        finding.suspects.push(suspect);
+        if !finding.is_confirmed {
+            self.unconfirmed.push(suspect);
         }
     }
 
     fn add_unverified(&mut self, suspect: Suspect<'a>) {
         match self.finding_with_cause_of(&suspect) {
             Some(finding) => finding.suspects.push(suspect),
-            None => self.without_finding.push(suspect),
+            None => self.unconfirmed.push(suspect),
         }
     }
 
@@ -145,13 +169,18 @@ impl<'a> MergedSuspects<'a> {
 }
 
 /// Groups the journal's failed trials by the bug that has probably caused them. A group becomes a finding once one of
-/// its trials has been repeated and has failed again.
-pub(super) fn merge_suspects(journal: &Journal) -> MergedSuspects<'_> {
+/// its trials has been repeated and has failed again. Lost data or a lost quorum is a finding at once.
+///
+/// Only `trials` count, because an earlier search with `--deep` may have left results of others.
+pub(super) fn merge_suspects<'a>(journal: &'a Journal, trials: &[Trial]) -> MergedSuspects<'a> {
     let mut merged = MergedSuspects::default();
     for (trial, attempt) in &journal.attempts {
         let TrialResult::Suspect { symptom } = &attempt.result else {
             continue;
         };
+        if !trials.contains(trial) || journal.unconfirmed_loss_of(trial).is_some() {
+            continue;
+        }
         let suspect = Suspect { trial, symptom };
 
         let Some(verification) = journal.verifications.get(trial) else {
@@ -161,8 +190,14 @@ pub(super) fn merge_suspects(journal: &Journal) -> MergedSuspects<'_> {
         match verification.verdict {
             VerificationVerdict::Confirmed => merged.add_confirmed(suspect, verification),
             VerificationVerdict::Dismissed | VerificationVerdict::Intermittent => {
-                merged.without_finding.push(suspect);
+                merged.unconfirmed.push(suspect);
             }
+        }
+    }
+
+    for trial in journal.losses.keys().filter(|trial| trials.contains(trial)) {
+        if let Some(ObservedLoss { symptom, run }) = journal.unconfirmed_loss_of(trial) {
+            merged.add_unconfirmed_loss(Suspect { trial, symptom }, run);
         }
     }
 

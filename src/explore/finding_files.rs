@@ -8,8 +8,9 @@ use super::error::ExploreError;
 use super::fault_trials::Trial;
 use super::finding::{Finding, RUNS_TO_CONFIRM};
 use super::folder::WORKFLOW_FILE;
+use super::journal::Comparison;
 use super::page::PAGE_FILE;
-use super::progress::{Comparison, Novelty, Progress};
+use super::progress::{Novelty, Progress};
 use crate::report::{Confirmation, render_confirmed_issue};
 use crate::text::markdown::escape_markdown;
 use crate::text::style::{join_counts, one_line};
@@ -23,6 +24,7 @@ impl Novelty<'_> {
         match self {
             Self::New => "new".to_owned(),
             Self::Known(workflow) => format!("known as {workflow}"),
+            Self::UndecidedIn(version) => format!("undecided with {version}"),
             Self::AlsoIn(version) => format!("also in {version}"),
         }
     }
@@ -40,13 +42,19 @@ impl Finding<'_> {
     }
 
     pub(super) fn title(&self) -> String {
-        format!("{}: {}", self.severity().label(), self.confirmed.trial)
+        format!("{}: {}", self.severity().label(), self.example.trial)
     }
 
     /// What happens, and which other faults have the same effect.
     pub(super) fn details(&self) -> Vec<String> {
-        let mut lines = self.confirmed.symptom.describe();
-        // The first suspect is the confirmed one.
+        let mut lines = self.example.symptom.describe();
+        if !self.is_confirmed {
+            lines.push(format!(
+                "seen in {}, but not confirmed: it may take many rounds to repeat",
+                self.run
+            ));
+        }
+        // The first suspect is the example.
         for other in self.suspects.iter().skip(1) {
             lines.push(format!("the same with {}", other.trial));
         }
@@ -65,10 +73,10 @@ impl Progress<'_> {
         self.folder.path().join(finding.workflow_file())
     }
 
-    /// Writes the workflow and the issue text of each finding, from the run that has confirmed it.
+    /// Writes the workflow and the issue text of each finding, from the run that shows it.
     pub(super) fn write_findings(&self) -> Result<(), ExploreError> {
         for finding in &self.findings {
-            let run = self.folder.path().join(&finding.verification.run);
+            let run = self.folder.path().join(finding.run);
             // The user may have removed the run's folder. The finding's files then stay as they are.
             let Ok(workflow) = fs::read_to_string(run.join(WORKFLOW_FILE)) else {
                 continue;
@@ -87,7 +95,11 @@ impl Progress<'_> {
         let workflow_file = format!("{}.yaml", finding.name());
         let confirmation = Confirmation {
             command: self.options.runner.command_for(Path::new(&workflow_file)),
-            run_count: RUNS_TO_CONFIRM,
+            run_count: if finding.is_confirmed {
+                RUNS_TO_CONFIRM
+            } else {
+                1
+            },
         };
         // If the run's record cannot be read, the issue only lacks its details. That must not end the search.
         let details = render_confirmed_issue(run, &confirmation).unwrap_or_default();
@@ -110,9 +122,14 @@ impl Progress<'_> {
         for line in finding.details() {
             let _ = writeln!(header, "# - {line}");
         }
+        let verb = if finding.is_confirmed {
+            "fails"
+        } else {
+            "can fail"
+        };
         let _ = writeln!(
             header,
-            "#\n# It fails as long as kubeadm has the bug: {command}"
+            "#\n# It {verb} as long as kubeadm has the bug: {command}"
         );
         header
     }
@@ -120,7 +137,7 @@ impl Progress<'_> {
     /// Returns the beginning of a bug report in Markdown: a title that names the version and the fault, and a list of
     /// what goes wrong.
     fn issue_header(&self, finding: &Finding<'_>) -> String {
-        let trial = finding.confirmed.trial;
+        let trial = finding.example.trial;
         let version = self.kubeadm_version_of(trial).unwrap_or_default();
         let title = format!("kubeadm {version}, {}: {}", trial.subject, finding.title());
 
@@ -167,7 +184,7 @@ impl Progress<'_> {
         for finding in &self.findings {
             let novelty = self.novelty(finding);
             let _ = writeln!(text, "{} ({})", finding.title(), novelty.describe());
-            if novelty.is_new() {
+            if !matches!(novelty, Novelty::Known(_)) {
                 self.write_finding_details(&mut text, finding);
             }
         }
@@ -177,13 +194,19 @@ impl Progress<'_> {
         let has_work_left = counts.not_tried > 0 || counts.failed_unconfirmed > 0;
         if has_work_left {
             text += "the same command continues the search\n";
-        } else if !self.undecided_trials().is_empty() {
+        } else if !self.undecided_trials().is_empty() || self.has_undecided_comparison() {
             text += "the same command repeats the undecided trials\n";
         }
 
         let page = self.folder.path().join(PAGE_FILE);
         let _ = write!(text, "the result is in {}", page.display());
         text
+    }
+
+    fn has_undecided_comparison(&self) -> bool {
+        self.findings
+            .iter()
+            .any(|finding| matches!(self.novelty(finding), Novelty::UndecidedIn(_)))
     }
 
     fn trials_without_bug_in_other_version<'f>(&self, finding: &Finding<'f>) -> Vec<&'f Trial> {

@@ -41,7 +41,31 @@ pub(super) enum Entry {
         trial: Trial,
         version: String,
         has_bug: bool,
+        /// The run has shown neither the bug nor its absence.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_undecided: bool,
     },
+    /// A run of a trial alone has lost data or the quorum.
+    LossSeen {
+        trial: Trial,
+        symptom: Symptom,
+        run: String,
+    },
+}
+
+/// What a suspect's trial has shown with the other version.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Comparison {
+    NotTried,
+    Undecided,
+    SameBug,
+    NotSeen,
+}
+
+/// A run in which a trial has lost data or the quorum.
+pub(super) struct ObservedLoss {
+    pub(super) symptom: Symptom,
+    pub(super) run: String,
 }
 
 /// A trial in a batch.
@@ -73,13 +97,6 @@ pub(super) struct Verification {
     pub(super) run: String,
 }
 
-impl Verification {
-    /// Returns `007` for the run `runs/007-alone`.
-    pub(super) fn digits_of_run_folder(&self) -> impl Iterator<Item = char> {
-        self.run.chars().filter(char::is_ascii_digit)
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum VerificationVerdict {
@@ -98,7 +115,9 @@ pub(super) struct Journal {
     /// In the order in which they ran.
     pub(super) attempts: Vec<(Trial, Attempt)>,
     pub(super) verifications: BTreeMap<Trial, Verification>,
-    comparisons: BTreeMap<(Trial, String), bool>,
+    comparisons: BTreeMap<(Trial, String), Comparison>,
+    /// The worst loss of each trial. No later entry removes it.
+    pub(super) losses: BTreeMap<Trial, ObservedLoss>,
 }
 
 impl Journal {
@@ -114,15 +133,25 @@ impl Journal {
                 let is_current_format = format == JOURNAL_FORMAT;
                 self.fingerprint = is_current_format.then_some(fingerprint);
             }
-            Entry::Recorded { subject, baseline } => {
-                // Several pods can each record a baseline for the same subject. The first one is kept.
-                self.baselines.entry(subject).or_insert(*baseline);
+            Entry::Recorded { subject, baseline } => self.add_baseline(subject, *baseline),
+            Entry::Tried { trial, attempt } => {
+                if let TrialResult::Suspect { symptom } = &attempt.result {
+                    self.remember_loss(&trial, symptom, &attempt.run);
+                }
+                self.attempts.push((trial, attempt));
             }
-            Entry::Tried { trial, attempt } => self.attempts.push((trial, attempt)),
+            Entry::LossSeen {
+                trial,
+                symptom,
+                run,
+            } => self.remember_loss(&trial, &symptom, &run),
             Entry::Verified {
                 trial,
                 verification,
             } => {
+                if let Some(symptom) = &verification.symptom {
+                    self.remember_loss(&trial, symptom, &verification.run);
+                }
                 self.verifications.insert(trial, verification);
             }
             Entry::Reopened { trial } => {
@@ -133,17 +162,68 @@ impl Journal {
                 trial,
                 version,
                 has_bug,
+                is_undecided,
             } => {
-                self.comparisons.insert((trial, version), has_bug);
+                let comparison = match (is_undecided, has_bug) {
+                    (true, _) => Comparison::Undecided,
+                    (false, true) => Comparison::SameBug,
+                    (false, false) => Comparison::NotSeen,
+                };
+                self.comparisons.insert((trial, version), comparison);
             }
         }
     }
 
-    /// Returns whether the trial has shown its bug with this other version too, or `None` if it has not run with it.
-    pub(super) fn has_bug_in_version(&self, trial: &Trial, version: &str) -> Option<bool> {
-        self.comparisons
-            .get(&(trial.clone(), version.to_owned()))
-            .copied()
+    /// Several pods can each record a baseline for the same subject. The first one is kept, with the problems of all.
+    fn add_baseline(&mut self, subject: String, baseline: Baseline) {
+        let Some(first) = self.baselines.get_mut(&subject) else {
+            self.baselines.insert(subject, baseline);
+            return;
+        };
+        first.failed_runs.extend(baseline.failed_runs);
+        if first.api_calls_unwatched.is_none() {
+            first.api_calls_unwatched = baseline.api_calls_unwatched;
+        }
+    }
+
+    fn remember_loss(&mut self, trial: &Trial, symptom: &Symptom, run: &str) {
+        if self.is_new_loss(trial, symptom) {
+            let loss = ObservedLoss {
+                symptom: symptom.clone(),
+                run: run.to_owned(),
+            };
+            self.losses.insert(trial.clone(), loss);
+        }
+    }
+
+    /// Whether the symptom is a loss, and worse than any that the trial has shown.
+    pub(super) fn is_new_loss(&self, trial: &Trial, symptom: &Symptom) -> bool {
+        let earlier = self.losses.get(trial);
+        symptom.severity.is_loss()
+            && earlier.is_none_or(|loss| symptom.severity < loss.symptom.severity)
+    }
+
+    /// The trial's loss, unless its repetitions have confirmed one as bad.
+    pub(super) fn unconfirmed_loss_of(&self, trial: &Trial) -> Option<&ObservedLoss> {
+        let loss = self.losses.get(trial)?;
+        let is_confirmed = self.verifications.get(trial).is_some_and(|verification| {
+            let symptom = verification.symptom.as_ref().unwrap_or(&loss.symptom);
+            verification.verdict == VerificationVerdict::Confirmed
+                && symptom.severity == loss.symptom.severity
+        });
+        (!is_confirmed).then_some(loss)
+    }
+
+    /// Whether the trial has gone wrong in a batch, and was not repeated alone yet.
+    pub(super) fn awaits_verification(&self, trial: &Trial) -> bool {
+        let result = self.last_attempt_of(trial).map(|attempt| &attempt.result);
+        matches!(result, Some(TrialResult::Suspect { .. }))
+            && !self.verifications.contains_key(trial)
+    }
+
+    pub(super) fn comparison_with(&self, trial: &Trial, version: &str) -> Comparison {
+        let comparison = self.comparisons.get(&(trial.clone(), version.to_owned()));
+        comparison.copied().unwrap_or(Comparison::NotTried)
     }
 
     pub(super) fn attempts_of(&self, trial: &Trial) -> Vec<&Attempt> {
@@ -164,8 +244,11 @@ impl Journal {
         self.attempts_of(trial).pop()
     }
 
-    /// Returns the folder of the run that shows the trial's result: that of its verification, or of its last attempt.
+    /// Returns the folder of the run that shows the trial's result: that of its loss, its verification, or its last attempt.
     pub(super) fn deciding_run_of(&self, trial: &Trial) -> Option<&String> {
+        if let Some(loss) = self.unconfirmed_loss_of(trial) {
+            return Some(&loss.run);
+        }
         if let Some(verification) = self.verifications.get(trial) {
             return Some(&verification.run);
         }

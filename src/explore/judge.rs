@@ -11,6 +11,7 @@ use super::task_log::{RunLog, TaskLog, describe_judgement};
 use super::workflows::TrialTasks;
 use crate::event::cluster_facts::{ETCD, HAS_QUORUM};
 use crate::event::{CheckId, ClusterFacts, ExpectationKey, Judgement, Verdict};
+use crate::runner::Loss;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "kebab-case")]
@@ -37,6 +38,42 @@ impl Judge<'_> {
     /// Decides from the log of a run how kubeadm has coped with one fault: it has passed, has gone wrong, or the run
     /// does not show which. Returns `None` if the run has ended before kubeadm's tasks did.
     pub(super) fn judge(
+        &self,
+        trial: &Trial,
+        tasks: &TrialTasks,
+        run: &RunLog<'_>,
+    ) -> Option<TrialResult> {
+        let result = self.judge_tasks_in_order(trial, tasks, run);
+
+        // Neither missing evidence nor an earlier, lesser failure may hide a loss.
+        let Some(loss) = self.find_loss(trial, tasks, run) else {
+            return result;
+        };
+        match &result {
+            Some(TrialResult::Suspect { symptom }) if symptom.severity <= loss.severity => result,
+            _ => Some(TrialResult::Suspect { symptom: loss }),
+        }
+    }
+
+    /// The worst loss of data or quorum in any of the trial's tasks.
+    fn find_loss(&self, trial: &Trial, tasks: &TrialTasks, run: &RunLog<'_>) -> Option<Symptom> {
+        let task_with_fault = run.ended(&tasks.with_fault)?;
+        // A fault that was not healed may itself have taken the quorum.
+        let has_fault_worked = explain_ineffective_fault(trial, task_with_fault).is_none();
+
+        run.ended_among(tasks.all())
+            .into_iter()
+            .filter(|log| log.has_gone_wrong())
+            .map(|log| self.describe_failure(log, trial))
+            .filter(|symptom| match symptom.severity {
+                Severity::LostQuorum => has_fault_worked,
+                severity => severity.is_loss(),
+            })
+            .min_by_key(|symptom| symptom.severity)
+    }
+
+    /// Judges a trial by the first of its tasks that has gone wrong or lacks evidence.
+    fn judge_tasks_in_order(
         &self,
         trial: &Trial,
         tasks: &TrialTasks,
@@ -104,10 +141,13 @@ impl Judge<'_> {
             None => self.describe_false_success(log, &facts),
         };
 
-        if log.with_verdict(Verdict::Fail).any(shows_lost_data) {
-            symptom.severity = Severity::LostData;
-        } else if self.has_lost_quorum(&facts) {
+        if self.has_lost_quorum(&facts) {
             symptom.severity = Severity::LostQuorum;
+        }
+        for failed in log.with_verdict(Verdict::Fail) {
+            if let Some(loss) = Loss::shown_by(&failed.name) {
+                symptom.severity = symptom.severity.min(loss.into());
+            }
         }
         symptom
     }
@@ -234,13 +274,6 @@ fn find_kubeadm_error(log: &TaskLog) -> Option<String> {
         return log.failure();
     }
     None
-}
-
-fn shows_lost_data(failed: &Judgement) -> bool {
-    let check = &failed.name;
-    check.is_expectation(ExpectationKey::LostWrites)
-        || check.is_invariant("data-equal")
-        || check.is_invariant("one-cluster")
 }
 
 /// Returns the writes to the API server that kubeadm makes without a fault, but has not made in this task. The workflow

@@ -7,12 +7,19 @@ use super::explored_task::Subject;
 use super::fault_trials::FaultKind;
 use super::finding::Suspect;
 use super::point::{CallPoint, Point};
+use super::symptom::{Severity, Symptom};
 use crate::agent::CallAction;
-use crate::expect::{Affected, Build, Builds, KnownBad};
+use crate::event::Verdict;
+use crate::event::cluster_facts::ETCD;
+use crate::expect::{Build, Builds, FailedPart, FailedTask, Failure, KnownBad, Residues};
 use crate::fault::{Fault, TriggerCause};
 use crate::plan::{Plan, PlanOptions, Step, plan_text};
 use crate::step::ExecCommand;
-use crate::workflow::list_examples;
+use crate::workflow::{Residue, list_examples};
+
+// Where kubeadm reports success, a workflow in `bugs/` finds the damage with a script. These are their messages.
+const MEMBER_IS_KEPT: &str = "the member is still in the list";
+const COREDNS_IS_NOT_UPDATED: &str = "half migrated";
 
 /// A bug that one disturbed call shows.
 pub(super) struct KnownBug {
@@ -69,8 +76,8 @@ impl KnownBug {
         })
     }
 
-    /// Whether this known bug explains a failed trial: both disturb the same call of the same kubeadm command, and the
-    /// bug is in the version that has run.
+    /// Whether this known bug explains a failed trial: both disturb the same call of the same kubeadm command, the
+    /// bug is in the version that has run, and the trial has its symptom.
     pub(super) fn explains(
         &self,
         suspect: &Suspect<'_>,
@@ -90,7 +97,7 @@ impl KnownBug {
         self.disturbs_one_call()
             && call_of_bug == Some(disturbed_call)
             && self.command == kubeadm_command(&subject.step)
-            && self.affects_release(&baseline.kubernetes)
+            && self.has_symptom(suspect.symptom, &disturbed_call.node, &baseline.kubernetes)
     }
 
     fn disturbs_one_call(&self) -> bool {
@@ -99,14 +106,32 @@ impl KnownBug {
             .is_some_and(|disturbance| disturbance.times == 1)
     }
 
-    fn affects_release(&self, kubernetes: &str) -> bool {
+    /// Whether `joinder run` would accept this symptom of `node` as the workflow's known failure.
+    fn has_symptom(&self, symptom: &Symptom, node: &str, kubernetes: &str) -> bool {
+        let residue = find_residue(symptom, node);
+        let Some(text) = describe_as_workflow_would(symptom, residue) else {
+            return false;
+        };
+        let failures = [Failure {
+            part: FailedPart::Step,
+            node: Some(node.to_owned()),
+            text: text.to_owned(),
+        }];
+        let residues = Residues::from([(node.to_owned(), Ok(residue))]);
         let builds = Builds {
             kubeadm: Build::Release(kubernetes.to_owned()),
             etcd: Build::Unknown,
         };
-        self.entries
-            .iter()
-            .any(|entry| entry.affects(&builds) == Affected::Yes)
+
+        self.entries.iter().any(|entry| {
+            let task = FailedTask {
+                name: &entry.fails.step,
+                failures: &failures,
+                residues: &residues,
+                expectation_count: 0,
+            };
+            task.explain(&self.entries, &builds).verdict == Verdict::KnownFailure
+        })
     }
 
     /// Returns whether this bug's workflow disturbs its call in the way that `kind` does: by dropping the answer, or by
@@ -145,6 +170,37 @@ impl KnownBug {
         // `nth` counts from 1.
         let index = trigger.nth.map_or(0, |nth| nth.get() as usize - 1);
         candidates.get(index).copied()
+    }
+}
+
+/// The error with which a workflow in `bugs/` reports this symptom. `None` if no such error covers all its damage.
+fn describe_as_workflow_would(symptom: &Symptom, residue: Residue) -> Option<&str> {
+    let skips_deployment = symptom
+        .missing_writes
+        .iter()
+        .any(|write| write.contains("deployments"));
+    match symptom.severity {
+        Severity::CleanFailure | Severity::FailureWithRemains => symptom.error.as_deref(),
+        Severity::LostQuorum if symptom.error.is_none() => Some(MEMBER_IS_KEPT),
+        Severity::FalseSuccess if residue == Residue::Voter => Some(MEMBER_IS_KEPT),
+        Severity::FalseSuccess if skips_deployment => Some(COREDNS_IS_NOT_UPDATED),
+        Severity::LostData | Severity::LostQuorum | Severity::FalseSuccess => None,
+    }
+}
+
+/// The member of `node` that should not be in etcd's list.
+fn find_residue(symptom: &Symptom, node: &str) -> Residue {
+    let prefix = format!("{node} is a ");
+    let role = symptom
+        .differences
+        .iter()
+        .filter(|difference| difference.source == ETCD && !difference.is_missing)
+        .find_map(|difference| difference.fact.strip_prefix(&prefix));
+    match role {
+        None => Residue::None,
+        Some("learner") => Residue::NamedLearner,
+        Some("learner that has not started") => Residue::UnnamedLearner,
+        Some(_) => Residue::Voter,
     }
 }
 

@@ -57,14 +57,15 @@ impl Progress<'_> {
             details: finding.details(),
             workflow: finding.workflow_file(),
             issue: finding.issue_file(),
-            run: finding.verification.run.clone(),
+            run: finding.run.to_owned(),
         }
     }
 
     fn css_class_of(&self, finding: &Finding<'_>) -> &'static str {
         match self.novelty(finding) {
             Novelty::New => "fail",
-            Novelty::Known(_) | Novelty::AlsoIn(_) => "known",
+            Novelty::Known(_) => "known",
+            Novelty::AlsoIn(_) | Novelty::UndecidedIn(_) => "inconclusive",
         }
     }
 

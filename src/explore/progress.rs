@@ -11,11 +11,12 @@ use super::explored_task::Subject;
 use super::fault_trials::{Trial, single_fault_trials};
 use super::finding::{Finding, Suspect, merge_suspects};
 use super::folder::SearchFolder;
-use super::journal::{Journal, VerificationVerdict};
+use super::journal::{Comparison, Journal, VerificationVerdict};
 use super::judge::TrialResult;
 use super::known_bugs::KnownBug;
 use super::options::SearchOptions;
 use super::symptom::Symptom;
+use crate::runner::{Conclusion, InconclusivePolicy, ResultCode, decide_exit_code};
 
 /// This bounds what a run keeps in memory, and the size of its report.
 const MAX_TRIALS_PER_BATCH: usize = 20;
@@ -47,15 +48,10 @@ pub(super) enum Novelty<'a> {
     New,
     /// With the name of its example.
     Known(&'a str),
+    /// No known bug explains it, but this other version has it too.
     AlsoIn(&'a str),
-}
-
-/// What a suspect's trial has shown with the other version.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Comparison {
-    NotTried,
-    SameBug,
-    NotSeen,
+    /// Its runs with this other version have shown neither the bug nor its absence.
+    UndecidedIn(&'a str),
 }
 
 /// A subject whose good runs are in the journal.
@@ -96,6 +92,13 @@ pub struct SearchResult {
     pub workflows: Vec<PathBuf>,
     /// For the user.
     pub summary: String,
+    pub(crate) conclusions: Vec<Conclusion>,
+}
+
+impl SearchResult {
+    pub fn exit_code(&self) -> ResultCode {
+        decide_exit_code(self.conclusions.iter().copied(), InconclusivePolicy::Report)
+    }
 }
 
 pub(super) struct Progress<'a> {
@@ -106,7 +109,7 @@ pub(super) struct Progress<'a> {
     pub(super) trials: Vec<Trial>,
     /// The worst first.
     pub(super) findings: Vec<Finding<'a>>,
-    suspects_without_finding: Vec<Suspect<'a>>,
+    unconfirmed_suspects: Vec<Suspect<'a>>,
 }
 
 impl<'a> Progress<'a> {
@@ -118,20 +121,14 @@ impl<'a> Progress<'a> {
         known_bugs: &'a [KnownBug],
     ) -> Self {
         let trials = list_trials(options, &folder.journal);
-        let merged = merge_suspects(&folder.journal);
-        let mut findings = merged.findings;
-        let mut suspects_without_finding = merged.without_finding;
-
-        // An earlier search with `--deep` may have left results of trials that this search does not have.
-        findings.retain(|finding| trials.contains(finding.confirmed.trial));
-        suspects_without_finding.retain(|suspect| trials.contains(suspect.trial));
+        let merged = merge_suspects(&folder.journal, &trials);
         Self {
             options,
             folder,
             known_bugs,
             trials,
-            findings,
-            suspects_without_finding,
+            findings: merged.findings,
+            unconfirmed_suspects: merged.unconfirmed,
         }
     }
 
@@ -186,41 +183,30 @@ impl<'a> Progress<'a> {
 
     /// Decides whether a finding is new, is known from a workflow in `bugs/`, or also occurs in the other version.
     pub(super) fn novelty(&self, finding: &Finding<'_>) -> Novelty<'a> {
-        // A finding merges all failures with the same effect, so a new bug can hide next to an old one.
-        if self.may_include_new_bug(finding) {
-            return Novelty::New;
-        }
-        for suspect in &finding.suspects {
-            if let Some(bug) = self.known_bug(suspect) {
-                return Novelty::Known(&bug.workflow);
-            }
-        }
-        if let Some(other) = &self.options.other_version
-            && self.occurs_in_other_version(finding)
-        {
-            return Novelty::AlsoIn(&other.version);
-        }
-        Novelty::New
-    }
-
-    /// Whether each of the finding's failed trials has failed in the same way with the other version.
-    fn occurs_in_other_version(&self, finding: &Finding<'_>) -> bool {
-        finding
+        // A finding merges all failures with the same effect, so a new bug can hide next to an old one. When versions
+        // are compared, or the user's own build is tested, each suspect therefore needs an explanation.
+        let unexplained = self.unexplained_suspects(finding);
+        let known_bug = finding
             .suspects
             .iter()
-            .all(|suspect| self.result_with_other_version(suspect) == Comparison::SameBug)
-    }
+            .filter(|suspect| suspect.symptom.severity == finding.severity())
+            .find_map(|suspect| self.known_bug(suspect));
+        let known = known_bug.map(|bug| Novelty::Known(&bug.workflow));
 
-    /// A new bug with the same effect as an old bug is merged into the same finding. So when versions are compared, or
-    /// the user's own build is tested, one suspect without an explanation is enough to call the finding new.
-    fn may_include_new_bug(&self, finding: &Finding<'_>) -> bool {
-        let unexplained = self.unexplained_suspects(finding);
-        if self.options.other_version.is_some() {
-            return unexplained
-                .iter()
-                .any(|suspect| self.result_with_other_version(suspect) != Comparison::SameBug);
+        let Some(other) = &self.options.other_version else {
+            let may_hide_new_bug = self.options.is_own_build && !unexplained.is_empty();
+            return known.filter(|_| !may_hide_new_bug).unwrap_or(Novelty::New);
+        };
+
+        let mut novelty = known.unwrap_or(Novelty::AlsoIn(&other.version));
+        for suspect in &unexplained {
+            match self.result_with_other_version(suspect) {
+                Comparison::NotTried | Comparison::NotSeen => return Novelty::New,
+                Comparison::Undecided => novelty = Novelty::UndecidedIn(&other.version),
+                Comparison::SameBug => {}
+            }
         }
-        self.options.is_own_build && !unexplained.is_empty()
+        novelty
     }
 
     /// Returns the known bug that explains a suspect. For a user's build, the bug's workflow must also have the same
@@ -245,20 +231,15 @@ impl<'a> Progress<'a> {
         let Some(other) = &self.options.other_version else {
             return Comparison::NotTried;
         };
-        match self
-            .journal()
-            .has_bug_in_version(suspect.trial, &other.version)
-        {
-            Some(true) => Comparison::SameBug,
-            Some(false) => Comparison::NotSeen,
-            None => Comparison::NotTried,
-        }
+        self.journal()
+            .comparison_with(suspect.trial, &other.version)
     }
 
     pub(super) fn next_suspect_to_confirm(&self) -> Option<(Trial, Symptom)> {
-        for suspect in &self.suspects_without_finding {
-            let is_verified = self.journal().verifications.contains_key(suspect.trial);
-            if self.is_assigned_to_this_job(suspect.trial) && !is_verified {
+        for suspect in &self.unconfirmed_suspects {
+            if self.is_assigned_to_this_job(suspect.trial)
+                && self.journal().awaits_verification(suspect.trial)
+            {
                 return Some((suspect.trial.clone(), suspect.symptom.clone()));
             }
         }
@@ -266,16 +247,21 @@ impl<'a> Progress<'a> {
     }
 
     /// Returns the next failed trial that this job should repeat with the version that the user compares with. Only
-    /// failures that belong to a confirmed bug, and that no known bug explains, are repeated.
-    pub(super) fn next_suspect_to_compare(&self) -> Option<(Trial, Symptom)> {
+    /// failures that belong to a finding, and that no known bug explains, are repeated. An undecided one gets another
+    /// chance in each call of the command.
+    pub(super) fn next_suspect_to_compare(
+        &self,
+        compared_in_this_call: &BTreeSet<Trial>,
+    ) -> Option<(Trial, Symptom)> {
         // Without such a version, there is nothing to compare with.
         self.options.other_version.as_ref()?;
 
         for finding in &self.findings {
             for suspect in self.unexplained_suspects(finding) {
                 let comparison = self.result_with_other_version(&suspect);
-                if self.is_assigned_to_this_job(suspect.trial) && comparison == Comparison::NotTried
-                {
+                let is_due = matches!(comparison, Comparison::NotTried | Comparison::Undecided)
+                    && !compared_in_this_call.contains(suspect.trial);
+                if is_due && self.is_assigned_to_this_job(suspect.trial) {
                     return Some((suspect.trial.clone(), suspect.symptom.clone()));
                 }
             }
@@ -397,6 +383,9 @@ impl<'a> Progress<'a> {
             Status::NotTried | Status::Passed => "passed".to_owned(),
             Status::Undecided(reason) => format!("undecided ({reason})"),
             Status::Suspect(symptom) => symptom.severity.label().to_uppercase(),
+            Status::Finding(index) if !self.findings[index].is_confirmed => {
+                self.findings[index].severity().label().to_uppercase()
+            }
             // It has failed in the same way as a bug that is already confirmed.
             Status::Finding(index) => format!("the same as {}", self.findings[index].name()),
         };
@@ -472,6 +461,20 @@ impl<'a> Progress<'a> {
             .flat_map(|baseline| &baseline.failed_runs)
     }
 
+    fn conclude_trial(&self, trial: &Trial) -> Conclusion {
+        match self.status(trial) {
+            Status::Passed => Conclusion::Passed,
+            // The budget excuses nothing here: a search only passes once it is complete.
+            Status::NotTried | Status::Suspect(_) => Conclusion::Unfinished,
+            Status::Undecided(_) => Conclusion::Inconclusive,
+            Status::Finding(index) => match self.novelty(&self.findings[index]) {
+                Novelty::New => Conclusion::Failed,
+                Novelty::Known(_) => Conclusion::Known,
+                Novelty::AlsoIn(_) | Novelty::UndecidedIn(_) => Conclusion::Inconclusive,
+            },
+        }
+    }
+
     /// Sums up the search for the command's output and its exit code.
     pub(super) fn result(&self) -> SearchResult {
         let counts = self.count_trials();
@@ -484,15 +487,33 @@ impl<'a> Progress<'a> {
             .iter()
             .map(|finding| self.workflow_path(finding));
 
+        // Faults can only be tried at calls that were recorded.
+        let lacks_points = self.why_api_calls_were_not_recorded().is_some();
+        let has_unexplained_failure = self.failures_without_fault().next().is_some();
+        let lacks_good_runs = self
+            .options
+            .subjects
+            .iter()
+            .any(|subject| !self.journal().baselines.contains_key(&subject.name));
+
+        let mut conclusions: Vec<Conclusion> = self
+            .trials
+            .iter()
+            .map(|trial| self.conclude_trial(trial))
+            .collect();
+        if conclusions.is_empty() || lacks_good_runs || lacks_points || has_unexplained_failure {
+            conclusions.push(Conclusion::Inconclusive);
+        }
+
         SearchResult {
             passed: counts.passed,
             open: counts.not_tried + counts.undecided + counts.failed_unconfirmed,
-            // Faults can only be tried at calls that were recorded.
-            lacks_points: self.why_api_calls_were_not_recorded().is_some(),
-            has_unexplained_failure: self.failures_without_fault().next().is_some(),
+            lacks_points,
+            has_unexplained_failure,
             new_findings: new_findings.count(),
             workflows: workflows.collect(),
             summary: self.summary(),
+            conclusions,
         }
     }
 }

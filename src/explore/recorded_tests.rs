@@ -8,13 +8,15 @@ use serde_json::Value;
 use super::baseline::{Baseline, GoodRuns};
 use super::explored_task::Subject;
 use super::fault_trials::{Trial, single_fault_trials};
-use super::finding::Suspect;
+use super::finding::{Suspect, merge_suspects};
+use super::journal::{Attempt, Entry, Journal, Verification, VerificationVerdict};
 use super::judge::{Judge, TrialResult};
 use super::known_bugs::load_known_bugs;
 use super::search::add_good_runs;
 use super::symptom::{Severity, Symptom};
 use super::task_log::RunLog;
 use super::workflows::{plan_workflow, plan_yaml};
+use crate::expect::Difference;
 use crate::record::read_events;
 use crate::workflow::find_example;
 
@@ -140,4 +142,162 @@ fn a_reset_that_keeps_its_member_has_lost_the_quorum_and_is_known_only_at_its_ow
     );
     let other_call = find_trial(&subject, &baseline, "cp2: list pods, refused");
     assert_eq!(known_bug(&subject, &baseline, &other_call, &symptom), None);
+}
+
+const CERTS_REFUSED: &str = "cp2: get secrets/kubeadm-certs, refused";
+const REFUSAL: &str =
+    "error execution phase download-certs: error downloading certs: refused by joinder's fault";
+
+fn failure(severity: Severity, error: &str) -> Symptom {
+    Symptom {
+        severity,
+        error: Some(error.to_owned()),
+        warning: None,
+        differences: Vec::new(),
+        missing_writes: Vec::new(),
+        is_noticed_after_task: false,
+        failed_check: String::new(),
+    }
+}
+
+fn join_trial(description: &str) -> Trial {
+    let subject = subject("join");
+    find_trial(&subject, &baseline(&subject), description)
+}
+
+fn failed_in_batch(trial: &Trial, symptom: Symptom) -> Entry {
+    let attempt = Attempt {
+        result: TrialResult::Suspect { symptom },
+        run: "runs/002-trials".to_owned(),
+        duration: Duration::ZERO,
+    };
+    Entry::Tried {
+        trial: trial.clone(),
+        attempt,
+    }
+}
+
+fn verified(trial: &Trial, verdict: VerificationVerdict, symptom: Option<Symptom>) -> Entry {
+    let verification = Verification {
+        verdict,
+        symptom,
+        run: "runs/003-alone".to_owned(),
+    };
+    Entry::Verified {
+        trial: trial.clone(),
+        verification,
+    }
+}
+
+#[test]
+fn a_known_call_excuses_only_the_known_symptom() {
+    let subject = subject("join");
+    let baseline = baseline(&subject);
+    let trial = join_trial(CERTS_REFUSED);
+
+    for (severity, error, expected) in [
+        (
+            Severity::CleanFailure,
+            REFUSAL,
+            Some("bugs/join-read-refused"),
+        ),
+        (Severity::CleanFailure, "panic: nil pointer", None),
+        (Severity::LostQuorum, REFUSAL, None),
+        (Severity::LostData, REFUSAL, None),
+    ] {
+        let bug = known_bug(&subject, &baseline, &trial, &failure(severity, error));
+        assert_eq!(bug.as_deref(), expected, "{severity:?}: {error}");
+    }
+}
+
+#[test]
+fn a_known_error_with_another_residue_is_not_known() {
+    let subject = subject("join");
+    let mut baseline = baseline(&subject);
+    baseline.kubernetes = "v1.34.4".to_owned();
+    let trial = join_trial("cp2: MemberPromote after MemberAdd, answer lost");
+
+    for (fact, is_known) in [("cp2 is a voter", true), ("cp2 is a learner", false)] {
+        let mut symptom = failure(
+            Severity::FailureWithRemains,
+            "can only promote a learner member",
+        );
+        symptom.differences.push(Difference {
+            source: "etcd".to_owned(),
+            fact: fact.to_owned(),
+            is_missing: false,
+        });
+
+        assert_eq!(
+            known_bug(&subject, &baseline, &trial, &symptom).is_some(),
+            is_known
+        );
+    }
+}
+
+#[test]
+fn another_error_at_the_same_call_is_not_added_to_a_finding() {
+    let trials = [CERTS_REFUSED, "cp2: get secrets/kubeadm-certs, answer lost"].map(join_trial);
+    let timeout = REFUSAL.replace("refused by joinder's fault", "Get: deadline exceeded");
+
+    for (error, is_added) in [(timeout.as_str(), true), ("panic: nil pointer", false)] {
+        let mut journal = Journal::default();
+        journal.apply(failed_in_batch(
+            &trials[0],
+            failure(Severity::CleanFailure, REFUSAL),
+        ));
+        journal.apply(verified(&trials[0], VerificationVerdict::Confirmed, None));
+        journal.apply(failed_in_batch(
+            &trials[1],
+            failure(Severity::CleanFailure, error),
+        ));
+
+        let merged = merge_suspects(&journal, &trials);
+
+        assert_eq!(merged.findings[0].includes(&trials[1]), is_added);
+    }
+}
+
+#[test]
+fn no_later_entry_of_a_journal_takes_back_a_loss() {
+    let trials = [join_trial(CERTS_REFUSED)];
+    let trial = &trials[0];
+    let lesser = failure(Severity::CleanFailure, REFUSAL);
+
+    for severity in [Severity::LostData, Severity::LostQuorum] {
+        for later in [
+            verified(trial, VerificationVerdict::Dismissed, None),
+            verified(trial, VerificationVerdict::Intermittent, None),
+            verified(trial, VerificationVerdict::Confirmed, Some(lesser.clone())),
+            Entry::Reopened {
+                trial: trial.clone(),
+            },
+        ] {
+            let mut journal = Journal::default();
+            journal.apply(failed_in_batch(trial, failure(severity, REFUSAL)));
+            journal.apply(later);
+
+            let findings = merge_suspects(&journal, &trials).findings;
+
+            assert_eq!(
+                (findings[0].severity(), findings[0].run),
+                (severity, "runs/002-trials")
+            );
+        }
+    }
+}
+
+#[test]
+fn a_failure_without_a_fault_counts_in_whichever_pod_it_was() {
+    let mut journal = Journal::default();
+    for failed_runs in [Vec::new(), vec!["runs/001-good-part2".to_owned()]] {
+        let mut baseline = Box::new(baseline(&subject("join")));
+        baseline.failed_runs = failed_runs;
+        journal.apply(Entry::Recorded {
+            subject: "join".to_owned(),
+            baseline,
+        });
+    }
+
+    assert_eq!(journal.baselines["join"].failed_runs.len(), 1);
 }

@@ -1,5 +1,6 @@
 //! The order of a search: record, try, confirm, compare.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -126,13 +127,17 @@ impl<'a> Search<'a> {
     async fn work(&mut self) -> Result<(), ExploreError> {
         // `run_batch` counts here, and fails if too many batches in a row give no result.
         let mut batches_without_result = 0;
+        let mut compared = BTreeSet::new();
         while self.may_start_more_work() {
             // Failures are confirmed before more faults are tried, so that a search that runs out of time has bugs to
             // report.
             if let Some((trial, symptom)) = self.progress().next_suspect_to_confirm() {
                 self.confirm(&trial, &symptom).await?;
-            } else if let Some((trial, symptom)) = self.progress().next_suspect_to_compare() {
+            } else if let Some((trial, symptom)) =
+                self.progress().next_suspect_to_compare(&compared)
+            {
                 self.compare(&trial, &symptom).await?;
+                compared.insert(trial);
             } else if let Some(batch) = self.progress().next_batch() {
                 self.run_batch(&batch, &mut batches_without_result).await?;
             } else {

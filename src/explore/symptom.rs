@@ -3,9 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use crate::expect::{Difference, describe_differences};
+use crate::runner::Loss;
 
 /// Later parts of an error name addresses, and the fault itself.
 const GIST_CLAUSES: usize = 3;
+/// The first parts of an error name kubeadm's phase, and what it was doing.
+const PLACE_CLAUSES: usize = 2;
 
 /// The worst comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -18,7 +21,20 @@ pub(super) enum Severity {
     CleanFailure,
 }
 
+impl From<Loss> for Severity {
+    fn from(loss: Loss) -> Self {
+        match loss {
+            Loss::Data => Self::LostData,
+            Loss::Quorum => Self::LostQuorum,
+        }
+    }
+}
+
 impl Severity {
+    pub(super) fn is_loss(self) -> bool {
+        matches!(self, Self::LostData | Self::LostQuorum)
+    }
+
     pub(super) fn label(self) -> &'static str {
         match self {
             Self::LostData => "lost data",
@@ -62,6 +78,20 @@ impl Symptom {
             return gist(step);
         }
         gist(&self.failed_check)
+    }
+
+    /// Whether kubeadm was doing the same thing when it failed, or has reported success both times. The last clause of an
+    /// error is not compared, because it varies with the fault.
+    pub(super) fn ends_at_same_place(&self, other: &Self) -> bool {
+        let (Some(error), Some(other_error)) = (&self.error, &other.error) else {
+            return self.error == other.error;
+        };
+        let clauses: Vec<String> = error.split(": ").map(gist).collect();
+        let other_clauses: Vec<String> = other_error.split(": ").map(gist).collect();
+
+        let without_last = clauses.len().min(other_clauses.len()) - 1;
+        let compared = without_last.clamp(1, PLACE_CLAUSES);
+        clauses[..compared] == other_clauses[..compared]
     }
 
     /// Describes how the trial has gone wrong, as sentences without a full stop: kubeadm's result, the writes that it

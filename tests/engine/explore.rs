@@ -12,6 +12,7 @@ use joinder::explore::{
     SearchResult, Subject,
 };
 use joinder::plan::Plan;
+use joinder::runner::ResultCode;
 use joinder::split::Part;
 use joinder::sys::stop::Stop;
 
@@ -41,6 +42,8 @@ struct FakeRunner {
     stops_in_run: Option<usize>,
     /// Changes the events of each run before the search gets them.
     edit_events: Option<fn(&mut Event)>,
+    /// Limits `edit_events` to the run with this number.
+    edited_run: Option<usize>,
     stop: Stop,
     run_count: Cell<usize>,
 }
@@ -81,7 +84,11 @@ impl CaseRunner for FakeRunner {
         run.assert_nothing_left();
         for record in &run.records {
             let mut record = EventRecord::clone(record);
-            if let Some(edit) = self.edit_events {
+            if let Some(edit) = self.edit_events
+                && self
+                    .edited_run
+                    .is_none_or(|number| number == self.run_count.get())
+            {
                 edit(&mut record.event);
             }
             let _ = on_event(&record);
@@ -144,6 +151,7 @@ async fn a_kubeadm_without_bugs_passes_all_trials_in_one_cluster() {
         "{}",
         result.summary
     );
+    assert_eq!(result.exit_code(), ResultCode::Passed);
     assert!(result.passed >= 8, "{}", result.summary);
     assert_eq!(runner.run_count.get(), 2, "the good runs, and one batch");
 }
@@ -277,6 +285,10 @@ async fn a_bug_that_the_other_version_has_too_is_not_new() {
         assert_eq!(result.new_findings, new_findings, "{}", result.summary);
         assert_eq!(
             result.summary.contains("also in v1.35.0"),
+            new_findings == 0
+        );
+        assert_eq!(
+            result.exit_code() == ResultCode::Inconclusive,
             new_findings == 0
         );
     }
@@ -434,4 +446,72 @@ async fn jobs_share_the_trials_and_find_what_one_finds() {
         together.summary
     );
     assert!(runners[1].run_count.get() > 0);
+}
+
+/// Turns the verdict on each fault into lost data.
+fn lose_data(event: &mut Event) {
+    if let Event::Judged { judgement, .. } = event
+        && matches!(judgement.name, CheckId::Fault { .. })
+    {
+        judgement.name = CheckId::invariant(None, "data-equal");
+        judgement.verdict = Verdict::Fail;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn data_that_is_lost_in_a_single_run_is_a_finding() {
+    let in_batch = (2, None);
+    let in_confirmation = (
+        SECOND_CONFIRMATION,
+        Some(Behavior::PromotesOnce { exit_code: 1 }),
+    );
+    for (run, behavior) in [in_batch, in_confirmation] {
+        let folder = tempfile::tempdir().unwrap();
+        let runner = FakeRunner {
+            behavior,
+            edit_events: Some(lose_data),
+            edited_run: Some(run),
+            ..FakeRunner::default()
+        };
+
+        search(folder.path(), &runner, None).await.unwrap();
+        let result = search(folder.path(), &FakeRunner::default(), None)
+            .await
+            .unwrap();
+
+        assert_eq!(result.exit_code(), ResultCode::Failed, "{}", result.summary);
+        assert_contains(&result.summary, &format!("seen in runs/{run:03}"));
+        assert_contains(
+            &fs::read_to_string(folder.path().join("explore.html")).unwrap(),
+            "lost data",
+        );
+        assert!(result.workflows[0].exists());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undecided_run_of_the_other_version_is_no_regression_and_is_repeated() {
+    let folder = tempfile::tempdir().unwrap();
+    let buggy = || FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 });
+    let without_proof_of_faults = FakeRunner {
+        edit_events: Some(|event| {
+            if let Event::Judged { judgement, .. } = event
+                && matches!(judgement.name, CheckId::Fault { .. })
+            {
+                judgement.verdict = Verdict::Inconclusive;
+            }
+        }),
+        ..buggy()
+    };
+
+    let first = search(folder.path(), &buggy(), Some(&without_proof_of_faults))
+        .await
+        .unwrap();
+    let second = search(folder.path(), &buggy(), Some(&buggy()))
+        .await
+        .unwrap();
+
+    assert_eq!(first.exit_code(), ResultCode::Inconclusive);
+    assert_contains(&first.summary, "undecided with v1.35.0");
+    assert_contains(&second.summary, "also in v1.35.0");
 }
