@@ -19,8 +19,8 @@ use super::signals::connect_engine_unless_stopped;
 use super::stdout::Printout;
 use super::{CommandResult, Exit, Failure, OutputFormat, Signals, UsageError, stderr, stdout};
 use crate::explore::{
-    CaseRunner, ExploreError, ListedPoint, LocalRunner, OtherVersion, RemoteRunner, Search,
-    SearchFolder, SearchOptions, SearchResult, Subject,
+    CaseRunner, ExploreError, ListedPoint, LocalRunner, OtherVersion, RemoteRunner, ResolvedImages,
+    Search, SearchFolder, SearchOptions, SearchResult, Subject,
 };
 use crate::image::ImageProvider;
 use crate::image::version::VersionRequest;
@@ -166,10 +166,23 @@ async fn explore_here(
     let job_count = args
         .placement
         .job_count(&engine.info, [&preview.explored.plan.topology]);
-    let jobs = args.load_jobs(&placement, job_count).await?;
+    let mut jobs = args.load_jobs(&placement, job_count).await?;
     let part = placement.part().unwrap_or(Part::WHOLE);
     let is_in_pod = placement.outbox_if_in_pod().is_some();
-    let folder = open_folder(args, &fingerprint, placement)?;
+    let mut folder = open_folder(args, &fingerprint, placement)?;
+
+    let provider = ImageProvider::new(engine.runtime.as_ref(), &signals.stop, &stderr::print)?;
+    if let Some(images) = ResolvedImages::resolve(explored_task, &nodes, &provider).await {
+        let may_choose_folder = args.artifacts.is_none() && !is_in_pod;
+        if may_choose_folder && folder.has_other_images(explored_task, &images) {
+            folder = open_folder_for_new_images(args, &fingerprint, &images)?;
+        }
+        folder.record_images(explored_task, images)?;
+    }
+    // The process that merges the results of pods only knows the version as the user has written it.
+    if !is_in_pod {
+        update_compared_version(&mut jobs, &folder, &provider).await;
+    }
 
     let runner = local_runner(nodes, &engine, &folder, &signals);
     // The version of `--against` runs as released, without the user's kubeadm or image.
@@ -251,6 +264,39 @@ fn open_folder(
     let mut folder = SearchFolder::open(&outbox.artifacts(), fingerprint)?;
     folder.deliver_to(Arc::new(outbox))?;
     Ok(folder)
+}
+
+/// Opens a default folder for these images, because the usual one has the same search with others.
+fn open_folder_for_new_images(
+    args: &ExploreArgs,
+    fingerprint: &str,
+    images: &ResolvedImages,
+) -> Result<SearchFolder, ExploreError> {
+    stderr::print(&format!(
+        "exploring {}; to continue the search that began with another image, add --artifacts {}",
+        images.explored_version(),
+        args.folder(fingerprint).display()
+    ));
+    let id = Sha256::digest(json!([fingerprint, images]).to_string());
+    SearchFolder::open(&args.folder(&format!("{id:x}")), fingerprint)
+}
+
+/// Comparisons are stored under the version of `--against`. If that has come to mean another release, this replaces it
+/// with the exact version, so that the findings are compared again.
+async fn update_compared_version(
+    jobs: &mut [LoadedJob],
+    folder: &SearchFolder,
+    provider: &ImageProvider<'_>,
+) {
+    let nodes = NodeOptions::default();
+    for job in jobs {
+        if let Some(release) = &mut job.compared_release
+            && let Some(images) = ResolvedImages::resolve(&release.tasks[0], &nodes, provider).await
+            && folder.has_outdated_comparisons(job.explored.main_task(), &release.version, &images)
+        {
+            images.explored_version().clone_into(&mut release.version);
+        }
+    }
 }
 
 /// Runs the search in the pods of a Kubernetes Job, collects their results into a local folder, and reports the bugs

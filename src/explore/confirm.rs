@@ -8,7 +8,7 @@ use super::error::ExploreError;
 use super::explored_task::Subject;
 use super::fault_trials::Trial;
 use super::finding::RUNS_TO_CONFIRM;
-use super::journal::{Comparison, Entry, Verification, VerificationVerdict};
+use super::journal::{Comparison, Entry, Verification, VerificationVerdict, other_baseline_name};
 use super::judge::{Judge, TrialResult};
 use super::options::OtherVersion;
 use super::search::Search;
@@ -277,7 +277,7 @@ impl Search<'_> {
             return Ok(Comparison::Undecided);
         };
         // The result is compared with fault-free runs of that version, which are recorded on first use.
-        let baseline_name = format!("{} with {}", trial.subject, other.version);
+        let baseline_name = other_baseline_name(&trial.subject, &other.version);
         self.record_baseline(subject, &baseline_name, other.runner)
             .await?;
         let Some(baseline) = self.folder.journal.baselines.get(&baseline_name).cloned() else {

@@ -172,6 +172,13 @@ impl Progress<'_> {
         if let Some(reason) = self.why_api_calls_were_not_recorded() {
             let _ = write!(text, "; no call to the API server was tried: {reason}");
         }
+        if let Some(images) = self.unexplored_images() {
+            let _ = write!(
+                text,
+                "; this search began with another image: to explore the current one, of {}, name a new directory with --artifacts",
+                images.explored_version()
+            );
+        }
         for run in self.failures_without_fault() {
             let _ = write!(text, "; {run} has failed without any fault");
         }

@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::error::ExploreError;
-use super::journal::{Entry, JOURNAL_FORMAT, Journal};
+use super::explored_task::Subject;
+use super::images::ResolvedImages;
+use super::journal::{Entry, JOURNAL_FORMAT, Journal, other_baseline_name};
 use crate::pods::Outbox;
 use crate::sys::file::write_atomic;
 use crate::sys::random;
@@ -75,6 +77,44 @@ impl SearchFolder {
             format: JOURNAL_FORMAT,
             fingerprint: fingerprint.to_owned(),
         })
+    }
+
+    /// Whether the folder has results of `subject` that come from other images than these.
+    pub fn has_other_images(&self, subject: &Subject, images: &ResolvedImages) -> bool {
+        self.journal.has_other_images(&subject.name, images)
+    }
+
+    /// Whether the folder's comparisons with `version` were made when that stood for another release than `images`.
+    pub(crate) fn has_outdated_comparisons(
+        &self,
+        subject: &Subject,
+        version: &str,
+        images: &ResolvedImages,
+    ) -> bool {
+        let baseline = self
+            .journal
+            .baselines
+            .get(&other_baseline_name(&subject.name, version));
+        baseline.is_some_and(|baseline| images.contradict(baseline))
+    }
+
+    /// Records which images the versions of `subject` stand for, unless the journal already implies that.
+    ///
+    /// # Errors
+    /// If the journal cannot be written.
+    pub fn record_images(
+        &mut self,
+        subject: &Subject,
+        images: ResolvedImages,
+    ) -> Result<(), ExploreError> {
+        let is_implied = match &self.journal.current_images {
+            Some(current) => *current == images,
+            None => !self.journal.baselines.is_empty() && !self.has_other_images(subject, &images),
+        };
+        if is_implied {
+            return Ok(());
+        }
+        self.append(&Entry::Resolved { images })
     }
 
     pub fn path(&self) -> &Path {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::baseline::Baseline;
 use super::fault_trials::Trial;
+use super::images::ResolvedImages;
 use super::judge::TrialResult;
 use super::symptom::Symptom;
 
@@ -19,6 +20,10 @@ pub(super) enum Entry {
     Started {
         format: u32,
         fingerprint: String,
+    },
+    /// The images that the search's versions stand for from here on.
+    Resolved {
+        images: ResolvedImages,
     },
     Recorded {
         subject: String,
@@ -68,6 +73,11 @@ pub(super) struct ObservedLoss {
     pub(super) run: String,
 }
 
+/// The name under which a subject's good runs with the other version are stored.
+pub(super) fn other_baseline_name(subject: &str, version: &str) -> String {
+    format!("{subject} with {version}")
+}
+
 /// A trial in a batch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Attempt {
@@ -111,6 +121,9 @@ pub(super) enum VerificationVerdict {
 #[derive(Default)]
 pub(super) struct Journal {
     pub(super) fingerprint: Option<String>,
+    /// The images of the good runs, if the journal names them.
+    first_images: Option<ResolvedImages>,
+    pub(super) current_images: Option<ResolvedImages>,
     pub(super) baselines: BTreeMap<String, Baseline>,
     /// In the order in which they ran.
     pub(super) attempts: Vec<(Trial, Attempt)>,
@@ -132,6 +145,14 @@ impl Journal {
                 // this joinder cannot continue the format.
                 let is_current_format = format == JOURNAL_FORMAT;
                 self.fingerprint = is_current_format.then_some(fingerprint);
+                self.first_images = None;
+                self.current_images = None;
+            }
+            Entry::Resolved { images } => {
+                if self.baselines.is_empty() {
+                    self.first_images = Some(images.clone());
+                }
+                self.current_images = Some(images);
             }
             Entry::Recorded { subject, baseline } => self.add_baseline(subject, *baseline),
             Entry::Tried { trial, attempt } => {
@@ -184,6 +205,18 @@ impl Journal {
         if first.api_calls_unwatched.is_none() {
             first.api_calls_unwatched = baseline.api_calls_unwatched;
         }
+    }
+
+    /// Whether the results of this subject come from other images than these.
+    pub(super) fn has_other_images(&self, subject: &str, images: &ResolvedImages) -> bool {
+        let Some(baseline) = self.baselines.get(subject) else {
+            return false;
+        };
+        images.contradict(baseline)
+            || self
+                .first_images
+                .as_ref()
+                .is_some_and(|first| first != images)
     }
 
     fn remember_loss(&mut self, trial: &Trial, symptom: &Symptom, run: &str) {

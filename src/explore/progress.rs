@@ -11,6 +11,7 @@ use super::explored_task::Subject;
 use super::fault_trials::{Trial, single_fault_trials};
 use super::finding::{Finding, Suspect, merge_suspects};
 use super::folder::SearchFolder;
+use super::images::ResolvedImages;
 use super::journal::{Comparison, Journal, VerificationVerdict};
 use super::judge::TrialResult;
 use super::known_bugs::KnownBug;
@@ -138,7 +139,20 @@ impl<'a> Progress<'a> {
 
     pub(super) fn task_and_baseline_of(&self, trial: &Trial) -> Option<(Subject, Baseline)> {
         let recorded = self.find_subject(trial)?;
-        Some((recorded.subject.clone(), recorded.baseline.clone()))
+        let mut subject = recorded.subject.clone();
+        if self.unexplored_images().is_some() {
+            subject.pin_versions(recorded.baseline);
+        }
+        Some((subject, recorded.baseline.clone()))
+    }
+
+    /// The images that the user's command asks for, if the search has begun with others.
+    pub(super) fn unexplored_images(&self) -> Option<&'a ResolvedImages> {
+        let images = self.journal().current_images.as_ref()?;
+        let subject = self.options.subjects.first()?;
+        self.folder
+            .has_other_images(subject, images)
+            .then_some(images)
     }
 
     pub(super) fn find_subject(&self, trial: &Trial) -> Option<RecordedSubject<'a>> {
@@ -501,7 +515,12 @@ impl<'a> Progress<'a> {
             .iter()
             .map(|trial| self.conclude_trial(trial))
             .collect();
-        if conclusions.is_empty() || lacks_good_runs || lacks_points || has_unexplained_failure {
+        if conclusions.is_empty()
+            || lacks_good_runs
+            || lacks_points
+            || has_unexplained_failure
+            || self.unexplored_images().is_some()
+        {
             conclusions.push(Conclusion::Inconclusive);
         }
 

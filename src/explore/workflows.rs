@@ -105,6 +105,16 @@ impl TrialTasks {
 }
 
 impl Subject {
+    /// Makes all workflows of this subject ask for exactly the versions of these good runs.
+    pub(super) fn pin_versions(&mut self, baseline: &Baseline) {
+        if !baseline.initial_kubernetes.is_empty() {
+            self.settings["cluster"]["kubernetes"] = json!(baseline.initial_kubernetes);
+        }
+        if self.is_upgrade() && baseline.kubernetes != baseline.initial_kubernetes {
+            self.task["upgrade"]["to"] = json!(baseline.kubernetes);
+        }
+    }
+
     /// Builds a workflow that runs the explored task `count` times without faults, and records its calls and the
     /// cluster's state before and after each run. `count` must be 1 unless the task can be undone.
     pub(super) fn recording_workflow(&self, count: usize) -> Recording {

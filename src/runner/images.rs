@@ -20,7 +20,7 @@ const SHORT_ID_LENGTH: usize = 12;
 
 /// Finds or pulls all images that a plan needs, so that a missing one is noticed before the first
 /// node starts.
-pub(super) async fn provide_images(
+pub(crate) async fn provide_images(
     plan: &Plan,
     options: &NodeOptions,
     provider: &ImageProvider<'_>,

@@ -46,7 +46,9 @@ pub(crate) use existing_cluster::{
 };
 pub(crate) use failed_cases::{FailedCase, FailedCases, read_failed_cases};
 pub(crate) use frontend::{Frontend, PreflightError};
-pub(crate) use images::{describe_node_image, external_etcd_image, unpublished_needs};
+pub(crate) use images::{
+    describe_node_image, external_etcd_image, provide_images, unpublished_needs,
+};
 pub(crate) use jobs::ExtraJob;
 pub(crate) use kinder_case::is_kinder_workflow;
 pub(crate) use load_workflows::{

@@ -8,8 +8,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use joinder::event::{CheckId, Event, EventRecord, Verdict};
 use joinder::explore::{
-    CaseRunner, ExploreError, OnEvent, OtherVersion, Search, SearchFolder, SearchOptions,
-    SearchResult, Subject,
+    CaseRunner, ExploreError, OnEvent, OtherVersion, ResolvedImages, Search, SearchFolder,
+    SearchOptions, SearchResult, Subject,
 };
 use joinder::plan::Plan;
 use joinder::runner::ResultCode;
@@ -514,4 +514,65 @@ async fn an_undecided_run_of_the_other_version_is_no_regression_and_is_repeated(
     assert_eq!(first.exit_code(), ResultCode::Inconclusive);
     assert_contains(&first.summary, "undecided with v1.35.0");
     assert_contains(&second.summary, "also in v1.35.0");
+}
+
+fn resolve_to(folder: &Path, kubernetes: &str, etcd: &str) {
+    let subject = Subject::new(&plan(WORKFLOW), "join").expect("a subject");
+    let images = ResolvedImages {
+        kubernetes: kubernetes.to_owned(),
+        etcd: vec![etcd.to_owned()],
+        ..ResolvedImages::default()
+    };
+    let mut folder = SearchFolder::open(folder, "a").expect("opened");
+    folder.record_images(&subject, images).expect("written");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_continues_with_its_own_release_and_does_not_pass_for_a_newer_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let runner = FakeRunner::default();
+    let stopped = FakeRunner {
+        stops_in_run: Some(2),
+        ..FakeRunner::default()
+    };
+    search(folder.path(), &stopped, None).await.unwrap();
+    // This journal has its version only in the good runs. The fake runner does not record it.
+    let journal = folder.path().join("search.jsonl");
+    let with_version = fs::read_to_string(&journal).unwrap().replace(
+        r#""initial_kubernetes":"""#,
+        r#""initial_kubernetes":"v1.36.3""#,
+    );
+    fs::write(journal, with_version).unwrap();
+
+    resolve_to(folder.path(), "v1.36.9", "3.6.16");
+    let result = search(folder.path(), &runner, None).await.unwrap();
+
+    assert_eq!(
+        (result.open, result.exit_code()),
+        (0, ResultCode::Inconclusive)
+    );
+    assert_contains(&result.summary, "v1.36.9");
+    let batch = fs::read_to_string(folder.path().join("runs/003-trials/workflow.yaml")).unwrap();
+    assert_contains(&batch, "kubernetes: v1.36.3");
+
+    resolve_to(folder.path(), "v1.36.3", "3.6.16");
+    let result = search(folder.path(), &runner, None).await.unwrap();
+    assert_eq!(result.exit_code(), ResultCode::Passed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_finished_search_does_not_pass_for_an_image_with_another_etcd() {
+    let folder = tempfile::tempdir().unwrap();
+
+    for (etcd, code) in [
+        ("3.6.16", ResultCode::Passed),
+        ("3.7.0", ResultCode::Inconclusive),
+    ] {
+        resolve_to(folder.path(), "v1.36.3", etcd);
+        let result = search(folder.path(), &FakeRunner::default(), None)
+            .await
+            .unwrap();
+
+        assert_eq!(result.exit_code(), code, "{}", result.summary);
+    }
 }
