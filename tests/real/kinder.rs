@@ -36,6 +36,7 @@ impl Kinder {
             .args(args)
             .env("PATH", path)
             .env("HOME", home)
+            .env("JOINDER_OFFLINE", "1")
             .output()
             .expect("it starts");
 

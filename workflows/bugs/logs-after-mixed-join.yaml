@@ -3,7 +3,7 @@
 # good: kubernetes v1.36.3
 # bad: kubernetes v1.35.4
 #
-# The version is that of the cluster; the second control-plane node has kubeadm 1.36. Since 1.35.5 and 1.36.1, the certificate with which an
+# The version is that of the cluster; the second control-plane node has kubeadm 1.36.3. Since 1.35.5 and 1.36.1, the certificate with which an
 # API server calls kubelets has no group, and a ClusterRoleBinding gives it the permission. Only `init` and `upgrade apply` create that binding,
 # so an older cluster lacks it. The workaround: upgrade the cluster before a newer node joins.
 version: 2
@@ -14,7 +14,7 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   endpoint: first-node
-  versions: [{nodes: cp2, kubernetes: v1.36}]
+  versions: [{nodes: cp2, kubernetes: v1.36.3}]
 knownBad:
 - kubeadm: {"1.35": "<1.35.5", "1.36": "<1.36.1"}
   issue: kubernetes/kubeadm#3310

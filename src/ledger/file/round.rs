@@ -113,6 +113,9 @@ pub(crate) struct RoundTimes {
     pub(crate) init: Option<u64>,
     pub(crate) joins: Option<u64>,
     ready: Option<u64>,
+    /// The longest time in which etcd acknowledged no write, whether it has ended or not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    write_gap: Option<u64>,
     /// By the name of the task.
     #[serde(default)]
     pub(crate) tasks: BTreeMap<String, u64>,
@@ -271,12 +274,14 @@ impl RoundTimes {
             }
         }
 
+        let write_gap = run.cluster.etcd_write_gap.longest();
         Self {
             case: to_millis(case.duration.unwrap_or_default()),
             create: operation_millis(case, Operation::CreateNodes),
             init: init_duration(run, case).map(to_millis),
             joins: operation_millis(case, Operation::AllJoins),
             ready: operation_millis(case, Operation::WaitForReady),
+            write_gap: write_gap.map(|gap| to_millis(gap.range.duration())),
             tasks,
         }
     }
