@@ -69,7 +69,7 @@ async fn resolve_from_each_node(cluster: &ReadyCluster) -> ProbeResult {
         expected: cluster.read_cluster_ip("default", "kubernetes").await?,
     };
     cluster
-        .probe_from_each_node(&probe, &format!("cannot resolve {name} at {server}"))
+        .probe_from_each_node(&probe, &format!("cannot use the name server {server}"))
         .await?;
     Ok(format!("each node resolves {name}"))
 }
