@@ -84,6 +84,12 @@ fn defaults_stay() {
         ("joinder delete cluster", "--name joinder"),
         ("kinder delete cluster", "--name kind"),
         ("joinder qualify v1.37.3 --against v1.36.3", "--budget 2h"),
+        ("joinder explore join", "--budget 2h"),
+        (
+            "joinder scale --worker-nodes 1",
+            "--name joinder --order parallel",
+        ),
+        ("joinder load a:b", "--name joinder --nodes all"),
         ("joinder build etcd-image", "--source go"),
         (
             "joinder build node-image-variant",
@@ -106,6 +112,7 @@ fn short_flags_keep_their_meaning() {
             "run a.yaml -n b -v --list -o json",
             "run a.yaml --name b --verbose --list --output json",
         ),
+        ("run a.yaml -j 2", "run a.yaml --jobs 2"),
         ("create cluster -v", "create cluster --verbose"),
         ("delete clusters -A", "delete clusters --all"),
         ("exec -it cp1 bash", "exec --interactive --tty cp1 bash"),

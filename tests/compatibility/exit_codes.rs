@@ -1,4 +1,4 @@
-//! Exit codes, which are the same in both releases.
+//! Exit codes, which are the same in all releases.
 
 use joinder::cli::Exit;
 use joinder::sys::signal::CaughtSignal;
@@ -36,6 +36,7 @@ fn commands_keep_their_exit_codes() {
         ("test workflow fails.yaml out", 1),
         ("run passes.yaml --unknown", 2),
         ("run passes.yaml --var unknown=1", 2),
+        ("explore unknown", 2),
         ("run wrong.yaml", 3),
         ("lint missing.yaml", 3),
         ("fork missing", 3),
@@ -47,6 +48,9 @@ fn commands_keep_their_exit_codes() {
         ("delete cluster", 4),
         ("get clusters", 4),
         ("build etcd-image", 4),
+        ("explore join", 4),
+        ("scale --worker-nodes 1", 4),
+        ("load a:b", 4),
         ("advise", 4),
         ("doctor", 4),
         ("gc", 4),

@@ -7,13 +7,23 @@ use joinder::report::{
 use serde_json::{Value, json};
 
 use super::mock_engine;
-use super::support::{FIRST, Folder, SECOND, lost_fields, parse_json};
+use super::searches::stored_search;
+use super::support::{FIRST, Folder, RELEASES, SECOND, THIRD, lost_fields, parse_json};
 
-/// Asserts that `today` has all fields of the output that the release 3386907 printed, which is stored under this name.
+/// Asserts that `today` has all fields of the output that is stored under this name, for each release that has it.
 fn assert_keeps_fields(name: &str, today: &Value) {
-    let released = parse_json(&SECOND.read(&format!("json/{name}.json")));
-    let lost = lost_fields(&released, today);
-    assert!(lost.is_empty(), "{name} has lost {lost:?}: {today:#}");
+    let file = format!("json/{name}.json");
+    let mut releases = RELEASES.to_vec();
+    releases.retain(|release| release.path(&file).exists());
+    assert!(!releases.is_empty(), "no release has {file}");
+
+    for release in releases {
+        let lost = lost_fields(&parse_json(&release.read(&file)), today);
+        assert!(
+            lost.is_empty(),
+            "{name} has lost {lost:?} of {release:?}: {today:#}"
+        );
+    }
 }
 
 /// Checks `-o json` and `-o yaml` of a command.
@@ -36,20 +46,46 @@ fn commands_without_an_engine_keep_their_fields() {
     assert_output_keeps_fields(&folder, "get-runs", "get artifacts tests/data", 0);
     assert_output_keeps_fields(&folder, "get-workflows", "get workflows", 0);
     assert_output_keeps_fields(&folder, "doctor", "doctor", 4);
+    assert_output_keeps_fields(&folder, "qualify-list", "qualify --list", 0);
 }
 
 #[test]
-fn a_cluster_of_3386907_is_listed_with_the_same_fields() {
-    let folder = Folder::new();
-    mock_engine::start(&folder);
+fn the_points_of_a_search_keep_their_fields() {
+    assert_output_keeps_fields(&stored_search(), "explore-list", "explore join --list", 0);
+}
 
-    assert_output_keeps_fields(&folder, "version", "version", 0);
-    assert_output_keeps_fields(&folder, "get-clusters", "get clusters", 0);
-    assert_output_keeps_fields(&folder, "get-nodes", "get nodes --name demo", 0);
-    assert_eq!(
-        folder.joinder("get nodes --name demo", 0).stdout,
-        "demo-control-plane-1\ndemo-lb\n"
-    );
+#[test]
+fn explain_keeps_the_fields_and_the_exit_code_of_each_result() {
+    let folder = Folder::new();
+    for (result, exit_code) in [
+        ("proven", 0),
+        ("undecided", 102),
+        ("unknown-error", 102),
+        ("no-failure", 102),
+    ] {
+        folder.write("join.log", &THIRD.read(&format!("explain/{result}.txt")));
+
+        let printed = parse_json(&folder.joinder("explain join.log -o json", exit_code).stdout);
+
+        assert_eq!(printed["diagnoses"][0]["result"], result);
+        assert_keeps_fields(&format!("explain-{result}"), &printed);
+    }
+}
+
+#[test]
+fn a_cluster_of_a_release_is_listed_with_the_same_fields() {
+    for release in [SECOND, THIRD] {
+        let folder = Folder::new();
+        mock_engine::start(&folder, release);
+
+        assert_output_keeps_fields(&folder, "version", "version", 0);
+        assert_output_keeps_fields(&folder, "get-clusters", "get clusters", 0);
+        assert_output_keeps_fields(&folder, "get-nodes", "get nodes --name demo", 0);
+        assert_eq!(
+            folder.joinder("get nodes --name demo", 0).stdout,
+            "demo-control-plane-1\ndemo-lb\n"
+        );
+    }
 }
 
 /// `watch` needs running nodes, so this checks the type that it prints. `scripts/verify-compatibility` runs the command.

@@ -8,5 +8,6 @@ mod json_output;
 mod mock_engine;
 mod old_spellings;
 mod records;
+mod searches;
 mod support;
 mod workflows;

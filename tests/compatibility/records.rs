@@ -9,10 +9,14 @@ use joinder::ledger::LedgerEntry;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::support::{FIRST, Folder, SECOND, lost_fields, parse_json, read_text};
+use super::support::{FIRST, Folder, Release, SECOND, THIRD, lost_fields, parse_json, read_text};
 
-/// Runs of 3386907, in format 4: a join with a fault, and etcd without Kubernetes.
-const RUNS: [&str; 2] = ["runs/etcd-killed.jsonl.gz", "runs/etcd-grow.jsonl.gz"];
+/// Runs in format 4: a join with a fault, etcd without Kubernetes, and a failed join with the facts about its cause.
+const RUNS: [(Release, &str); 3] = [
+    (SECOND, "runs/etcd-killed.jsonl.gz"),
+    (SECOND, "runs/etcd-grow.jsonl.gz"),
+    (THIRD, "runs/list-answer-lost.jsonl.gz"),
+];
 const LEDGERS: [&str; 2] = [
     "docs/results/rounds/2026-12-21-parallel.jsonl",
     "docs/results/rounds/2026-12-25-late-machines.jsonl",
@@ -89,12 +93,13 @@ fn events_of_format_3_lose_no_key() {
 
 #[test]
 fn events_of_format_4_give_a_report_and_the_same_verdicts() {
-    for (run, result) in RUNS.into_iter().zip([
+    for ((release, run), result) in RUNS.into_iter().zip([
         "tasks 3 passed; verdicts 3 passed",
         "tasks 9 passed; verdicts 9 passed",
+        "tasks 2 passed, 1 failed; verdicts 1 passed, 2 failed",
     ]) {
         let folder = Folder::new();
-        folder.write("run/events.jsonl", &SECOND.read(run));
+        folder.write("run/events.jsonl", &release.read(run));
 
         let output = folder.joinder("report run", 0);
 
@@ -106,8 +111,9 @@ fn events_of_format_4_give_a_report_and_the_same_verdicts() {
 
 #[test]
 fn a_verdict_whose_reason_had_other_words_gives_no_warning() {
+    let (release, run) = RUNS[1];
     let mut events = String::new();
-    for line in SECOND.read(RUNS[1]).lines() {
+    for line in release.read(run).lines() {
         let mut event = parse_json(line);
         if let Some(reason) = event.pointer_mut("/judgement/saw") {
             *reason = "as an older version said it".into();
@@ -128,8 +134,8 @@ fn a_verdict_whose_reason_had_other_words_gives_no_warning() {
 
 #[test]
 fn events_of_format_4_lose_no_key() {
-    for run in RUNS {
-        let events = SECOND.read(run);
+    for (release, run) in RUNS {
+        let events = release.read(run);
         assert_eq!(
             parse_json(events.lines().next().expect("an event"))["format"],
             4
@@ -146,7 +152,7 @@ fn ledgers_lose_no_key() {
     for ledger in LEDGERS
         .map(|name| folder.read(name))
         .into_iter()
-        .chain([SECOND.read("qualify/rounds.jsonl.gz")])
+        .chain([SECOND, THIRD].map(|release| release.read("qualify/rounds.jsonl.gz")))
     {
         ledger
             .lines()
@@ -226,6 +232,31 @@ fn a_qualify_folder_continues_with_its_etcd_and_its_results() {
     assert_eq!(finished_tests.count(), 37, "{output:?}");
 }
 
+#[test]
+fn an_unfinished_qualify_folder_of_a_custom_image_keeps_its_result() {
+    const COMMAND: &str = "qualify v1.36.3 --image my/node:released --against v1.36.3 --against-image joinder/node:v1.36.3-etcd3.6.16";
+    let folder = Folder::new();
+    folder.write(
+        "qualify/rounds.jsonl",
+        &THIRD.read("qualify/rounds.jsonl.gz"),
+    );
+
+    for (flags, exit_code) in [
+        ("--artifacts qualify --dry-run", 0),
+        ("--merge qualify/rounds.jsonl", 102),
+    ] {
+        let output = folder.joinder(&format!("{COMMAND} {flags}"), exit_code);
+
+        assert_eq!(warnings(&output.stderr), [""; 0]);
+        let row = output
+            .stdout
+            .lines()
+            .find(|line| line.contains("bugs/list-answer-lost"))
+            .expect("a row");
+        assert!(row.contains("failed") && row.contains("not run"), "{row}");
+    }
+}
+
 /// The workflows in a section of the page of `qualify`, one for each case.
 fn tests_below<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
     let section = page
@@ -243,22 +274,29 @@ fn tests_below<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
 
 #[test]
 fn a_saved_cluster_is_read_and_loses_no_key() {
-    let description = SECOND.read("saved/cluster.json");
-    assert_no_key_is_lost::<SavedCluster>(&description);
+    for (release, name, format) in [
+        (SECOND, "saved", 1),
+        (THIRD, "saved", 1),
+        (THIRD, "saved-format-2", 2),
+    ] {
+        let description = release.read(&format!("{name}/cluster.json"));
+        assert_eq!(parse_json(&description)["format"], format);
+        assert_no_key_is_lost::<SavedCluster>(&description);
 
-    // only the size of a node's file is checked before the node starts
-    let folder = Folder::new();
-    let size = parse_json(&description)["nodes"][0]["bytes"]
-        .as_u64()
-        .expect("a size");
-    folder.write("saved/cluster.json", &description);
-    fs::File::create(folder.path("saved/node-1.tar"))
-        .and_then(|file| file.set_len(size))
-        .expect("created");
+        // only the size of a node's file is checked before the node starts
+        let folder = Folder::new();
+        let size = parse_json(&description)["nodes"][0]["bytes"]
+            .as_u64()
+            .expect("a size");
+        folder.write("saved/cluster.json", &description);
+        fs::File::create(folder.path("saved/node-1.tar"))
+            .and_then(|file| file.set_len(size))
+            .expect("created");
 
-    let output = folder.joinder("fork saved", 4);
-    assert!(
-        output.stderr.contains("cannot reach the container engine"),
-        "{output:?}"
-    );
+        let output = folder.joinder("fork saved", 4);
+        assert!(
+            output.stderr.contains("cannot reach the container engine"),
+            "{output:?}"
+        );
+    }
 }

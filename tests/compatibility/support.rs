@@ -12,7 +12,8 @@ use tempfile::TempDir;
 
 pub(crate) const FIRST: Release = Release("65aaddb");
 pub(crate) const SECOND: Release = Release("3386907");
-pub(crate) const RELEASES: [Release; 2] = [FIRST, SECOND];
+pub(crate) const THIRD: Release = Release("e096be70");
+pub(crate) const RELEASES: [Release; 3] = [FIRST, SECOND, THIRD];
 
 /// A released commit.
 #[derive(Clone, Copy, Debug)]
@@ -32,8 +33,12 @@ impl Release {
 
     /// Unpacks the files that were kept from this release's repository into a new folder.
     pub(crate) fn unpack(self) -> Folder {
+        self.unpack_archive("files.tar.gz")
+    }
+
+    pub(crate) fn unpack_archive(self, name: &str) -> Folder {
         let folder = Folder::new();
-        let archive = File::open(self.path("files.tar.gz")).expect("an archive");
+        let archive = File::open(self.path(name)).expect("an archive");
         tar::Archive::new(GzDecoder::new(archive))
             .unpack(folder.path(""))
             .expect("unpacked");
@@ -140,6 +145,7 @@ impl Folder {
             .env("JOINDER_RELEASES", self.path("releases"))
             .env_remove("ARTIFACTS")
             .env_remove("GITHUB_STEP_SUMMARY")
+            .env_remove("JOINDER_OFFLINE")
             .output()
             .expect("joinder starts");
 

@@ -1,11 +1,11 @@
-//! The workflow files, the keys of workflows, the examples, and the inputs of the GitHub action.
+//! The workflow files, the keys of workflows, the examples, and the inputs of the GitHub action and of the reusable workflow.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::support::{Folder, RELEASES, SECOND, parse_json, read_text};
+use super::support::{Folder, RELEASES, SECOND, THIRD, parse_json, read_text};
 
 #[test]
 fn every_released_workflow_has_the_same_cases_and_tasks() {
@@ -146,27 +146,56 @@ impl<'a> SchemaWalker<'a> {
     }
 }
 
-fn action_inputs(action_yaml: &str) -> Map<String, Value> {
-    let action: Value = serde_saphyr::from_str(action_yaml).expect("YAML");
-    action["inputs"].as_object().expect("inputs").clone()
+#[test]
+fn released_configuration_files_are_planned() {
+    let folder = THIRD.unpack();
+    for name in ["kind", "kubeadm-v1beta3", "kubeadm-v1beta4"] {
+        folder.joinder(
+            &format!("create cluster --config tests/data/configs/{name}.yaml --dry-run"),
+            0,
+        );
+    }
+}
+
+fn inputs_at(pointer: &str, yaml: &str) -> Map<String, Value> {
+    let file: Value = serde_saphyr::from_str(yaml).expect("YAML");
+    file.pointer(pointer)
+        .and_then(Value::as_object)
+        .expect("inputs")
+        .clone()
 }
 
 #[test]
-fn the_action_keeps_its_inputs_and_requires_no_new_one() {
-    let released = action_inputs(&SECOND.unpack().read("action.yml"));
-    let today = action_inputs(&read_text(
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join("action.yml"),
-    ));
+fn the_action_and_the_reusable_workflow_keep_their_inputs_and_require_no_new_one() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    for (release, file, pointer, count) in [
+        (SECOND, "action.yml", "/inputs", 3),
+        (THIRD, "action.yml", "/inputs", 3),
+        (
+            THIRD,
+            ".github/workflows/parts.yml",
+            "/on/workflow_call/inputs",
+            6,
+        ),
+    ] {
+        let released = inputs_at(pointer, &release.unpack().read(file));
+        let today = inputs_at(pointer, &read_text(&root.join(file)));
 
-    assert_eq!(released.len(), 3);
-    for (name, input) in &released {
-        assert_eq!(
-            today.get(name).map(|input| &input["default"]),
-            Some(&input["default"]),
-            "{name}"
-        );
-    }
-    for (name, input) in &today {
-        assert_ne!(input["required"], true, "{name}");
+        assert_eq!(released.len(), count);
+        for (name, input) in &released {
+            for key in ["default", "type"] {
+                assert_eq!(
+                    today.get(name).map(|input| &input[key]),
+                    Some(&input[key]),
+                    "{file}: {name}"
+                );
+            }
+        }
+        for (name, input) in &today {
+            let was_required = released
+                .get(name)
+                .is_some_and(|input| input["required"] == true);
+            assert!(was_required || input["required"] != true, "{file}: {name}");
+        }
     }
 }
