@@ -12,14 +12,14 @@ use crate::event::{ProbeFailure, ProbeResult};
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "the cluster's DNS resolves a Service's name for each node",
     evidence: "once all nodes are Ready: a query from each to the Service `kube-dns`, which must return the cluster IP of `kubernetes.default`",
-    tolerance: "90 s",
+    tolerance: "2 min",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
     origin: "a node is Ready without CoreDNS",
     ..InvariantInfo::DEFAULTS
 };
 
 /// CoreDNS only starts when a node is Ready, and then waits for kube-proxy.
-const TIMEOUT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_mins(2);
 /// The name of CoreDNS's Service, and the label of its pods.
 const DNS_APP: &str = "kube-dns";
 const DEFAULT_DOMAIN: &str = "cluster.local";

@@ -36,10 +36,10 @@ impl Rule for ProbeRule {
         match result {
             Ok(actual) => self.success = Some(RuleResult::held(actual, [record.seq])),
             Err(ProbeFailure::NotApplicable(reason)) => {
-                self.not_applicable_reason = Some(reason.clone())
+                self.not_applicable_reason = Some(reason.clone());
             }
             Err(ProbeFailure::NotCollected(reason)) => {
-                self.inconclusive_reason = Some(reason.to_string())
+                self.inconclusive_reason = Some(reason.to_string());
             }
             Err(ProbeFailure::KnownBug { issue, problems }) => {
                 let actual = format!("{issue}: {}", list_flaws(problems));

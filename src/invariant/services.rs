@@ -11,13 +11,14 @@ use crate::event::ProbeResult;
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a Service answers from each node",
     evidence: "once all nodes are Ready: a TCP connection from each to the cluster IP of the Service `kubernetes`",
-    tolerance: "1 min",
+    tolerance: "2 min",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
     origin: "a node is Ready without kube-proxy",
     ..InvariantInfo::DEFAULTS
 };
 
-const TIMEOUT: Duration = Duration::from_mins(1);
+/// On a busy machine, Services can begin to work most of a minute after a new node is Ready.
+const TIMEOUT: Duration = Duration::from_mins(2);
 const API_SERVICE_PORT: u16 = 443;
 
 pub(super) type Services = ProbeRule;

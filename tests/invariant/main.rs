@@ -1,7 +1,7 @@
 //! Invariants over a real run: as it was recorded all hold that could be seen, and each is found broken when just that is changed.
 //!
 //! The run is `workflows/join/parallel.yaml`, without the events that no invariant reads. Calls of clients and of kubeadm are put in: it had neither
-//! a load nor a proxy.
+//! a load nor a proxy. The results of probes are from another run of the same workflow.
 
 mod inspections;
 mod joined_node;

@@ -180,7 +180,7 @@ async fn read_member_urls(etcd: &EtcdAccess) -> Result<Vec<String>, InspectError
     Ok(client.advertised_urls().await?)
 }
 
-async fn connect_to_etcd(etcd: &EtcdAccess) -> Result<EtcdClient, InspectError> {
+pub(super) async fn connect_to_etcd(etcd: &EtcdAccess) -> Result<EtcdClient, InspectError> {
     let etcd = etcd.on_this_node();
     let credentials = Credentials::load(&etcd).map_err(InspectError::invalid_pem)?;
     Ok(EtcdClient::new(&etcd.address, &credentials, ETCD_TIMEOUT).await?)

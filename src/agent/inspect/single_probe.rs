@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::net::TcpStream;
 
+use super::control_plane::connect_to_etcd;
 use super::{InspectError, api_objects};
-use crate::agent::etcd::EtcdAccess;
-use crate::agent::etcd_calls::{EtcdCallError, read_members};
+use crate::agent::etcd::{EtcdAccess, EtcdError};
 use crate::agent::http_client::ApiClient;
 use crate::sys::dns::{ResolveError, resolve_at};
 use crate::sys::wait::timeout;
@@ -48,16 +48,16 @@ pub(in crate::agent) enum ProbeError {
     #[error(transparent)]
     Resolve(#[from] ResolveError),
     #[error(transparent)]
-    Etcd(#[from] EtcdCallError),
+    Etcd(#[from] EtcdError),
     #[error(transparent)]
-    Api(#[from] InspectError),
+    Inspect(#[from] InspectError),
 }
 
 impl Probe {
     pub(in crate::agent) async fn run(self) -> Result<(), ProbeError> {
         match self {
             Self::EtcdQuorum { etcd } => {
-                read_members(&etcd).await?;
+                connect_to_etcd(&etcd).await?.linearizable_members().await?;
             }
             Self::ApiWrite { node } => api_objects::write_probe(ApiClient::ADMIN, &node).await?,
             Self::Connect { address } => {
