@@ -22,6 +22,7 @@ use std::process::{Command, Output};
 use joinder::kinder::{plan_workflow_file, plan_workflow_text};
 use joinder::ledger::merge_ledgers;
 use joinder::plan::PlanOptions;
+use semver::Version;
 use serde_json::Value;
 
 use crate::files::files_below;
@@ -394,6 +395,27 @@ fn no_page_for_users_offers_an_address_that_does_not_exist() {
             !read(&page).contains(concat!("OWNER", "/joinder")),
             "{page}"
         );
+    }
+}
+
+/// The version comes from `Cargo.toml`, so this also holds for a build without git.
+#[test]
+fn the_version_tells_a_later_build_from_a_release() {
+    let output = run_joinder(&["version", "-o", "name"], root());
+    let printed = String::from_utf8(output.stdout).expect("text");
+    let version = Version::parse(printed.trim()).expect("a version");
+    let changelog = read("CHANGELOG.md");
+    let newest_release = changelog
+        .lines()
+        .filter_map(|line| Version::parse(line.strip_prefix("## ")?).ok())
+        .max()
+        .expect("a release");
+
+    if changelog.contains("\n## Unreleased\n") {
+        assert_eq!(version.pre.as_str(), "dev", "{version}");
+        assert!(version > newest_release, "{version}");
+    } else {
+        assert_eq!(version, newest_release);
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod actions;
 mod agent_errors;
+mod agent_versions;
 #[path = "../common/assertions.rs"]
 mod assertions;
 mod clashes;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use semver::Version;
 use tokio::sync::watch;
 
 use super::clock_check::check_clock;
@@ -16,6 +17,9 @@ use crate::engine::{ContainerEngine, EngineError};
 use crate::event::Role;
 use crate::sys::clock::Stamp;
 use crate::sys::wait::patience_factor;
+
+/// The agent of 0.1.0 has another protocol.
+const OLDEST_SUPPORTED_AGENT: Version = Version::new(0, 2, 0);
 
 /// A running node with its agent.
 pub struct Node {
@@ -81,7 +85,7 @@ impl Node {
     /// Connects to the agent of a running node.
     ///
     /// # Errors
-    /// [`NodeError::OtherVersion`] if another version of joinder made it; [`NodeError::Clock`] if its monotonic clock
+    /// [`NodeError::OtherVersion`] if its agent is not supported; [`NodeError::Clock`] if its monotonic clock
     /// differs from this machine's, as in a virtual machine.
     pub async fn attach(
         identity: NodeIdentity,
@@ -172,7 +176,7 @@ impl Node {
     }
 }
 
-/// Starts an agent in a running container and greets it. The reply shows whether the agent has this program's version, and whether the
+/// Starts an agent in a running container and greets it. The reply shows whether the agent has a supported version, and whether the
 /// container has the host's monotonic clock.
 async fn connect(name: &str, engine: &dyn ContainerEngine, limit: Duration) -> Result<Agent> {
     let agent = start_agent(name, engine).await?;
@@ -190,7 +194,7 @@ async fn connect(name: &str, engine: &dyn ContainerEngine, limit: Duration) -> R
         }));
     };
 
-    if version != env!("CARGO_PKG_VERSION") {
+    if !is_supported_agent(&version) {
         return Err(NodeError::OtherVersion {
             node: name.to_owned(),
             agent_version: version,
@@ -199,6 +203,18 @@ async fn connect(name: &str, engine: &dyn ContainerEngine, limit: Duration) -> R
     let received = Stamp::now();
     check_clock(name, sent, node_time, received)?;
     Ok(agent)
+}
+
+/// A running cluster keeps the agent of the joinder that created it, so those of earlier releases are supported too.
+fn is_supported_agent(version: &str) -> bool {
+    let (Ok(agent), Ok(host)) = (
+        Version::parse(version),
+        Version::parse(env!("CARGO_PKG_VERSION")),
+    ) else {
+        return false;
+    };
+    let is_release = agent.pre.is_empty();
+    agent == host || (is_release && (OLDEST_SUPPORTED_AGENT..host).contains(&agent))
 }
 
 /// Starts joinder's agent in a running container, and connects to its standard input and output. The agent gets this process's

@@ -72,7 +72,7 @@ impl CallHandler {
 
         let result = match call {
             Call::Hello => CallResult::Hello {
-                version: env!("CARGO_PKG_VERSION").into(),
+                version: self.nodes.agent_version().into(),
                 now: self.nodes.now(),
             },
             Call::Run { argv, .. } => self.run_command(&argv).await,

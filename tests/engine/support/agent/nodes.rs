@@ -41,6 +41,8 @@ pub(super) struct NodesState {
     pub(super) muted_agents: Vec<String>,
     /// How far the monotonic clock of all nodes is ahead of the host's, in nanoseconds.
     clock_offset_ns: i64,
+    /// `None` for the host's version.
+    agent_version: Option<&'static str>,
     pub(super) refused_calls: Option<fn(&Call) -> bool>,
     pub(super) failing_probes: Option<fn(&Probe) -> bool>,
     pub(super) cancelled: Vec<String>,
@@ -144,6 +146,16 @@ impl Nodes {
     /// Makes the agent of this node never answer anything.
     pub(crate) fn mute_agent(&self, node: &str) {
         self.lock().muted_agents.push(node.to_owned());
+    }
+
+    pub(crate) fn set_agent_version(&self, version: &'static str) {
+        self.lock().agent_version = Some(version);
+    }
+
+    pub(super) fn agent_version(&self) -> &'static str {
+        self.lock()
+            .agent_version
+            .unwrap_or(env!("CARGO_PKG_VERSION"))
     }
 
     /// Sets the monotonic clock of all nodes this many seconds ahead of the host's, as if they ran on another kernel.
