@@ -118,7 +118,8 @@ impl Kubeadm {
         self.publish_end(node, known_exit, &transcript, monotonic_start);
 
         let exit = exit_result?;
-        if exit.has_error_code() {
+        let has_timed_out = exit == Exit::Stopped && self.stop.timed_out.is_cancelled();
+        if exit.has_error_code() || has_timed_out {
             // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
             Box::pin(self.inspect_failure(node, wall_clock_start, exit, &transcript)).await;
         }
@@ -135,13 +136,17 @@ impl Kubeadm {
         exit: Exit,
         transcript: &Transcript,
     ) {
-        let error = transcript.find_error(Some(exit));
+        // A timeout has already used the soft stop.
+        let (error, interruption) = match exit {
+            Exit::Stopped => (Some(transcript.describe_timeout()), &self.stop.hard),
+            _ => (transcript.find_error(Some(exit)), &self.stop.soft),
+        };
         let output = transcript.folded_lines();
         let collect_facts = self
             .failure_inspector
             .collect_facts(node, began, output, error);
 
-        if let Some(facts) = self.stop.soft.run_until_cancelled(collect_facts).await {
+        if let Some(facts) = interruption.run_until_cancelled(collect_facts).await {
             self.events.publish(Event::FailureInspected {
                 node: node.name.clone(),
                 facts: Box::new(facts),
@@ -360,6 +365,11 @@ impl Transcript {
             return Some(KILLED_MESSAGE.to_owned());
         }
         message
+    }
+
+    fn describe_timeout(&self) -> String {
+        let phase = kubeadm::describe_phase(self.current_phase.as_deref());
+        format!("its task has timed out {phase}")
     }
 
     /// Returns the phase in which kubeadm has ended: the one that its error names, or else the last one that it announced.

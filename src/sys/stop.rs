@@ -15,6 +15,8 @@ pub struct Stop {
     pub after_hard: CancellationToken,
     /// Ends all ordinary work from within a part of it.
     pub abort: Abort,
+    /// Cancelled before [`Stop::soft`] if the reason is a timeout, after which the work may still collect evidence.
+    pub timed_out: CancellationToken,
 }
 
 /// A soft stop of the whole command because its environment turns out to be unusable. Unlike a failed step, it proves nothing about
@@ -63,6 +65,7 @@ impl Stop {
             hard,
             after_hard,
             abort,
+            timed_out: CancellationToken::new(),
         }
     }
 
@@ -72,6 +75,7 @@ impl Stop {
     pub fn child(&self) -> Self {
         Self {
             soft: self.soft.child_token(),
+            timed_out: self.timed_out.child_token(),
             ..self.clone()
         }
     }
