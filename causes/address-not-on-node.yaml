@@ -3,6 +3,7 @@ about: Such as the virtual address, a public one behind NAT, or another node's f
 frequency: occasional
 endsIn: [member-not-started, api-server-not-ready]
 explains: [etcd-address-of-one-node, api-server-address-of-one-node]
+ruledOutBy: [worker, own-learner-started]
 signs:
 - fact: foreign-advertised-address
   says: "{node} advertises {address}, which none of its interfaces has"

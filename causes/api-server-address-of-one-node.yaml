@@ -1,7 +1,8 @@
 title: All API servers are given the address of one node
 about: The ClusterConfiguration applies to every control plane.
 frequency: rare
-endsIn: [api-server-not-ready]
+endsIn: [api-server-not-ready, upgraded-pod-down]
+ruledOutBy: [worker]
 signs:
 - apiServer: ["failed to create listener: failed to listen on {address}: listen … bind: cannot assign requested address"]
   says: The API server on {node} is told to listen on {address}, which is not an address of that node

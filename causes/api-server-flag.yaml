@@ -1,7 +1,8 @@
 title: The API server exits because of a flag that it does not accept
 about: The ClusterConfiguration has one that this version has removed, such as `cloud-provider` in 1.33.
 frequency: occasional
-endsIn: [api-server-not-ready]
+endsIn: [api-server-not-ready, upgraded-pod-down]
+ruledOutBy: [worker]
 signs:
 - symptom: api-server-not-ready
   apiServer: ["Error: unknown flag: {flag}"]
@@ -9,6 +10,9 @@ signs:
 - apiServer: ["Error: unknown flag: --<cloud-provider|cloud-config|insecure-port>"]
 - apiServer: ["enable-admission-plugins plugin {plugin} is unknown", "for \"--feature-gates\" flag: <unrecognized feature gate|cannot set feature gate>"]
 - fact: removed-api-server-flag
+- symptom: upgraded-pod-down
+  apiServer: ["Error: unknown flag: {flag}"]
+  says: A component of the control plane exits, because it has no flag {flag}
 repair:
 - "remove it from `extraArgs`; in a running cluster: `kubectl -n kube-system edit configmap kubeadm-config`"
 then: clean-up

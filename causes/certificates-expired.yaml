@@ -1,13 +1,17 @@
 title: The certificates of the cluster have expired, or the node's clock is far ahead
 about: They are valid for a year, unless an upgrade renews them.
 frequency: occasional
-endsIn: [certificate-dates, api-silent, etcd-unreachable, member-not-started]
-explains: [member-down]
+endsIn: [certificate-dates, api-silent, etcd-unreachable, member-not-started, upgraded-pod-down]
+explains: [member-down, copied-certificates]
 signs:
 - fact: certificate-expired
   says: A certificate of the cluster has expired
 - kubeadm: ["configmaps/<cluster-info|kubeadm-config> … certificate has expired or is not yet valid: current time … is after {time}"]
 - etcd: ["rejected connection … certificate has expired or is not yet valid: current time … is after {time}"]
+- kubeadm: ["<error execution phase|FATAL|Unable to connect to the server> … certificate has expired or is not yet valid: current time … is after {time}", "the certificate has expired: NotBefore"]
+- apiServer: ["authentication handshake failed … certificate has expired or is not yet valid: current time … is after {time}"]
+- kubelet: [part of the existing bootstrap client certificate … is expired]
+  until: [Started kubelet]
 repair:
 - check `date -u` on {node}
 - "if that is right, on each control plane: `kubeadm certs renew all`, and restart its static pods"

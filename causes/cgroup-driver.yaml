@@ -1,7 +1,7 @@
 title: The kubelet and the container runtime use different cgroup drivers
 about: The kubelet then exits, or pods are killed again and again.
 frequency: common
-endsIn: [kubelet-down, member-not-started, api-server-not-ready]
+endsIn: [kubelet-down, member-not-started, api-server-not-ready, upgraded-pod-down]
 hints: ["Pod sandbox changed, it will be killed and re-created", detected "cgroupfs" as the Docker cgroup driver]
 signs:
 - kubelet:

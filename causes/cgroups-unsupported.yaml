@@ -2,6 +2,7 @@ title: The kernel's control groups are not as the kubelet needs them
 about: Since 1.35 the kubelet refuses cgroup v1. On a Raspberry Pi, the memory controller is off by default.
 frequency: occasional
 endsIn: [kubelet-down, member-not-started, api-server-not-ready]
+ruledOutBy: [own-learner-started]
 signs:
 - kubeadm: ["[ERROR SystemVerification]: <missing required cgroups|missing cgroups|cgroups v1 support is deprecated>"]
 - kubelet:

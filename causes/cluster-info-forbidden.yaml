@@ -2,6 +2,7 @@ title: Anonymous clients may not read the ConfigMap cluster-info
 about: Discovery by token begins with an anonymous request. `anonymous-auth=false` forbids that, and so does a `kubeadm init` that did not finish.
 frequency: occasional
 endsIn: [api-silent]
+commands: [join]
 signs:
 - kubeadm:
   - configmaps "cluster-info" <is forbidden|not found>

@@ -1,7 +1,8 @@
 title: The disk for etcd's data is full or read-only
 about: etcd needs 128 MB for its log alone.
 frequency: occasional
-endsIn: [member-not-started, api-server-not-ready]
+endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down]
+ruledOutBy: [worker]
 signs:
 - etcd: [<WAL|wal|snapshot|data directory|/member> … <no space left on device|read-only file system>]
   until: [published local member]

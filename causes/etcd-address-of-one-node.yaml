@@ -1,8 +1,9 @@
 title: All etcd members are given the address or the name of one node
 about: The ClusterConfiguration applies to every control plane, so `kubeadm init` works and no join does.
 frequency: common
-endsIn: [member-not-started, api-server-not-ready]
+endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down]
 explains: [outdated-initial-cluster]
+ruledOutBy: [worker, own-learner-started]
 signs:
 - fact: etcd-flag-of-one-node
   says: etcd's `{flag}` is set for all control planes, but must differ on each
@@ -14,6 +15,7 @@ signs:
   - --initial-cluster has … but missing from --initial-advertise-peer-urls
   - --initial-advertise-peer-urls has … but missing from --initial-cluster
 repair:
+- "if etcd has worked on this node before, its address has changed: give it the old one back, and stop here"
 - "remove addresses and names from `etcd.local.extraArgs`, or listen on 0.0.0.0; in a running cluster: `kubectl -n kube-system edit configmap kubeadm-config`"
 - if it has none, set `--apiserver-advertise-address` to an address that `ip address` shows on {node}
 then: clean-up

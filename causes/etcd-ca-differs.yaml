@@ -3,9 +3,12 @@ about: All control planes need the same `pki/etcd/ca.crt` and `ca.key`.
 frequency: rare
 endsIn: [etcd-unreachable, member-not-started, peers-unreachable]
 explains: [member-down]
+ruledOutBy: [member-added]
 signs:
 - fact: etcd-ca-differs
-- etcd: ["rejected connection … x509: certificate signed by unknown authority", "failed to get cluster response … x509: certificate signed by unknown authority"]
+- etcd: ["rejected connection … x509: certificate signed by unknown authority"]
+  needsFailure: true
+- etcd: ["failed to get cluster response … x509: certificate signed by unknown authority"]
 repair:
 - use `--certificate-key`, or copy `pki/etcd/ca.crt` and `ca.key` from a working control plane after the reset
 then: clean-up

@@ -5,6 +5,6 @@ signs:
 - kubeadm: ["[ERROR DirAvailable--var-lib-etcd]", "[ERROR DirAvailable … etcd … is not empty"]
 repair:
 - if the folder only has `lost+found`, add `--ignore-preflight-errors=DirAvailable--var-lib-etcd`
-- if it has `member`, make sure that `etcdctl member list` does not have {node}, and move that folder away
+removes: old-etcd-data
 then: join
 reproduce: {run: mistakes/lost-and-found}

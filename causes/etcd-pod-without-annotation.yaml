@@ -9,7 +9,7 @@ signs:
   - "could not retrieve the list of etcd endpoints: <context deadline exceeded|timed out waiting for the condition>"
   says: kubeadm finds no pod of etcd, or one without its annotation
 repair:
-- "see `kubectl -n kube-system get pods -l component=etcd,tier=control-plane`: delete a pod that is not a member, and add the annotation to the manifest of one that is"
+- "see `kubectl -n kube-system get pods -l component=etcd,tier=control-plane`: take these labels off a pod that is not a member, and add the annotation to the manifest of one that is"
 - if etcd runs elsewhere, set `etcd.external` in the ConfigMap kubeadm-config
 then: reset
 reproduce: {run: mistakes/etcd-pod-without-annotation}

@@ -3,10 +3,10 @@ about: These settings are lost at a reboot unless they are in `/etc/sysctl.d`.
 frequency: common
 signs:
 - kubeadm:
-  - "[ERROR FileContent--proc-sys-net … ]: {path} <contents are not set to|does not exist>"
-  - "Some fatal errors occurred: {path} contents are not set to 1"
-  says: "{path} is not 1 on {node}"
+  - "[ERROR FileContent--proc-sys-net … ]: {sysctl} <contents are not set to|does not exist>"
+  - "Some fatal errors occurred: {sysctl} contents are not set to 1"
+  says: "{sysctl} is not 1 on {node}"
 repair:
-- "`echo 1 > {path}`, and put the setting into `/etc/sysctl.d`. If the file is missing, `modprobe br_netfilter` first"
+- "`echo 1 > {sysctl}`, and put the setting into `/etc/sysctl.d`. If the file is missing, `modprobe br_netfilter` first"
 then: join
 reproduce: {run: mistakes/forwarding-off}

@@ -11,6 +11,7 @@ signs:
 - kubeadm: ["error uploading crisocket: Unauthorized"]
   says: The kubelet uses credentials that the cluster refuses, which an earlier init or join has left
 repair:
-- make sure that {node} is the machine that you mean, and not a working control plane
+- "if an earlier attempt has failed on {node}, find its cause first, with its output or `joinder explain --live`: a reset deletes the logs"
+removes: old-kubeadm-files
 then: clean-up
 reproduce: {run: mistakes/leftovers}

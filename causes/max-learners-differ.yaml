@@ -3,6 +3,7 @@ about: A member with the lower limit panics when a second learner is added.
 frequency: rare
 endsIn: [member-not-started, api-server-not-ready, etcd-call-timed-out]
 explains: [quorum-lost, member-down, outdated-initial-cluster]
+ruledOutBy: [worker]
 signs:
 - etcd: [failed to update; member unknown]
 repair:

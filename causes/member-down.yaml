@@ -1,7 +1,7 @@
 title: A member of etcd is down, or is gone and still in the member list
 about: Usually a control plane was deleted or reinstalled without `etcdctl member remove`; it may be the joining node's former self. kubeadm before 1.34.8, 1.35.5 or 1.36.1 wants all members healthy, newer ones more than half.
 frequency: common
-endsIn: [etcd-unreachable, etcd-call-timed-out]
+endsIn: [etcd-unreachable, etcd-call-timed-out, upgraded-pod-down]
 signs:
 - kubeadm:
   - "etcd cluster is not healthy … <failed to dial endpoint|the status of member> https://{address}:2379"
@@ -23,7 +23,7 @@ signs:
   lastResort: true
   says: The etcd member at {address} does not answer
 repair:
-- "start that member again. If it is gone for good, on a working control plane: `etcdctl member remove {voter}`, with its id from `etcdctl member list`"
-- if it runs, open TCP 2379 and 2380 between all control planes
+- start that member again. If it runs, open TCP 2379 and 2380 between all control planes
+removes: dead-voter
 then: reset
 reproduce: {run: mistakes/member-down}

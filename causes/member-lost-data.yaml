@@ -2,6 +2,7 @@ title: The node has lost its etcd data, but its member is still in the list
 about: It was reset or reinstalled, and joins again with the same address. [An upgrade that kubeadm rolls back](findings/kubeadm-etcd-rollback.md) can do the same.
 frequency: occasional
 endsIn: [api-server-not-ready, member-not-started]
+ruledOutBy: [worker]
 signs:
 - etcd:
   - tocommit({index}) is out of range [lastIndex(
@@ -12,6 +13,7 @@ signs:
   lastResort: true
 - kubeadm: ["etcdserver: Peer URLs already exists"]
 repair:
-- do not start its old member again; it must be removed before the node joins
+- >-
+  do not start its old member again. If no join has failed, replace the node as "Reset a control plane" in docs/guides/recovery.md shows
 then: clean-up
 reproduce: {run: mistakes/member-lost-data}

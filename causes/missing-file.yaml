@@ -1,7 +1,8 @@
 title: A file that the API server's flags or volumes name is missing on the node
 about: Such as an audit policy or an encryption configuration. `--upload-certs` does not copy them.
 frequency: common
-endsIn: [api-server-not-ready]
+endsIn: [api-server-not-ready, upgraded-pod-down]
+ruledOutBy: [worker]
 signs:
 - apiServer:
   - "<audit policy|encryption provider|admission control configuration|authentication configuration|authorization configuration|invalid authentication config> … <open|read> {path}: <no such file or directory|is a directory>"

@@ -3,8 +3,11 @@ about: Two machines have the same host name, or the machine was reset and its No
 frequency: occasional
 signs:
 - kubeadm: ['a Node with name {name} and status "Ready" already exists']
+  with: ["[WARNING <Port-2379|Port-10250|DirAvailable--var-lib-etcd|FileAvailable--etc-kubernetes-kubelet.conf>]"]
+  says: A Ready Node with the name {name} exists, and the ignored preflight checks show that this machine may have joined already
+- kubeadm: ['a Node with name {name} and status "Ready" already exists']
   says: A Ready Node with the name {name} exists already
 repair:
-- if that is another machine, give this one its own host name, or use `--node-name`; otherwise `kubectl delete node {name}`
+- if that is another machine, give this one its own host name, or use `--node-name`
 then: reset
 reproduce: {run: mistakes/node-name-taken}

@@ -10,8 +10,7 @@ signs:
   lastResort: true
   says: *left
 repair:
-- make sure that no `kubeadm join` runs on the learner's node
-- "on a working control plane: `etcdctl member remove {learner}`"
-- reset the learner's node too, if it still exists
+- if the learner's node is joining right now, wait for it
+removes: abandoned-learner
 then: reset
 reproduce: {run: bugs/orphan-learner}

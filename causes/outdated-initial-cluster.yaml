@@ -2,6 +2,7 @@ title: The member list has changed between adding the new member and its start
 about: Two nodes have joined at the same time, which `max-learners` above 1 allows.
 frequency: rare
 endsIn: [member-not-started]
+ruledOutBy: [own-learner-started]
 signs:
 - etcd: [member count is unequal]
   until: [published local member]

@@ -2,6 +2,7 @@ title: Other control planes were joining, and took longer than kubeadm waits
 about: etcd takes one new member at a time, and kubeadm waits 2 minutes for its turn.
 frequency: common
 endsIn: [too-many-learners]
+commands: [join]
 signs:
 - symptom: too-many-learners
   fact: no-abandoned-learner

@@ -4,6 +4,9 @@ frequency: common
 signs:
 - kubeadm: ["[ERROR Port-{port}]"]
   says: Another program on {node} listens on port {port}
+- etcd: ["listen tcp … :<2379|2380>: bind: address already in use"]
+  until: [published local member]
+  says: Another program on {node} listens on port 2379 or 2380, so etcd exits
 repair:
 - find it with `ss -ltnp 'sport = :{port}'`, and stop it or give it another port
 then: join

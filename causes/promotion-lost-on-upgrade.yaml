@@ -1,6 +1,7 @@
 title: etcd 3.6 does not start, because etcd 3.5 did not store promotions completely
 about: A bug of etcd 3.5.1 to 3.5.19 ([etcd#19557](https://github.com/etcd-io/etcd/issues/19557)); see [etcd's advice](https://etcd.io/blog/2025/zombie_members_upgrade/).
 frequency: rare
+endsIn: [upgraded-pod-down]
 signs:
 - etcd: ["<discovery failed|panic> … membership: too many learner members in cluster"]
 repair:

@@ -2,13 +2,14 @@ title: kubeadm reset has not removed the node's member from etcd
 about: It only warns, and exits with 0. That is harmless on a worker, and if the member list does not have the node.
 frequency: occasional
 explains: [endpoint-unreachable, wrong-endpoint, token-invalid]
+commands: [reset]
 signs:
 - kubeadm: [<failed|Failed> to remove etcd member]
 - kubeadm: ["[reset] Unable to fetch the kubeadm-config ConfigMap"]
   lastResort: true
   says: kubeadm reset could not read the cluster's configuration, so it has not removed the node's etcd member, if it had one
 repair:
-- "if `etcdctl member list` on a working control plane has the node: `etcdctl member remove ID`"
-- if etcd has lost its quorum with it, begin again with one member, as docs/guides/recovery.md shows
+- nothing is left to do if the node was a worker or the only control plane, or if `etcdctl member list` on a working control plane lacks the node's member
+removes: dead-voter
 then: nothing
 reproduce: {run: mistakes/reset-without-api}

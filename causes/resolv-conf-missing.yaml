@@ -2,6 +2,7 @@ title: The node lacks the resolv.conf that the cluster's kubelets are told to us
 about: The setting comes from the first node, which may have systemd-resolved while this one does not.
 frequency: rare
 endsIn: [member-not-started, api-server-not-ready]
+ruledOutBy: [own-learner-started]
 signs:
 - kubelet: ["<sandbox config|GeneratePodSandboxConfig> … open {folder}/resolv.conf: no such file or directory"]
   says: The kubelet on {node} starts no pod, because {folder}/resolv.conf is missing

@@ -1,7 +1,7 @@
 title: kubeadm or the kubelet gets no usable answer from the container runtime
 about: It does not run, or it is containerd from Docker's package, whose configuration disables the CRI plugin.
 frequency: common
-endsIn: [kubelet-down, member-not-started]
+endsIn: [kubelet-down, member-not-started, upgraded-pod-down]
 explains: [image-missing]
 signs:
 - kubeadm: ["<[ERROR CRI]|container runtime is not running|failed to create new CRI runtime service> … unknown service runtime.v1"]

@@ -3,11 +3,12 @@ about: The store is large, the disk is slow, or the network loses large packets 
 frequency: occasional
 endsIn: [member-not-started, etcd-call-timed-out]
 hints: [slow fdatasync, leader is overloaded likely from slow disk, failed to send database snapshot]
+commands: [join]
 signs:
 - kubeadm: [can only promote a learner member which is in sync with leader]
   fact: own-learner-started
   lastResort: true
 repair:
-- defragment etcd, check the disk and the MTU, and raise `timeouts.etcdAPICall` in the JoinConfiguration
+- defragment one member at a time, check the disk and the MTU, and raise `timeouts.etcdAPICall` in the JoinConfiguration
 then: clean-up
 reproduce: {impossible: containers share the disk of the machine}

@@ -3,6 +3,7 @@ about: kubeadm only warns of it. On a control plane the error is then about etcd
 frequency: common
 endsIn: [kubelet-down, member-not-started, api-server-not-ready]
 hints: ["[WARNING Swap]"]
+ruledOutBy: [own-learner-started]
 signs:
 - kubeadm: ["[ERROR Swap]"]
 - kubelet: [<running|Running> with swap on is not supported, failed to run Kubelet … swap on is not supported]

@@ -1,8 +1,11 @@
 # The messages that do not name a cause. README.md describes the keys.
 
 failure:
-- "[ERROR "
 - error execution phase
+- "[upgrade/{step}] FATAL"
+
+failedCheck:
+- "[ERROR !! ]"
 - Some fatal errors occurred
 
 afterFailure:
@@ -13,41 +16,130 @@ progress:
 - again to validate TLS against the pinned public key
 - The learner was promoted as a voting member
 
-success:
-- This node has joined the cluster
+unstartedMember:
+- the etcd member {member} is not started
 
-upgrade:
-- "[upgrade<]|/>"
+milestones:
+# Commands after a prompt.
+- {command: init, reached: preflight, messages: ["<#|$|+> <sudo |>kubeadm init !! phase", "[init] Using Kubernetes version"]}
+- {command: join, reached: preflight, messages: ["<#|$|+> <sudo |>kubeadm join"]}
+- {command: upgrade, reached: preflight, messages: ["<#|$|+> <sudo |>kubeadm upgrade", "[<upgrade|upgrade/config>] Reading configuration"]}
+- {command: reset, reached: preflight, messages: ["<#|$|+> <sudo |>kubeadm reset"]}
+
+- {command: upgrade, messages: ["[upgrade<]|/>", cmd/kubeadm/app/cmd/upgrade., "error execution phase <kubelet-config|post-upgrade>"]}
+- command: upgrade
+  failedIn: preflight
+  messages:
+  - "[upgrade/<config|health|version|versions|init config>] FATAL"
+  - "[ERROR <CreateJob|ControlPlaneNodesReady|StaticPodManifest|CoreDNS>"
+  - version argument is invalid due to
+- {command: upgrade, reached: prepare, messages: ["[upgrade/staticpods]"]}
+- {command: upgrade, messages: [couldn't complete the static pod upgrade, couldn't upgrade control plane, fatal error <rolling back|upgrading> local etcd]}
+- {command: upgrade, outcome: succeeded, messages: ["[<upgrade|upgrade/successful>] SUCCESS!", configuration for this node was successfully <updated|upgraded>]}
+
+- {command: reset, messages: ["[reset]", error execution phase <cleanup-node|remove-etcd-member>]}
+- {command: reset, reached: finish, messages: ["[reset] <Stopping|Unmounting|Deleting>"]}
+
+- {command: init, messages: [couldn't initialize a Kubernetes cluster, could not initialize a Kubernetes cluster, Waiting for the kubelet to boot up the control plane]}
+- {command: init, outcome: succeeded, messages: [Your Kubernetes control-plane has initialized successfully]}
+
+# With `--v=5`, a stack trace follows the error.
+- {outcome: failed, messages: [k8s.io/kubernetes/cmd/kubeadm/app.Run]}
+
+# Phases that several commands have.
+- {reached: preflight, fact: node-checked, messages: ["[preflight] Running pre-flight checks !! before"]}
+- {failedIn: preflight, messages: [error execution phase preflight, Some fatal errors occurred, "[ERROR !! ]"]}
+- {reached: prepare, role: control-plane, messages: ["[<certs|control-plane>] Using", "[certs] Generating"]}
+- {reached: kubelet-start, messages: ["[kubelet-start] <Writing|Starting|Activating>"]}
+- {failedIn: kubelet-start, messages: [error execution phase kubelet-start]}
+- {failedIn: finish, messages: [error execution phase wait-control-plane]}
+
+# What only a join prints.
+- {command: join, messages: [cmd.newCmdJoin, "[discovery] <Trying|Created|Failed|The cluster-info>", "kubelet-start: <error uploading crisocket|timed out waiting|context deadline>"]}
+- {command: join, fact: configuration-read, messages: ["[preflight] Reading configuration from the"]}
+- {command: join, role: control-plane, messages: [before initializing the new control plane instance]}
+- command: join
+  failedIn: preflight
+  messages: [couldn't validate the identity of the API Server, "phase preflight: unable to fetch the kubeadm-config", for hosting a new control plane instance]
+- {command: join, role: control-plane, reached: prepare, messages: ["[download-certs]"]}
+- {command: join, role: control-plane, failedIn: prepare, messages: [error execution phase control-plane-prepare]}
+- {command: join, role: control-plane, reached: check-etcd, fact: stacked-etcd, messages: ["[check-etcd] Checking that"]}
+- {command: join, role: control-plane, failedIn: check-etcd, messages: [error execution phase check-etcd]}
+- {command: join, reached: kubelet-start, messages: [Waiting for the kubelet to perform the TLS Bootstrap]}
+- {command: join, fact: used-before, messages: [and status "Ready" already exists, Skipping etcd member addition]}
+- {command: join, role: control-plane, reached: etcd-join, fact: member-added, messages: [Announced new etcd member]}
+- {command: join, role: control-plane, failedIn: etcd-join, fact: stacked-etcd, messages: [error execution phase <etcd-join|control-plane-join/etcd>]}
+- {command: join, fact: member-added, messages: ["the etcd member {member} is not started", "manifest file: etcdserver: can only promote"]}
+- {command: join, failedIn: finish, messages: [error execution phase kubelet-wait-bootstrap]}
+- {command: join, role: control-plane, failedIn: finish, messages: [error execution phase control-plane-join/<mark-control-plane|update-status>]}
+- {command: join, role: control-plane, outcome: succeeded, messages: [This node has joined the cluster and a new control plane]}
+- {command: join, role: worker, outcome: succeeded, messages: ["This node has joined the cluster:"]}
+- {command: join, outcome: succeeded, messages: [This node has joined the cluster]}
+
+# The node and its cluster.
+- messages: ["etcd/peer serving cert is signed for DNS names [<{host} localhost|localhost {host}>]"]
+- fact: used-before
+  messages:
+  - "[<WARNING|ERROR> <FileAvailable-|DirAvailable-|Port->"
+  - "[kubeconfig] Using existing kubeconfig file"
+  - "[certs] Using existing apiserver certificate"
+- fact: external-etcd
+  messages: [Skipping etcd check in external mode, External etcd mode, <using|Using> external etcd, "name: external-etcd", "[ERROR ExternalEtcd", couldn't load external etcd's]
+
+crashes:
+- program: etcd
+  messages: ['"level":"<fatal|panic>"', "C | <etcdmain|etcdserver|mvcc|raft|wal>", "panic:"]
+  until: [published local member, ready to serve client requests]
+- program: kubelet
+  # The API server ends with the same words.
+  messages: ['"command failed" err=', failed to run Kubelet]
+  until: [Started kubelet, Serving securely]
 
 symptoms:
 - id: too-many-learners
+  phases: [etcd-join]
   says: etcd refuses the new member because it has a learner already
   kubeadm: ["etcdserver: too many learner members in cluster"]
   check: &member-list
     how: on a working control plane, run this, and give its output to `joinder explain` too
-    command: >-
+    command: &list-members >-
       crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
       --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key member list
 
 - id: member-not-started
+  commands: [join]
+  phases: [etcd-join, finish]
+  fact: etcd-down
   then: clean-up
   says: etcd has added the new member, but it has not started or caught up
   kubeadm:
   - the etcd member {member} is not started
   - can only promote a learner member which is in sync with leader
   - timeout waiting for etcd cluster to be available
-  - attempting to see if all cluster endpoints
+  - attempting to see if all cluster endpoints … are available <2|3|4|5|6|7|8>/8
   check: &component-logs
-    how: on {node}, before it is reset, run this, and give its output to `joinder explain` too
+    how: on {node}, before you change or reset anything, run this, and give its output to `joinder explain` too
     command: >-
       journalctl -u kubelet -n 100 --no-pager; tail -n 100 /var/log/pods/kube-system_etcd-*/*/*.log
       /var/log/pods/kube-system_kube-apiserver-*/*/*.log
+    onWorker: journalctl -u kubelet -n 100 --no-pager
+
+- id: upgraded-pod-down
+  commands: [upgrade]
+  says: a static pod has not come back after kubeadm replaced its manifest
+  kubeadm:
+  - couldn't upgrade control plane. kubeadm has tried
+  - fatal error <when trying to upgrade the|upgrading local|rolling back local> etcd cluster
+  - static Pod hash for component
+  check: *component-logs
 
 - id: etcd-unreachable
+  phases: [check-etcd, etcd-join]
   says: kubeadm gets no answer from the cluster's etcd
   kubeadm:
   - error syncing endpoints with <etcd|etc>
   - error creating etcd client for
+  - failed to create etcd client
   - etcd cluster is not healthy
   - "etcd cluster is not available"
   check:
@@ -59,6 +151,7 @@ symptoms:
       --key /etc/kubernetes/pki/etcd/healthcheck-client.key https://ADDRESS:2379/health
 
 - id: etcd-call-timed-out
+  phases: [etcd-join]
   then: clean-up
   says: a call to etcd has timed out while kubeadm added or promoted the member
   kubeadm:
@@ -81,6 +174,8 @@ symptoms:
     command: date -u; kubeadm certs check-expiration
 
 - id: api-refused
+  phases: [preflight, prepare, check-etcd, kubelet-start, etcd-join, finish]
+  fact: endpoint-down
   says: "{endpoint} refuses the connection, so nothing listens there or a firewall rejects it"
   kubeadm:
   - "configmaps/<cluster-info|kubeadm-config> … dial tcp {endpoint}: <connect|getsockopt>: connection refused"
@@ -91,6 +186,7 @@ symptoms:
     command: curl -sSk -m 5 https://{endpoint}/readyz
 
 - id: api-silent
+  phases: [preflight, prepare, check-etcd, kubelet-start, etcd-join, finish]
   says: the endpoint gives no usable answer
   kubeadm:
   - "https://{endpoint}/api/v1/namespaces/<kube-public/configmaps/cluster-info|kube-system/configmaps/kubeadm-config> … <Client.Timeout exceeded|context deadline exceeded|: EOF|unexpected EOF|connection reset by peer|TLS handshake timeout>"
@@ -101,6 +197,8 @@ symptoms:
   check: *ask-endpoint
 
 - id: kubelet-down
+  phases: [kubelet-start, etcd-join, finish]
+  fact: kubelet-down
   then: clean-up
   says: the kubelet does not run
   kubeadm:
@@ -112,6 +210,8 @@ symptoms:
     command: journalctl -u kubelet -n 100 --no-pager
 
 - id: api-server-not-ready
+  phases: [kubelet-start, finish]
+  fact: node-not-serving
   then: clean-up
   says: the kubelet has got no certificate or cannot register, because it or its API server does not work
   kubeadm:
@@ -120,15 +220,24 @@ symptoms:
   - error execution phase <wait-control-plane|kubelet-wait-bootstrap|control-plane-join/mark-control-plane>
   - "error execution phase kubelet-start: <timed out waiting for the condition|context deadline exceeded>"
   - error uploading crisocket
+  - error patching <Node|node>
   - <error|Error> writing <Crisocket information|CRISocket for this node>
   - "Unfortunately, an error has occurred: timed out waiting for the condition"
   - Initial timeout of 40s passed … timed out waiting for the condition
+  logs: [Initial timeout of 40s passed]
   check: *component-logs
 
 - id: peers-unreachable
   says: the new etcd member gets no answer from the others
   logs: [cannot fetch cluster info from peer urls]
   check: *member-list
+
+- id: foreign-peer
+  says: two etcd members that call each other belong to different clusters
+  logs: [cluster ID mismatch]
+  check:
+    how: on each control plane, run this. The member whose list differs from the others is the stray one
+    command: *list-members
 
 harmless:
 - message: [rpc not supported for learner]
@@ -139,6 +248,10 @@ harmless:
   why: the members say this from the moment when one is added until it has started
 - message: [failed to load Kubelet config file, failed to load kubelet config file]
   why: the kubelet restarts until kubeadm has written that file
+- message: [Failed to initialize CSINode]
+  why: the kubelet has not registered its Node yet. Once it has, the Node stays NotReady for up to 15 s more
+- message: [Observed a panic]
+  why: the component has recovered from it, unless it exits afterwards
 - message: [cni plugin not initialized]
   why: it only keeps the node NotReady until a network add-on runs
 - message: [addrConn.createTransport failed to connect … operation was canceled]

@@ -3,6 +3,7 @@ about: A token is valid for 24 hours. If a new one fails too, the controller man
 frequency: common
 endsIn: [api-silent, api-server-not-ready]
 hints: ["cannot create certificate signing request: Unauthorized"]
+commands: [join]
 signs:
 - kubeadm:
   - could not find a JWS signature in the cluster-info ConfigMap

@@ -3,6 +3,7 @@ about: keepalived or kube-vip has given the address to the node, which then asks
 frequency: occasional
 endsIn: [api-refused]
 explains: [wrong-endpoint]
+commands: [join]
 signs:
 - fact: endpoint-held-by-node
   says: "{node} itself has the address of the endpoint {endpoint}, but no API server yet"

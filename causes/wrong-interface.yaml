@@ -14,6 +14,7 @@ signs:
   - "<failed to dial endpoint|etcd endpoints read from pods:> https://10.0.2.15:2379"
   says: *nat
 repair:
-- give each control plane its address in the common network with `--apiserver-advertise-address`. If the first one has the wrong one, it needs a new `kubeadm init`
+- give each control plane its address in the common network with `--apiserver-advertise-address`
+- "if the first one has the wrong address, creating the cluster again is simplest, but discards all its data: do that only if it is still empty. Otherwise save a backup, and change the address in its certificates, manifests and peer URL"
 then: clean-up
 reproduce: {run: mistakes/second-interface}

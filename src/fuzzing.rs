@@ -89,7 +89,13 @@ pub fn kubeadm_output(input: &[u8]) {
     clues
         .read_text(Source::File("input".into()), input)
         .expect("bytes can be read");
-    assert!(!diagnose(&clues).rows().is_empty());
+    let diagnoses = diagnose(&clues);
+    assert!(!diagnoses.is_empty());
+    assert!(
+        diagnoses
+            .iter()
+            .all(|diagnosis| !diagnosis.rows().is_empty())
+    );
 }
 
 /// etcd's log, metrics and errors, and the kubelet's journal.

@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
+use super::attempt::{Command, Milestone, Phase};
 use super::fact::FactKind;
 use super::pattern::{Pattern, Patterns};
 use crate::event::failure::Program;
@@ -17,21 +18,56 @@ pub(super) static CATALOG: LazyLock<Catalog> = LazyLock::new(Catalog::load);
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct Catalog {
-    /// These begin the error with which kubeadm gives up; the most telling first.
-    pub(super) failure: Patterns,
+    /// These begin the error with which kubeadm gives up.
+    failure: Patterns,
+    /// One error can have several of these, before or after its beginning.
+    failed_check: Patterns,
     /// This follows an error.
     pub(super) after_failure: Patterns,
     /// A log line of kubeadm that ends a step, as the announcement of the next one does.
     pub(super) progress: Patterns,
-    pub(super) success: Patterns,
-    /// The output is that of a working node, which must not be told to reset itself.
-    pub(super) upgrade: Patterns,
+    /// This names the learner of the attempt.
+    pub(super) unstarted_member: Patterns,
+    /// If one entry has several that disagree, the first one counts.
+    pub(super) milestones: Vec<Milestone>,
+    crashes: Vec<Crash>,
     /// If the input has several, the first one counts.
     pub(super) symptoms: Vec<Symptom>,
     pub(super) harmless: Vec<HarmlessMessage>,
     /// The most frequent first.
     #[serde(skip)]
     pub(super) causes: Vec<Cause>,
+}
+
+/// How a component says that it gives up, and that it works after all.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Crash {
+    program: Program,
+    messages: Patterns,
+    until: Patterns,
+}
+
+/// What it means if an entry matches a pattern.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Meaning {
+    /// A cause or a symptom may ask for it.
+    Clue,
+    Failure,
+    FailedCheck,
+    AfterFailure,
+    Progress,
+    /// The one with this index in the catalog.
+    Milestone(usize),
+    Crash(Program),
+    Start(Program),
+    Harmless,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct KnownPattern {
+    pub(super) pattern: &'static Pattern,
+    pub(super) meaning: Meaning,
 }
 
 /// A message that several causes lead to.
@@ -46,6 +82,14 @@ pub(super) struct Symptom {
     /// What the logs show of it, if kubeadm's output is missing.
     #[serde(default, rename = "logs")]
     pub(super) log_patterns: Patterns,
+    /// What shows it on a node that joinder inspects.
+    pub(super) fact: Option<FactKind>,
+    /// The commands in whose output it has this meaning. Default: all.
+    #[serde(default)]
+    pub(super) commands: Vec<Command>,
+    /// The phases of a join in which its causes can make kubeadm fail.
+    #[serde(default)]
+    pub(super) phases: Vec<Phase>,
     pub(super) check: Check,
     /// What kubeadm has left to undo at this point, whatever the cause is.
     #[serde(rename = "then")]
@@ -60,6 +104,9 @@ pub(super) struct Check {
     #[serde(rename = "how")]
     pub(super) instructions: String,
     pub(super) command: String,
+    /// The command for a node without a control plane, if it differs.
+    #[serde(rename = "onWorker")]
+    pub(super) worker_command: Option<String>,
 }
 
 /// A message that looks like an error, but also appears when all is well.
@@ -91,9 +138,16 @@ pub(super) struct Cause {
     /// The causes whose signs it brings about too.
     #[serde(default)]
     pub(super) explains: Vec<String>,
+    /// The commands that it can break. Default: all.
+    #[serde(default)]
+    pub(super) commands: Vec<Command>,
+    #[serde(default)]
+    pub(super) ruled_out_by: Vec<FactKind>,
+    /// What to correct. None of these steps destroys anything.
     pub(super) repair: Vec<String>,
+    pub(super) removes: Option<Removal>,
     pub(super) then: Retry,
-    pub(super) reproduce: Reproduction,
+    pub(super) reproduce: Option<Reproduction>,
 }
 
 impl Cause {
@@ -106,10 +160,20 @@ impl Cause {
         self.ends_in.is_empty()
     }
 
-    /// Returns whether a node whose join has failed for this cause must be reset before it joins again.
-    pub(super) fn needs_reset(&self) -> bool {
-        self.then >= Retry::Reset
+    pub(super) fn can_break_phase(&self, phase: Phase) -> bool {
+        let mut symptoms = CATALOG.symptoms.iter();
+        symptoms.any(|symptom| self.can_lead_to(symptom) && symptom.phases.contains(&phase))
     }
+}
+
+/// What is in the way, apart from what the failed attempt has left. The planner decides how it is removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Removal {
+    DeadVoter,
+    AbandonedLearner,
+    OldKubeadmFiles,
+    OldEtcdData,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -120,7 +184,7 @@ pub(super) enum Frequency {
     Rare,
 }
 
-/// What has to be undone before the node can join again. Each includes those before it.
+/// What has to be undone before the node can join again, if the input does not show the phase. Each includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Retry {
@@ -173,6 +237,8 @@ pub(super) struct Sign {
     pub(super) recovery_messages: Patterns,
     /// Two values in its messages that must not be equal.
     pub(super) differ: Option<[String; 2]>,
+    /// Working clusters log it too, so it only counts if something has failed.
+    pub(super) needs_failure: bool,
     /// It only counts if no other cause is proven.
     pub(super) last_resort: bool,
     /// The cause in a sentence. Default: its title.
@@ -231,27 +297,44 @@ impl Catalog {
         catalog
     }
 
-    /// Returns each pattern of the catalog once, sorted by its text.
-    pub(super) fn all_patterns(&self) -> Vec<&Pattern> {
-        let mut patterns = Vec::new();
-        for list in self.pattern_lists() {
-            patterns.extend(&list.expanded);
+    /// Returns each pattern of the catalog once for each of its meanings, sorted by those.
+    pub(super) fn all_patterns(&'static self) -> Vec<KnownPattern> {
+        let mut lists = vec![
+            (&self.failure, Meaning::Failure),
+            (&self.failed_check, Meaning::FailedCheck),
+            (&self.after_failure, Meaning::AfterFailure),
+            (&self.progress, Meaning::Progress),
+        ];
+        for (index, milestone) in self.milestones.iter().enumerate() {
+            lists.push((&milestone.messages, Meaning::Milestone(index)));
+        }
+        for crash in &self.crashes {
+            lists.push((&crash.messages, Meaning::Crash(crash.program)));
+            lists.push((&crash.until, Meaning::Start(crash.program)));
+        }
+        for harmless in &self.harmless {
+            lists.push((&harmless.message, Meaning::Harmless));
+        }
+        for list in self.clue_lists() {
+            lists.push((list, Meaning::Clue));
         }
 
-        patterns.sort_by_key(|pattern| &pattern.text);
-        patterns.dedup_by_key(|pattern| &pattern.text);
+        let mut patterns = Vec::new();
+        for (list, meaning) in lists {
+            patterns.extend(
+                list.expanded
+                    .iter()
+                    .map(|pattern| KnownPattern { pattern, meaning }),
+            );
+        }
+        patterns.sort_by_key(|known| (known.meaning, &known.pattern.text));
+        patterns.dedup_by_key(|known| (known.meaning, &known.pattern.text));
         patterns
     }
 
-    /// Returns every list of patterns in the catalog, including those of its symptoms and causes.
-    fn pattern_lists(&self) -> Vec<&Patterns> {
-        let mut lists = vec![
-            &self.failure,
-            &self.after_failure,
-            &self.progress,
-            &self.success,
-            &self.upgrade,
-        ];
+    /// Returns every list of patterns that a diagnosis can ask for.
+    fn clue_lists(&self) -> Vec<&Patterns> {
+        let mut lists = vec![&self.unstarted_member];
         for harmless in &self.harmless {
             lists.push(&harmless.message);
         }

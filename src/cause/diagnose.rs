@@ -2,25 +2,52 @@
 
 use std::collections::BTreeSet;
 
-use super::catalog::{CATALOG, Cause, Sign, Symptom};
-use super::clues::{Clues, Message};
+use super::attempt::Command;
+use super::catalog::{CATALOG, Cause, Reproduction, Sign, Symptom};
+use super::clues::Clues;
 use super::diagnosis::{Candidate, Diagnosis, Finding, ProvenCause, Undecided};
 use super::fact::FactKind;
+use super::incident::Incident;
 use super::pattern::Patterns;
-use super::repair::{FailedJoin, repair_steps};
+use super::repair::repair_steps;
+use super::section::Message;
+use super::situation::Situation;
 use super::template::PlaceholderValues;
 use crate::event::failure::Program;
 
 /// A symptom that the input shows.
-struct SeenSymptom<'a> {
+struct SeenSymptom {
     symptom: &'static Symptom,
-    message: Message<'a>,
-    is_from_kubeadm: bool,
+    origin: SymptomOrigin,
+    evidence: String,
+    values: PlaceholderValues,
 }
 
-impl SeenSymptom<'_> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SymptomOrigin {
+    FinalError,
+    Retries,
+    /// joinder has inspected the node.
+    NodeState,
+    ComponentLog,
+}
+
+impl SeenSymptom {
+    fn in_message(symptom: &'static Symptom, message: &Message<'_>, origin: SymptomOrigin) -> Self {
+        Self {
+            symptom,
+            origin,
+            evidence: message.describe(),
+            values: message.values().clone(),
+        }
+    }
+
     fn is_in_final_error(&self) -> bool {
-        self.is_from_kubeadm && !self.message.is_from_retry()
+        self.origin == SymptomOrigin::FinalError
+    }
+
+    fn proves_failure(&self) -> bool {
+        self.origin != SymptomOrigin::ComponentLog
     }
 }
 
@@ -37,11 +64,7 @@ struct Proof {
 impl Proof {
     /// Returns whether the proven cause can be why kubeadm has failed. `causes_in_error` are the ids of the causes that
     /// kubeadm's final error proves.
-    fn can_be_reason_for_error(
-        &self,
-        causes_in_error: &[&str],
-        symptoms: &[SeenSymptom<'_>],
-    ) -> bool {
+    fn can_be_reason_for_error(&self, causes_in_error: &[&str], symptoms: &[SeenSymptom]) -> bool {
         let cause = self.cause;
         if causes_in_error.contains(&cause.id.as_str()) {
             return true;
@@ -77,30 +100,39 @@ impl Proof {
     }
 }
 
-/// Draws the most specific conclusion from the messages and facts in `clues`: proven causes, a symptom that several
+/// Returns a diagnosis for each failure in the input that no later attempt has overcome, and always at least one.
+pub(crate) fn diagnose(clues: &Clues) -> Vec<Diagnosis> {
+    Incident::find_all(clues)
+        .iter()
+        .map(diagnose_incident)
+        .collect()
+}
+
+/// Draws the most specific conclusion from an incident's messages and facts: proven causes, a symptom that several
 /// causes share, an unknown error, or no failure.
-pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
-    let symptoms = find_symptoms(clues);
-    let placeholders = common_placeholders(clues, &symptoms);
-    let causes = find_proven_causes(clues, &symptoms, &placeholders);
+fn diagnose_incident(incident: &Incident<'_>) -> Diagnosis {
+    let symptoms = find_symptoms(incident);
+    let placeholders = common_placeholders(incident, &symptoms);
+    let causes = find_proven_causes(incident, &symptoms, &placeholders);
 
     let finding = if !causes.is_empty() {
         Finding::Proven { causes }
     } else if let Some(symptom) = symptoms.first() {
-        Finding::Undecided(leave_undecided(symptom, clues, &placeholders))
-    } else if let Some(error) = &clues.kubeadm_error {
+        Finding::Undecided(leave_undecided(symptom, incident, &placeholders))
+    } else if incident.attempt.has_failed() || !incident.crash_lines().is_empty() {
         Finding::UnknownError {
-            evidence: evidence_with_exited_components(error.clone(), clues),
+            evidence: evidence_with_exited_components(incident.error_lines(), incident),
+            is_from_kubeadm: incident.attempt.has_failed(),
         }
     } else {
         Finding::NoFailure {
-            succeeded: clues.has_message(&CATALOG.success),
-            harmless: explain_harmless_messages(clues),
+            succeeded: incident.has_kubeadm_succeeded(),
+            harmless: explain_harmless_messages(incident),
         }
     };
 
     Diagnosis {
-        node: clues.failed_node.clone(),
+        node: incident.node.clone(),
         finding,
     }
 }
@@ -108,46 +140,66 @@ pub(crate) fn diagnose(clues: &Clues) -> Diagnosis {
 /// Returns each known cause that the input proves and that can be why kubeadm has failed, with its evidence and repair.
 /// `common_placeholders` fill the `{name}`s in its texts.
 fn find_proven_causes(
-    clues: &Clues,
-    symptoms: &[SeenSymptom<'_>],
+    incident: &Incident<'_>,
+    symptoms: &[SeenSymptom],
     common_placeholders: &PlaceholderValues,
 ) -> Vec<ProvenCause> {
-    let mut proofs = find_proofs(clues, symptoms);
-    drop_proofs_of_other_failures(&mut proofs, clues, symptoms);
+    let mut proofs = find_proofs(incident, symptoms);
+    drop_proofs_of_other_failures(&mut proofs, incident, symptoms);
     drop_weak_causes(&mut proofs);
     drop_consequences(&mut proofs);
-    let failed_join = find_failed_join(clues, symptoms, &proofs);
+    let situation = assess_situation(incident, symptoms, &proofs);
 
     // The proofs of one cause are next to each other.
     proofs
         .chunk_by(|a, b| a.cause.id == b.cause.id)
-        .map(|proofs_of_cause| describe_cause(proofs_of_cause, common_placeholders, failed_join))
+        .map(|proofs_of_cause| describe_cause(proofs_of_cause, common_placeholders, situation))
         .collect()
 }
 
 /// Finds the messages that several causes can lead to, such as a timeout. They are taken from kubeadm's output if
 /// possible.
-fn find_symptoms(clues: &Clues) -> Vec<SeenSymptom<'_>> {
-    let from_kubeadm = find_symptoms_of_kubeadm(clues);
-    let has_kubeadm_ended = clues.kubeadm_error.is_some() || clues.has_message(&CATALOG.success);
+fn find_symptoms(incident: &Incident<'_>) -> Vec<SeenSymptom> {
+    let mut symptoms = find_symptoms_of_kubeadm(incident);
+    if symptoms.is_empty() && incident.error_lines().is_empty() {
+        symptoms = find_symptoms_in_node_state(incident);
+    }
 
     // The logs of other programs only stand in if the input does not show how kubeadm has ended.
-    if from_kubeadm.is_empty() && !has_kubeadm_ended {
-        find_symptoms_in_logs(clues)
-    } else {
-        from_kubeadm
+    let has_kubeadm_ended = incident.attempt.has_failed() || incident.has_kubeadm_succeeded();
+    if symptoms.is_empty() && !has_kubeadm_ended {
+        symptoms = find_symptoms_in_logs(incident);
     }
+    symptoms
 }
 
-fn find_symptoms_of_kubeadm(clues: &Clues) -> Vec<SeenSymptom<'_>> {
+fn find_symptoms_in_node_state(incident: &Incident<'_>) -> Vec<SeenSymptom> {
     let mut symptoms = Vec::new();
     for symptom in &CATALOG.symptoms {
-        if let Some(message) = clues.find_kubeadm_message(&symptom.kubeadm_patterns) {
+        if let Some(fact) = symptom.fact.and_then(|kind| incident.find_fact(kind)) {
             symptoms.push(SeenSymptom {
                 symptom,
-                message,
-                is_from_kubeadm: true,
+                origin: SymptomOrigin::NodeState,
+                evidence: fact.description.clone(),
+                values: fact.values.clone(),
             });
+        }
+    }
+    symptoms
+}
+
+fn find_symptoms_of_kubeadm(incident: &Incident<'_>) -> Vec<SeenSymptom> {
+    let mut symptoms = Vec::new();
+    for symptom in &CATALOG.symptoms {
+        if incident.may_be_one_of(&symptom.commands)
+            && let Some(message) = incident.find_kubeadm_message(&symptom.kubeadm_patterns)
+        {
+            let origin = if message.is_from_retry() {
+                SymptomOrigin::Retries
+            } else {
+                SymptomOrigin::FinalError
+            };
+            symptoms.push(SeenSymptom::in_message(symptom, &message, origin));
         }
     }
 
@@ -158,44 +210,56 @@ fn find_symptoms_of_kubeadm(clues: &Clues) -> Vec<SeenSymptom<'_>> {
     symptoms
 }
 
-fn find_symptoms_in_logs(clues: &Clues) -> Vec<SeenSymptom<'_>> {
+fn find_symptoms_in_logs(incident: &Incident<'_>) -> Vec<SeenSymptom> {
     let mut symptoms = Vec::new();
     for symptom in &CATALOG.symptoms {
-        if let Some(message) = clues.find_message(&symptom.log_patterns) {
-            symptoms.push(SeenSymptom {
+        if let Some(message) = incident.find_message(&symptom.log_patterns) {
+            symptoms.push(SeenSymptom::in_message(
                 symptom,
-                message,
-                is_from_kubeadm: false,
-            });
+                &message,
+                SymptomOrigin::ComponentLog,
+            ));
         }
     }
     symptoms
 }
 
-/// Collects the values for placeholders such as `{node}` that the text of any cause can use: the failed node, its etcd
-/// member, and the values in the symptoms' messages.
-fn common_placeholders(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> PlaceholderValues {
+/// Collects the values for placeholders such as `{node}` that the text of any cause can use: the failed node, and
+/// the values in the symptoms' messages.
+fn common_placeholders(incident: &Incident<'_>, symptoms: &[SeenSymptom]) -> PlaceholderValues {
     let mut values = PlaceholderValues::default();
 
-    if let Some(node) = &clues.failed_node {
+    if let Some(node) = &incident.node {
         values.add("node", node);
     }
-    if let Some(member) = clues.find_fact(FactKind::OwnMember) {
-        values.add_missing(&member.values);
-    }
     for seen in symptoms {
-        values.add_missing(seen.message.values());
+        values.add_missing(&seen.values);
     }
 
     values
 }
 
+/// Returns the causes that neither the command nor a fact rules out.
+fn possible_causes(incident: &Incident<'_>) -> impl Iterator<Item = &'static Cause> {
+    CATALOG.causes.iter().filter(|cause| {
+        incident.may_be_one_of(&cause.commands)
+            && !cause
+                .ruled_out_by
+                .iter()
+                .any(|&fact| incident.has_fact(fact))
+    })
+}
+
+fn shows_failure(incident: &Incident<'_>, symptoms: &[SeenSymptom]) -> bool {
+    incident.attempt.has_failed() || symptoms.iter().any(SeenSymptom::proves_failure)
+}
+
 /// Checks the input against all known causes. A cause lists several `signs`, each of which is enough to prove it.
-fn find_proofs(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Vec<Proof> {
+fn find_proofs(incident: &Incident<'_>, symptoms: &[SeenSymptom]) -> Vec<Proof> {
     let mut proofs = Vec::new();
-    for cause in &CATALOG.causes {
+    for cause in possible_causes(incident) {
         for sign in &cause.signs {
-            if let Some(proof) = prove(cause, sign, clues, symptoms) {
+            if let Some(proof) = prove(cause, sign, incident, symptoms) {
                 proofs.push(proof);
             }
         }
@@ -208,11 +272,11 @@ fn find_proofs(clues: &Clues, symptoms: &[SeenSymptom<'_>]) -> Vec<Proof> {
 fn prove(
     cause: &'static Cause,
     sign: &'static Sign,
-    clues: &Clues,
-    symptoms: &[SeenSymptom<'_>],
+    incident: &Incident<'_>,
+    symptoms: &[SeenSymptom],
 ) -> Option<Proof> {
-    let is_ruled_out = clues.has_message(&sign.ruled_out_by);
-    if is_ruled_out {
+    let is_ruled_out = incident.has_message(&sign.ruled_out_by);
+    if is_ruled_out || (sign.needs_failure && !shows_failure(incident, symptoms)) {
         return None;
     }
 
@@ -225,12 +289,13 @@ fn prove(
     };
 
     if let Some(kind) = sign.fact {
-        let fact = clues.find_fact(kind)?;
+        let fact = incident.find_fact(kind)?;
         proof.add_evidence(fact.description.clone(), &fact.values);
     }
 
     for (program, patterns) in sign.required_messages() {
-        let message = clues.find_unresolved_message(program, patterns, &sign.recovery_messages)?;
+        let message =
+            incident.find_unresolved_message(program, patterns, &sign.recovery_messages)?;
         proof.add_evidence(message.describe(), message.values());
         let is_final_error = program == Some(Program::Kubeadm) && !message.is_from_retry();
         if is_final_error {
@@ -250,7 +315,7 @@ fn prove(
     if let Some(id) = &sign.symptom {
         let seen = symptoms.iter().find(|seen| seen.symptom.id == *id)?;
         // A symptom, such as a timeout, counts as the error with which kubeadm has ended.
-        proof.evidence.push(seen.message.describe());
+        proof.evidence.push(seen.evidence.clone());
         proof.rests_on_final_error = true;
     }
 
@@ -261,8 +326,8 @@ fn prove(
 /// error, with an unknown error, or with success.
 fn drop_proofs_of_other_failures(
     proofs: &mut Vec<Proof>,
-    clues: &Clues,
-    symptoms: &[SeenSymptom<'_>],
+    incident: &Incident<'_>,
+    symptoms: &[SeenSymptom],
 ) {
     let causes_in_error: Vec<&str> = proofs
         .iter()
@@ -270,21 +335,27 @@ fn drop_proofs_of_other_failures(
         .map(|proof| proof.cause.id.as_str())
         .collect();
     let is_error_known =
-        !causes_in_error.is_empty() || symptoms.iter().any(|seen| seen.is_from_kubeadm);
+        !causes_in_error.is_empty() || symptoms.iter().any(SeenSymptom::proves_failure);
     if is_error_known {
         proofs.retain(|proof| proof.can_be_reason_for_error(&causes_in_error, symptoms));
         return;
     }
 
-    let has_unknown_error = clues.kubeadm_error.is_some();
+    let has_unknown_error = incident.attempt.has_failed();
     if has_unknown_error {
         // A cause that always prints its own error would have been recognised by that error.
         proofs.retain(|proof| !proof.cause.always_has_own_error());
+
+        // A join starts the components one by one, and cannot fail for one that it has not got to.
+        if incident.may_be_one_of(&[Command::Init, Command::Join])
+            && let Some(phase) = incident.attempt.last_phase()
+        {
+            proofs.retain(|proof| proof.cause.can_break_phase(phase));
+        }
         return;
     }
 
-    let has_kubeadm_succeeded = clues.has_message(&CATALOG.success);
-    if has_kubeadm_succeeded {
+    if incident.has_kubeadm_succeeded() && incident.crash_lines().is_empty() {
         // Errors in the logs did no harm. Keep kubeadm's own errors: the input may also have a second, failing join.
         proofs.retain(Proof::rests_on_kubeadm_output);
     }
@@ -314,32 +385,20 @@ fn drop_consequences(proofs: &mut Vec<Proof>) {
     proofs.retain(|proof| !consequences.contains(&proof.cause.id));
 }
 
-/// Returns what the repair must know about the failed join, or `None` if the input does not show a failed join.
-fn find_failed_join(
-    clues: &Clues,
-    symptoms: &[SeenSymptom<'_>],
+fn assess_situation(
+    incident: &Incident<'_>,
+    symptoms: &[SeenSymptom],
     proofs: &[Proof],
-) -> Option<FailedJoin> {
-    let has_kubeadm_failed = clues.kubeadm_error.is_some()
-        || symptoms.iter().any(|seen| seen.is_from_kubeadm)
-        || proofs.iter().any(Proof::rests_on_kubeadm_output);
-    if !has_kubeadm_failed {
-        return None;
-    }
-    // A node whose upgrade has failed is in use, and must not be told to reset itself.
-    if clues.has_message(&CATALOG.upgrade) {
-        return None;
-    }
+) -> Situation {
+    let has_failed =
+        shows_failure(incident, symptoms) || proofs.iter().any(Proof::rests_on_kubeadm_output);
 
     // A symptom, such as a timeout, shows how far the join has got. The greatest `to_undo` includes all others.
     let to_undo = symptoms
         .iter()
         .filter_map(|seen| seen.symptom.to_undo)
         .max();
-    Some(FailedJoin {
-        is_worker: clues.has_fact(FactKind::Worker),
-        to_undo,
-    })
+    Situation::assess(incident, has_failed, to_undo)
 }
 
 /// Describes a cause in the words of its first proof, with the evidence of all its `proofs`. There must be at least
@@ -347,7 +406,7 @@ fn find_failed_join(
 fn describe_cause(
     proofs: &[Proof],
     common_placeholders: &PlaceholderValues,
-    failed_join: Option<FailedJoin>,
+    situation: Situation,
 ) -> ProvenCause {
     let first_proof = &proofs[0];
     let cause = first_proof.cause;
@@ -367,8 +426,8 @@ fn describe_cause(
         id: &cause.id,
         cause: placeholders.fill(template),
         evidence: distinct_evidence(proofs),
-        repair: repair_steps(cause, &placeholders, failed_join),
-        reproduce: cause.reproduce.command(),
+        repair: repair_steps(cause, &placeholders, situation),
+        reproduce: cause.reproduce.as_ref().and_then(Reproduction::command),
     }
 }
 
@@ -385,57 +444,73 @@ fn distinct_evidence(proofs: &[Proof]) -> Vec<String> {
 /// Describes a symptom whose cause is not proven: the causes that can lead to it, and the command that decides between
 /// them.
 fn leave_undecided(
-    seen: &SeenSymptom<'_>,
-    clues: &Clues,
+    seen: &SeenSymptom,
+    incident: &Incident<'_>,
     placeholders: &PlaceholderValues,
 ) -> Undecided {
     let symptom = seen.symptom;
 
-    let mut candidates: Vec<Candidate> = CATALOG
-        .causes
-        .iter()
+    let mut candidates: Vec<Candidate> = possible_causes(incident)
         .filter(|cause| cause.can_lead_to(symptom))
         .map(|cause| Candidate {
             id: &cause.id,
             title: &cause.title,
-            hint: quote_message(clues, &cause.hints),
+            hint: quote_message(incident, &cause.hints),
         })
         .collect();
     // Causes with a hint in the input come first.
     candidates.sort_by_key(|candidate| candidate.hint.is_none());
 
+    let command = match &symptom.check.worker_command {
+        Some(command) if incident.has_fact(FactKind::Worker) => command,
+        _ => &symptom.check.command,
+    };
+    // The catalog words a symptom as the end of a kubeadm command, and none may have run on an inspected node.
+    let (description, evidence) = match seen.origin {
+        SymptomOrigin::NodeState => (seen.evidence.clone(), Vec::new()),
+        _ => (
+            placeholders.fill(&symptom.meaning),
+            vec![seen.evidence.clone()],
+        ),
+    };
+
     Undecided {
-        symptom: placeholders.fill(&symptom.meaning),
-        evidence: evidence_with_exited_components(seen.message.describe(), clues),
+        symptom: description,
+        evidence: evidence_with_exited_components(evidence, incident),
         candidates,
         check: placeholders.fill(&symptom.check.instructions),
-        command: placeholders.fill(&symptom.check.command),
+        command: placeholders.fill(command),
     }
 }
 
 /// Returns the lines of evidence: `error`, then each component that has exited. When no cause is proven, the exits tell
 /// the user where to look.
-fn evidence_with_exited_components(error: String, clues: &Clues) -> Vec<String> {
-    let exits = clues
+fn evidence_with_exited_components(error: Vec<String>, incident: &Incident<'_>) -> Vec<String> {
+    let mut exits: Vec<String> = incident
         .facts
         .iter()
-        .filter(|fact| fact.kind == FactKind::ComponentExited);
+        .filter(|fact| fact.kind == FactKind::ComponentExited)
+        .map(|fact| fact.description.clone())
+        .collect();
+    if exits.is_empty() {
+        exits = incident.crash_lines();
+    }
 
-    let mut evidence = vec![error];
-    evidence.extend(exits.map(|fact| fact.description.clone()));
-    evidence
+    [error, exits].concat()
 }
 
-fn explain_harmless_messages(clues: &Clues) -> Vec<String> {
+fn explain_harmless_messages(incident: &Incident<'_>) -> Vec<String> {
     let mut explanations = Vec::new();
     for harmless in &CATALOG.harmless {
-        if let Some(quote) = quote_message(clues, &harmless.message) {
+        if let Some(quote) = quote_message(incident, &harmless.message) {
             explanations.push(format!("\"{quote}\": {}", harmless.why));
         }
     }
     explanations
 }
 
-fn quote_message(clues: &Clues, patterns: &'static Patterns) -> Option<String> {
-    clues.find_message(patterns).map(|message| message.quote())
+fn quote_message(incident: &Incident<'_>, patterns: &'static Patterns) -> Option<String> {
+    incident
+        .find_message(patterns)
+        .map(|message| message.quote())
 }

@@ -26,8 +26,12 @@ pub(crate) enum Finding {
     Proven { causes: Vec<ProvenCause> },
     /// The input shows how it failed, but not why.
     Undecided(Undecided),
-    /// kubeadm has failed with an error that no cause is known for.
-    UnknownError { evidence: Vec<String> },
+    /// kubeadm or a component has failed with an error that no cause is known for.
+    UnknownError {
+        evidence: Vec<String>,
+        #[serde(skip)]
+        is_from_kubeadm: bool,
+    },
     /// The input shows no failure.
     NoFailure {
         /// Whether kubeadm says that it has succeeded.
@@ -77,7 +81,7 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    fn new(label: &'static str, lines: impl IntoIterator<Item = String>) -> Self {
+    pub(super) fn new(label: &'static str, lines: impl IntoIterator<Item = String>) -> Self {
         Self {
             label,
             lines: lines.into_iter().collect(),
@@ -116,14 +120,11 @@ impl Diagnosis {
         let mut rows = match &self.finding {
             Finding::Proven { causes } => causes.iter().flat_map(ProvenCause::rows).collect(),
             Finding::Undecided(undecided) => undecided.rows(),
-            Finding::UnknownError { evidence } => vec![
-                Row::new(
-                    "unknown",
-                    [
-                        "kubeadm has failed with an error that joinder knows no cause for"
-                            .to_owned(),
-                    ],
-                ),
+            Finding::UnknownError {
+                evidence,
+                is_from_kubeadm,
+            } => vec![
+                Row::new("unknown", [describe_unknown_error(*is_from_kubeadm)]),
                 Row::new("evidence", evidence.clone()),
             ],
             Finding::NoFailure {
@@ -138,6 +139,15 @@ impl Diagnosis {
         rows.retain(|row| !row.lines.is_empty());
         rows
     }
+}
+
+fn describe_unknown_error(is_from_kubeadm: bool) -> String {
+    let subject = if is_from_kubeadm {
+        "kubeadm"
+    } else {
+        "a component"
+    };
+    format!("{subject} has failed with an error that joinder knows no cause for")
 }
 
 fn describe_no_failure(succeeded: bool) -> &'static str {

@@ -2,8 +2,10 @@
 
 use std::fmt::Write as _;
 
-use super::catalog::{CATALOG, Cause, Reproduction, Retry, Sign, Symptom};
+use super::catalog::{CATALOG, Cause, Removal, Reproduction, Retry, Sign, Symptom};
+use super::clean_up::Step;
 use super::pattern::{Patterns, expand_choices};
+use super::repair::describe_step;
 use super::template::PlaceholderValues;
 
 const PAGE: &str = "docs/errors.md";
@@ -88,6 +90,7 @@ fn write_cause(text: &mut String, cause: &Cause) {
     let mut steps: Vec<String> = cause
         .repair
         .iter()
+        .chain(&describe_removal(cause))
         .map(|step| with_generic_placeholders(step))
         .collect();
     if let Some(last_step) = describe_how_to_join_again(cause.then) {
@@ -96,8 +99,11 @@ fn write_cause(text: &mut String, cause: &Cause) {
     let _ = writeln!(text, "- Repair: {}.", steps.join("; "));
 
     let _ = match &cause.reproduce {
-        Reproduction::Run(arguments) => writeln!(text, "- Reproduce: `joinder run {arguments}`\n"),
-        Reproduction::Impossible(reason) => {
+        None => writeln!(text),
+        Some(Reproduction::Run(arguments)) => {
+            writeln!(text, "- Reproduce: `joinder run {arguments}`\n")
+        }
+        Some(Reproduction::Impossible(reason)) => {
             writeln!(text, "- It cannot be reproduced: {reason}.\n")
         }
     };
@@ -117,11 +123,19 @@ fn write_messages(text: &mut String, sign: &Sign) {
 fn describe_how_to_join_again(retry: Retry) -> Option<&'static str> {
     match retry {
         Retry::Nothing => None,
-        Retry::Join => Some("join again"),
-        Retry::Reset => {
-            Some("[reset the node](guides/recovery.md#reset-a-control-plane), and join again")
+        Retry::Join => Some("run the command again"),
+        Retry::Reset | Retry::CleanUp => {
+            Some("if a join has failed, [clean up](#clean-up-after-a-failed-join), and join again")
         }
-        Retry::CleanUp => Some("[clean up](#clean-up-after-a-failed-join), and join again"),
+    }
+}
+
+fn describe_removal(cause: &Cause) -> Vec<String> {
+    match cause.removes {
+        Some(Removal::DeadVoter) => describe_step(&Step::RemoveDeadVoter),
+        Some(Removal::AbandonedLearner) => describe_step(&Step::RemoveAbandonedLearner),
+        Some(Removal::OldEtcdData) => describe_step(&Step::MoveOldEtcdData),
+        Some(Removal::OldKubeadmFiles) | None => Vec::new(),
     }
 }
 

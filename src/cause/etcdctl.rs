@@ -22,10 +22,12 @@ pub(super) struct EndpointStatus {
 }
 
 /// Collects etcdctl's output from the lines of a text, which may have anything else in between. The last row about a member counts.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct EtcdctlOutput {
     pub(super) members: Vec<Member>,
     pub(super) statuses: Vec<EndpointStatus>,
+    /// Whether a row of a member list is cut or wrapped, so that `members` may lack a learner.
+    pub(super) has_cut_row: bool,
     /// The lines of a JSON document that is not complete yet.
     json: String,
     /// Its opening brackets, less the closing ones.
@@ -134,15 +136,23 @@ impl EtcdctlOutput {
     fn read_row(&mut self, line: &str) {
         let cells = split_cells(line);
 
+        let is_cut = is_cut_member_row(&cells);
+        self.has_cut_row |= is_cut;
+
         if let Some(member) = member_from_row(&cells) {
-            self.add_member(member);
+            // Without its last cell, a learner that has not started would look like a voter that is down.
+            if !is_cut || member.has_started() {
+                self.add_member(member);
+            }
         } else if let Some(status) = status_from_row(&cells) {
             self.add_status(status);
         }
     }
 
     fn add_member(&mut self, member: Member) {
-        self.members.retain(|other| other.id != member.id);
+        let has_id = member.id != MemberId::default();
+        self.members
+            .retain(|other| !has_id || other.id != member.id);
         if self.members.len() < MAX_ROWS {
             self.members.push(member);
         }
@@ -240,6 +250,21 @@ fn split_cells(line: &str) -> Vec<&str> {
     Vec::new()
 }
 
+/// Whether the cells begin as a row of `member list` does, but do not say whether the member is a learner.
+fn is_cut_member_row(cells: &[&str]) -> bool {
+    let [id, status, rest @ ..] = cells else {
+        return false;
+    };
+    let is_member_row = id.parse::<MemberId>().is_ok()
+        && ["started", "unstarted"]
+            .iter()
+            .any(|word| word.starts_with(status.trim_end_matches(',')));
+    let has_role =
+        matches!(rest, [_name, _peer_urls, _client_urls, role, ..] if role.starts_with(['t', 'f']));
+
+    is_member_row && !has_role
+}
+
 /// Reads a pasted row of `etcdctl member list`, such as `8e9e05c52164694d, started, cp-1, https://10.0.0.1:2380,
 /// https://10.0.0.1:2379, false`.
 fn member_from_row(cells: &[&str]) -> Option<Member> {
@@ -298,6 +323,15 @@ fn array_items(list: &Value) -> &[Value] {
 fn read_id(id: &Value) -> Option<MemberId> {
     match id {
         Value::String(hexadecimal) => hexadecimal.parse().ok(),
-        _ => MemberId::from_raw(id.as_u64()?),
+        _ => MemberId::from_raw(id.as_u64().filter(|&id| !looks_rounded(id))?),
     }
+}
+
+/// jq 1.6 and JavaScript pass numbers through floating point, which replaces the last digits of an id with zeros.
+fn looks_rounded(id: u64) -> bool {
+    let digits = id.to_string();
+    id > 1 << f64::MANTISSA_DIGITS
+        && digits
+            .parse::<f64>()
+            .is_ok_and(|float| float.to_string() == digits)
 }

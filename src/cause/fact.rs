@@ -5,9 +5,22 @@ use serde::Deserialize;
 use super::template::PlaceholderValues;
 
 /// The names by which the files in `causes/` refer to facts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum FactKind {
+    // From kubeadm's output.
+    /// The output includes the preflight checks, and so their warnings.
+    NodeChecked,
+    ConfigurationRead,
+    /// The node had files, processes or a Node before the attempt.
+    UsedBefore,
+    JoinedBefore,
+    /// Another command may have run on the node since the attempt.
+    MayHaveChanged,
+    StackedEtcd,
+    ExternalEtcd,
+    MemberAdded,
+
     // From etcd's members.
     /// A learner of another node, on which no kubeadm is known to run.
     AbandonedLearner,
@@ -54,6 +67,13 @@ pub(crate) enum FactKind {
     KubeletStopped,
     /// etcd, the API server or the kubelet has exited. No cause follows from that alone.
     ComponentExited,
+    /// kubeadm has configured the kubelet, but it does not run.
+    KubeletDown,
+    /// etcd has a manifest, but does not answer as a voter.
+    EtcdDown,
+    /// The API server has a manifest but does not listen, or the kubelet has no credentials.
+    NodeNotServing,
+    EndpointDown,
 
     // From a configuration.
     NoEndpoint,

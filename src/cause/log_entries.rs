@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::io::{self, BufRead, Read};
 
+use super::line_origin::{AttributedLine, JournalPrefix, MAX_PREFIX_BYTES};
+use crate::event::failure::Program;
 use crate::event::upstream::kubeadm::parse_phase;
 use crate::sys::terminal::without_colours;
 
@@ -12,8 +14,8 @@ const MAX_LINE_BYTES: u64 = 4 << 20;
 /// No further line is joined to an entry of this size.
 const MAX_JOINED_BYTES: usize = 8 << 10;
 
-/// What journald, cloud-init, Terraform and others put before a line is shorter.
-const MAX_PREFIX_BYTES: usize = 120;
+/// The journal has no output of kubeadm under these names.
+const COMPONENT_UNITS: [&str; 5] = ["kubelet", "etcd", "containerd", "crio", "dockerd"];
 
 /// The byte that begins a terminal's code for a colour.
 const ANSI_ESCAPE: u8 = b'\x1b';
@@ -26,8 +28,21 @@ const ANSIBLE_LINE_LISTS: [&str; 2] = ["\"stderr_lines\": [\"", "\"stdout_lines\
 pub(super) struct Entry {
     pub(super) text: String,
     pub(super) kind: EntryKind,
+    pub(super) node: Option<String>,
+    /// Whether `node` is from its own first line, and not from a heading above it.
+    pub(super) names_node: bool,
     /// The line of the file in which it begins, counted from 1.
     pub(super) line_number: usize,
+}
+
+impl Entry {
+    /// As in `F0512 09:32:58`, also after a prefix.
+    pub(super) fn is_fatal_klog_line(&self) -> bool {
+        let bytes = self.text.as_bytes();
+        let prefix = &bytes[..bytes.len().min(MAX_PREFIX_BYTES)];
+        self.kind == EntryKind::ComponentLog
+            && memchr::memchr_iter(b'F', prefix).any(|start| is_klog_header(&bytes[start..]))
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,10 +51,23 @@ pub(super) enum EntryKind {
     Other,
     /// etcd has logged it, so it is not an error of kubeadm even if the words are the same.
     EtcdLog,
+    /// Another program than kubeadm has logged it.
+    ComponentLog,
     /// A line that kubeadm logs while it works, such as a failed attempt that it will repeat.
     RetryLog,
     /// kubeadm announces a step, so its attempts at the previous one have succeeded.
     Progress,
+}
+
+impl EntryKind {
+    /// A file can mix the output of several programs, and only some entries are recognised by their format.
+    pub(super) fn may_be_from(self, program: Program) -> bool {
+        match self {
+            Self::EtcdLog => program == Program::Etcd,
+            Self::ComponentLog => program != Program::Kubeadm,
+            Self::Other | Self::RetryLog | Self::Progress => true,
+        }
+    }
 }
 
 /// Calls `on_line` with each line of a text, and with the number of that line. A line with the escape `\n`, as Ansible
@@ -149,16 +177,34 @@ pub(super) struct EntryJoiner {
 impl EntryJoiner {
     /// Adds the next line of a log, in which one entry can span several lines. If this line shows that the previous
     /// entry has ended, `on_entry` is called with that entry.
-    pub(super) fn push(&mut self, line: &str, line_number: usize, on_entry: impl FnOnce(&Entry)) {
+    pub(super) fn push(
+        &mut self,
+        line: &AttributedLine<'_>,
+        line_number: usize,
+        on_entry: impl FnOnce(&Entry),
+    ) {
+        let AttributedLine {
+            text: line,
+            node,
+            names_node,
+            is_heading,
+        } = *line;
+        let has_other_origin =
+            is_heading || (node.is_some() && node != self.current.node.as_deref());
         let new_entry_kind = kind_of_entry_begun_by(line);
         let is_blank = line.trim_start().is_empty();
         let is_entry_full = self.current.text.len() > MAX_JOINED_BYTES;
 
-        let has_entry_ended = new_entry_kind.is_some() || is_blank || is_entry_full;
+        let has_entry_ended =
+            new_entry_kind.is_some() || is_blank || is_entry_full || has_other_origin;
+        let is_in_log_line = matches!(
+            self.current.kind,
+            EntryKind::RetryLog | EntryKind::ComponentLog
+        );
         if has_entry_ended {
             // This leaves `self.current.text` empty.
             self.flush(on_entry);
-        } else if self.current.kind == EntryKind::RetryLog && is_stack_trace_or_hint(line) {
+        } else if is_in_log_line && is_stack_trace_or_hint(line) {
             // A stack trace follows kubeadm's final error, so that error was joined to the log line above it.
             self.split_error_from_log_line(on_entry);
         }
@@ -167,6 +213,8 @@ impl EntryJoiner {
         if is_first_line_of_entry {
             self.current.kind = new_entry_kind.unwrap_or(EntryKind::Other);
             self.current.line_number = line_number;
+            self.current.node = node.map(str::to_owned);
+            self.current.names_node = names_node;
         }
 
         if !is_blank {
@@ -184,6 +232,8 @@ impl EntryJoiner {
         let error = Entry {
             text: self.current.text.split_off(second_line_start),
             kind: EntryKind::Other,
+            node: self.current.node.clone(),
+            names_node: false,
             line_number: self.current.line_number + 1,
         };
 
@@ -200,12 +250,17 @@ impl EntryJoiner {
 }
 
 /// Whether a line is part of the stack trace after kubeadm's error, or the hint in its place.
-fn is_stack_trace_or_hint(line: &str) -> bool {
+pub(super) fn is_stack_trace_or_hint(line: &str) -> bool {
     line.contains("k8s.io/kubernetes/cmd/kubeadm/") || line.contains("To see the stack trace")
 }
 
 /// Returns the kind of the entry that a line begins, or `None` if the line may be the rest of a wrapped line.
 pub(super) fn kind_of_entry_begun_by(line: &str) -> Option<EntryKind> {
+    let journal_unit = JournalPrefix::parse(line).map(|prefix| prefix.unit);
+    if journal_unit.is_some_and(|unit| COMPONENT_UNITS.contains(&unit)) {
+        return Some(EntryKind::ComponentLog);
+    }
+
     // Tools such as journald put a prefix of unknown length before the entry.
     let possible_starts = 0..line.len().min(MAX_PREFIX_BYTES);
     for start in possible_starts {
@@ -214,8 +269,8 @@ pub(super) fn kind_of_entry_begun_by(line: &str) -> Option<EntryKind> {
         }
     }
 
-    // A message of any other form also begins an entry if it follows `kubelet[812]: `, or begins with `error: `.
-    if has_journal_prefix(line) || line.starts_with("error: ") {
+    // A message of any other form also begins an entry if it follows `cloud-init[812]: `, or begins with `error: `.
+    if journal_unit.is_some() || line.starts_with("error: ") {
         return Some(EntryKind::Other);
     }
     None
@@ -229,8 +284,9 @@ fn kind_of_entry_at(line: &str, start: usize) -> Option<EntryKind> {
     match rest.first()? {
         // klog begins a line with its level, as in `I0512 09:32:58`. kubeadm logs its retries at the level Info.
         b'I' if is_klog_header(rest) => Some(EntryKind::RetryLog),
-        // The other levels are Warning, Error and Fatal.
-        b'W' | b'E' | b'F' if is_klog_header(rest) => Some(EntryKind::Other),
+        // It also logs warnings, but not those of a watch, and nothing at the levels Error and Fatal.
+        b'W' if is_klog_header(rest) && !line.contains("reflector.go") => Some(EntryKind::Other),
+        b'W' | b'E' | b'F' if is_klog_header(rest) => Some(EntryKind::ComponentLog),
         // `error execution phase …`, or `Error: …`
         b'e' | b'E' if begins_error(rest) => Some(EntryKind::Other),
         b'T' if rest.starts_with(b"This node has joined") => Some(EntryKind::Progress),
@@ -242,16 +298,6 @@ fn kind_of_entry_at(line: &str, start: usize) -> Option<EntryKind> {
 
 fn is_empty_or_ends_with_space(text: &[u8]) -> bool {
     matches!(text.last(), None | Some(b' ' | b'\t'))
-}
-
-/// Returns whether a line has a process id near its start, as in `May 12 09:32:58 node kubelet[812]: `.
-fn has_journal_prefix(line: &str) -> bool {
-    let prefix = &line.as_bytes()[..line.len().min(MAX_PREFIX_BYTES)];
-
-    memchr::memchr_iter(b']', prefix).any(|bracket| {
-        let (before, rest) = line.split_at(bracket);
-        before.ends_with(|c: char| c.is_ascii_digit()) && rest.starts_with("]: ")
-    })
 }
 
 /// As kubeadm and the other components begin the error with which they exit.

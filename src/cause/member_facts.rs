@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::etcdctl::EndpointStatus;
 use super::fact::{Fact, FactKind};
-use crate::event::Member;
+use crate::event::{Member, MemberId};
 
 /// VirtualBox gives it to the first interface of every machine.
 const NAT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
@@ -134,10 +134,12 @@ pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
         "never started"
     };
     let url = member.peer_urls.first().map_or("no URL", String::as_str);
-    let description = format!(
-        "the member list has {role} {} ({name_or_status}) at {url}",
-        member.id
-    );
+    let id = if member.id == MemberId::default() {
+        "with a rounded or unreadable ID".to_owned()
+    } else {
+        member.id.to_string()
+    };
+    let description = format!("the member list has {role} {id} ({name_or_status}) at {url}");
 
     // The texts in `causes/` refer to the member's id as `{member}` if it is the failed node's own member, and
     // otherwise as `{learner}` or `{voter}`.
@@ -152,7 +154,6 @@ pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::MemberId;
 
     fn has_several_leaders(terms: &[u64]) -> bool {
         let leaders: Vec<EndpointStatus> = (1..)

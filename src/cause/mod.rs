@@ -1,32 +1,45 @@
 //! Names the cause of a failed kubeadm command. The causes themselves are data: one file for each, in `causes/`.
 //!
 //! ```text
-//! pasted text ──entries──▶ lines ──patterns──┐
-//! member lists, configurations, ─────────────┼──▶ Clues ──diagnose──▶ Diagnosis
-//! what a run has collected ──────▶ facts ────┘
+//! pasted text ──entries──▶ a section for each attempt ──┐
+//! member lists, configurations ─────────────────────────┼──▶ Clues ──history──▶ an Incident for each open failure
+//! what joinder has collected in nodes ──────▶ facts ────┘                        │
+//!                                     Diagnosis ◀── causes, and the clean-up for its Situation
 //! ```
 //!
 //! Pure, apart from reading the text that it is given.
 
+mod attempt;
 mod catalog;
+mod clean_up;
+#[cfg(test)]
+mod clean_up_tests;
 mod clues;
 mod diagnose;
 mod diagnosis;
 #[cfg(test)]
 mod doc_page;
+mod error_quote;
 mod etcdctl;
 mod fact;
+mod history;
+mod incident;
+mod line_origin;
 mod log_entries;
 mod member_facts;
 mod pattern;
 mod repair;
 mod run_facts;
+mod search;
+mod section;
+mod situation;
 mod template;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use clues::{Clues, Source};
+pub(crate) use clues::Clues;
 pub(crate) use diagnose::diagnose;
 pub(crate) use diagnosis::{Diagnosis, Finding, Row};
 pub(crate) use fact::{Fact, FactKind};
 pub(crate) use run_facts::collect_clues;
+pub(crate) use section::Source;

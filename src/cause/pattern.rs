@@ -53,17 +53,6 @@ impl Patterns {
     pub(super) fn is_empty(&self) -> bool {
         self.written.is_empty()
     }
-
-    /// Where a pattern stands among these, if it does.
-    pub(super) fn position(&self, pattern: &Pattern) -> Option<usize> {
-        self.expanded
-            .iter()
-            .position(|own| own.text == pattern.text)
-    }
-
-    pub(super) fn contains(&self, pattern: &Pattern) -> bool {
-        self.position(pattern).is_some()
-    }
 }
 
 /// `a <b|c>` gives `a b` and `a c`.
@@ -172,6 +161,12 @@ impl Pattern {
     pub(super) fn keyword(&self) -> &[u8] {
         let literals = self.parts.iter().map(|part| part.literal.as_slice());
         literals.max_by_key(|bytes| bytes.len()).unwrap_or_default()
+    }
+
+    /// Whether it is nothing but its keyword, so that a message with the keyword needs no further search.
+    pub(super) fn is_only_keyword(&self) -> bool {
+        matches!(&self.parts[..], [part] if part.value_name.is_none())
+            && self.not_followed_by.is_none()
     }
 
     /// Searches a `condensed` message (one without spaces and quotes) for this pattern. Returns where each literal part

@@ -1,85 +1,91 @@
-//! The steps of a repair: those of its cause, then those that undo the failed join.
+//! The words of a repair: the steps of its cause, then those of the planned clean-up.
 
-use super::catalog::{Cause, Retry};
+use super::attempt::Command;
+use super::catalog::Cause;
+use super::clean_up::{Step, plan_clean_up};
+use super::situation::Situation;
 use super::template::PlaceholderValues;
 
-const REMOVE_KNOWN_MEMBER: &str = "on a working control plane: `etcdctl member remove {member}`";
-const REMOVE_MEMBER: &str =
-    "if `etcdctl member list` on a working control plane has {node}, `etcdctl member remove ID`";
+const CHECK_NODE_IS_SPARE: &str = "on a working control-plane node other than {node}: `kubectl get nodes -o wide`. \
+    If there is no other, stop: a reset would destroy the cluster. \
+    If a Ready Node has the address of {node}, it has joined already: stop, unless you want to take it out of the cluster";
+const CHECK_OTHER_VOTERS: &str = "on another control-plane node: `etcdctl member list` and `etcdctl endpoint health --cluster`. \
+    Go on only if more than half of the voters other than {node} are healthy; \
+    otherwise reset nothing, and follow docs/guides/recovery.md";
+const CHECK_CLUSTER_IS_NEW: &str = "on {node}: `stat -c '%w %n' /etc/kubernetes/pki/ca.key /var/lib/etcd/member`. \
+    Go on only if each is missing, or was created by a `kubeadm init` whose cluster was never used: \
+    a reset destroys the CA and all data";
+const FIND_ETCD_MANIFEST: &str = "on {node}: `ls /etc/kubernetes/manifests`. A worker, or a node with an external etcd, has no etcd.yaml";
+
+const REMOVE_OWN_MEMBER: &str = "if a member in that list has the address of {node}, and no other machine has that address: `etcdctl member remove ID`";
 
 /// With `admin.conf`, a reset can remove the member of another node (workflows/bugs/reset-removes-replacement.yaml).
-const RESET: &str = "on {node}: `rm -f /etc/kubernetes/admin.conf; kubeadm reset`";
+const RESET: &str = "only if no check or removal above has failed, on {node}: `rm -f /etc/kubernetes/admin.conf; kubeadm reset`, which also empties /etc/kubernetes/pki";
+const RESET_KEEPING_ETCD_DATA: &str = "on {node}: `kubeadm reset --skip-phases=remove-etcd-member`. \
+    It removes all pods and empties /etc/kubernetes/pki, so if `pgrep -a etcd` shows an external etcd there, first make sure that it needs neither";
 
-/// workflows/bugs/reset-takes-quorum.yaml shows why.
-const RESET_AFTER_REMOVAL: &str = "only then, or etcd can lose its quorum, on {node}: `rm -f /etc/kubernetes/admin.conf; kubeadm reset`";
-
-const DELETE_NODE: &str = "if `kubectl get nodes` has that node, `kubectl delete node NAME`";
-const JOIN: &str = "join again";
-const JOIN_AFTER_RESET: &str = "join again; the reset has emptied `/etc/kubernetes/pki`";
-
-/// Only a node whose join has failed may be reset.
-const CONDITIONAL_CLEAN_UP_STEP: &str =
+const REMOVE_DEAD_VOTER: &str = "only if that member's machine or data is gone for good, on a working control-plane node: `etcdctl endpoint health --cluster`. \
+    If that member is unhealthy and another is healthy: `etcdctl member remove {voter}`, with its ID from `etcdctl member list`. \
+    If none is healthy, follow docs/guides/recovery.md instead";
+const REMOVE_ABANDONED_LEARNER: &str = "on a working control-plane node: `etcdctl member list`. \
+    If the learner's row still ends in true, and `pgrep kubeadm` prints nothing on its node: `etcdctl member remove {learner}`. \
+    Before that node joins, follow \"Clean up after a failed join\" in docs/errors.md for it";
+const MOVE_OLD_ETCD_DATA: &str = "if {node} has /var/lib/etcd/member, and only if `pgrep -a etcd` prints nothing there \
+    and `etcdctl member list` on another, working control-plane node lacks its address: `mv /var/lib/etcd/member \"$(mktemp -d /var/lib/etcd-old-XXXX)\"`";
+const DELETE_OWN_NODE: &str = "if `kubectl get nodes -o wide` has a Node with both the name and the address of {node}: `kubectl delete node NAME`";
+const REFER_TO_CLEAN_UP: &str =
     "if a join has failed for this, follow \"Clean up after a failed join\" in docs/errors.md";
 
-/// A join that the input shows to have failed.
-#[derive(Clone, Copy)]
-pub(super) struct FailedJoin {
-    /// What its symptom says about how far it has got.
-    pub(super) to_undo: Option<Retry>,
-    /// Whether its node is known to have no etcd member.
-    pub(super) is_worker: bool,
-}
-
-impl FailedJoin {
-    /// Returns how much must be undone before the node joins again: what the cause or the symptom requires, whichever
-    /// is more. A worker has no etcd member to remove, so it needs at most a reset.
-    fn required_retry(self, cause: &Cause) -> Retry {
-        let retry = cause.then.max(self.to_undo.unwrap_or(Retry::Nothing));
-        if self.is_worker {
-            retry.min(Retry::Reset)
-        } else {
-            retry
-        }
-    }
-}
-
-/// Returns the instructions that repair a cause, then those that lead to a new join, with the `placeholders` filled in.
+/// Returns the instructions that repair a cause, then those that lead to a new attempt, with the `placeholders` filled in.
 pub(super) fn repair_steps(
     cause: &Cause,
     placeholders: &PlaceholderValues,
-    failed_join: Option<FailedJoin>,
+    situation: Situation,
 ) -> Vec<String> {
-    let mut steps: Vec<&str> = cause.repair.iter().map(String::as_str).collect();
-
-    if let Some(join) = failed_join {
-        steps.extend(steps_to_join_again(
-            join.required_retry(cause),
-            placeholders,
-        ));
-    } else if cause.needs_reset() {
-        // The input shows no failed join, so the node may be in use and must not simply be reset.
-        steps.push(CONDITIONAL_CLEAN_UP_STEP);
-    }
+    let mut steps = cause.repair.clone();
+    steps.extend(
+        plan_clean_up(cause, situation)
+            .iter()
+            .flat_map(describe_step),
+    );
 
     steps.iter().map(|step| placeholders.fill(step)).collect()
 }
 
-/// Returns the instructions that undo a failed join and start a new one, as templates for `placeholders`.
-fn steps_to_join_again(retry: Retry, placeholders: &PlaceholderValues) -> Vec<&'static str> {
-    let remove_member = match placeholders.get("member") {
-        Some(_) => REMOVE_KNOWN_MEMBER,
-        None => REMOVE_MEMBER,
+/// Returns the instructions for a step, as templates.
+pub(super) fn describe_step(step: &Step) -> Vec<String> {
+    let template = match step {
+        Step::ByEtcdManifest { with, without } => return describe_branches(with, without),
+        Step::CheckNodeIsSpare => CHECK_NODE_IS_SPARE,
+        Step::CheckOtherVoters => CHECK_OTHER_VOTERS,
+        Step::CheckClusterIsNew => CHECK_CLUSTER_IS_NEW,
+        Step::RemoveOwnLearner(id) => &format!(
+            "on a working control-plane node, remove the learner of this join: `etcdctl member remove {id}`"
+        ),
+        Step::RemoveOwnMemberIfListed => REMOVE_OWN_MEMBER,
+        Step::Reset => RESET,
+        Step::ResetKeepingEtcdData => RESET_KEEPING_ETCD_DATA,
+        Step::RemoveDeadVoter => REMOVE_DEAD_VOTER,
+        Step::RemoveAbandonedLearner => REMOVE_ABANDONED_LEARNER,
+        Step::MoveOldEtcdData => MOVE_OLD_ETCD_DATA,
+        Step::DeleteOwnNode => DELETE_OWN_NODE,
+        Step::ReferToCleanUp => REFER_TO_CLEAN_UP,
+        Step::RunAgain(Some(Command::Join)) => "join again",
+        Step::RunAgain(Some(Command::Init)) => "run `kubeadm init` again",
+        Step::RunAgain(Some(Command::Upgrade)) => {
+            "run the same `kubeadm upgrade` command again; do not reset the node"
+        }
+        Step::RunAgain(Some(Command::Reset) | None) => "run the same command again",
     };
+    vec![template.to_owned()]
+}
 
-    match retry {
-        Retry::Nothing => Vec::new(),
-        Retry::Join => vec![JOIN],
-        Retry::Reset => vec![RESET, JOIN_AFTER_RESET],
-        Retry::CleanUp => vec![
-            remove_member,
-            RESET_AFTER_REMOVAL,
-            DELETE_NODE,
-            JOIN_AFTER_RESET,
-        ],
+fn describe_branches(with: &[Step], without: &[Step]) -> Vec<String> {
+    let mut instructions = vec![FIND_ETCD_MANIFEST.to_owned()];
+    for (condition, steps) in [("without", without), ("with", with)] {
+        for instruction in steps.iter().flat_map(describe_step) {
+            instructions.push(format!("({condition} etcd.yaml) {instruction}"));
+        }
     }
+    instructions
 }

@@ -1,9 +1,10 @@
 //! The clues in what a run has collected after kubeadm failed.
 
-use super::clues::{Clues, Source};
+use super::clues::Clues;
 use super::fact::{Fact, FactKind};
 use super::log_entries::{EntryKind, kind_of_entry_begun_by};
 use super::member_facts::{fact_about, facts_of_member_list};
+use super::section::Source;
 use crate::event::failure::{
     ComponentFacts, Connection, ConnectionResult, FailureFacts, Listener, NodeFacts, ProcessState,
     Program,
@@ -18,22 +19,17 @@ const MAX_QUOTE_CHARS: usize = 300;
 
 /// Searches the logs and facts that a run has collected after kubeadm failed on `failed_node`.
 pub(crate) fn collect_clues(failed_node: &str, collected: &FailureFacts) -> Clues {
-    let mut clues = Clues::default();
-    clues.failed_node = Some(failed_node.to_owned());
-    clues.read_log(
-        Source::log(Program::Kubeadm, failed_node),
+    let mut clues = Clues::from_failed_command(
+        failed_node,
         &collected.kubeadm_output,
+        collected.kubeadm_error.as_deref(),
     );
-
-    // `read_log` has set the error if it has recognised one in kubeadm's output.
-    if clues.kubeadm_error.is_none() {
-        clues.kubeadm_error.clone_from(&collected.kubeadm_error);
-    }
 
     let Some(cluster) = FailedCluster::new(failed_node, collected) else {
         return clues;
     };
 
+    clues.members = cluster.members().to_vec();
     cluster.read_logs(&mut clues);
     clues.facts.extend(cluster.blocked_ports());
     clues.facts.extend(cluster.endpoint_fact());
@@ -102,12 +98,12 @@ impl<'a> FailedCluster<'a> {
                 if self.is_log_relevant(node, program)
                     && let Ok(log) = &component.log
                 {
-                    clues.read_log(Source::log(program, node.name), log);
+                    clues.read_log(&Source::log(program, node.name), log);
                 }
             }
 
             // The same patterns recognise an alarm in a member's status and in etcd's log.
-            clues.read_log(Source::log(Program::Etcd, node.name), &node.alarms());
+            clues.read_log(&Source::log(Program::Etcd, node.name), &node.alarms());
         }
     }
 

@@ -5,6 +5,15 @@ use std::collections::BTreeMap;
 /// Longer words are not a name, an address or a path.
 pub(super) const MAX_VALUE_LENGTH: usize = 120;
 
+/// The settings that kubeadm's preflight checks want to be 1.
+const CHECKED_SYSCTLS: [&str; 5] = [
+    "/proc/sys/net/ipv4/ip_forward",
+    "/proc/sys/net/ipv6/conf/all/forwarding",
+    "/proc/sys/net/ipv6/conf/default/forwarding",
+    "/proc/sys/net/bridge/bridge-nf-call-iptables",
+    "/proc/sys/net/bridge/bridge-nf-call-ip6tables",
+];
+
 /// Names, addresses and paths that the input has shown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PlaceholderValues {
@@ -12,9 +21,9 @@ pub(super) struct PlaceholderValues {
 }
 
 impl PlaceholderValues {
-    /// Adds a value, unless `name` already has a value or this value is unsafe to copy into a shell.
+    /// Adds a value, unless `name` already has a value or this value is unsafe to copy into a command.
     pub(super) fn add(&mut self, name: &str, value: &str) {
-        if is_safe_in_command(value) {
+        if is_safe_in_command(value) && has_type_of(name, value) {
             self.by_name
                 .entry(name.to_owned())
                 .or_insert_with(|| value.to_owned());
@@ -42,7 +51,9 @@ impl PlaceholderValues {
             text.push_str(before);
             match self.get(name) {
                 Some(value) => text.push_str(value),
-                None if name == "node" => text.push_str("the joining node"),
+                // kubectl's JSONPath has braces too.
+                None if name.starts_with('.') => text.extend(["{", name, "}"]),
+                None if name == "node" => text.push_str("the affected node"),
                 None => text.push_str(&name.to_uppercase()),
             }
             rest = after;
@@ -59,6 +70,18 @@ fn is_safe_in_command(value: &str) -> bool {
         .chars()
         .all(|c| c.is_ascii_alphanumeric() || "-_.:/[]=+,".contains(c));
     is_plain_word && (1..=MAX_VALUE_LENGTH).contains(&value.len())
+}
+
+/// Whether a value is what its placeholder stands for. A log can have `--all` in the place of a name.
+fn has_type_of(name: &str, value: &str) -> bool {
+    match name {
+        "member" | "learner" | "voter" => u64::from_str_radix(value, 16).is_ok_and(|id| id != 0),
+        "port" => value.parse::<u16>().is_ok(),
+        "path" | "folder" => value.starts_with('/') && !value.contains(".."),
+        "sysctl" => CHECKED_SYSCTLS.contains(&value),
+        "flag" => true,
+        _ => value.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '[' || c == ':'),
+    }
 }
 
 #[cfg(test)]

@@ -14,11 +14,13 @@ use crate::sys::repeated_lines::FoldedLine;
 const DATA: &str = "tests/data/causes";
 
 /// The same list as in `scripts/verify-causes`.
-const WITHOUT_RECORD: [&str; 4] = [
+const WITHOUT_RECORD: [&str; 6] = [
+    "etcd-older-than-data",
     "max-learners-differ",
     "promote-answer-lost",
     "promotion-lost-on-upgrade",
     "reset-left-member",
+    "upgrade-etcd-rolled-back",
 ];
 
 /// Without the facts of a run, the first cause shows as the second, whose words and repair cover both.
@@ -35,7 +37,7 @@ impl Recorded {
         CATALOG
             .causes
             .iter()
-            .filter(|cause| matches!(cause.reproduce, Reproduction::Run(_)))
+            .filter(|cause| matches!(cause.reproduce, Some(Reproduction::Run(_))))
             .filter(|cause| !WITHOUT_RECORD.contains(&cause.id.as_str()))
             .map(|cause| Self::read(&cause.id))
             .collect()
@@ -89,7 +91,9 @@ fn explain(text: &str) -> Finding {
     clues
         .read_text(Source::File("text".into()), text.as_bytes())
         .unwrap();
-    diagnose(&clues).finding
+    let mut diagnoses = diagnose(&clues);
+    assert_eq!(diagnoses.len(), 1, "{diagnoses:?}");
+    diagnoses.remove(0).finding
 }
 
 /// The ids of the causes, or else the kind of finding.
@@ -126,7 +130,7 @@ fn the_files_refer_to_what_exists() {
             );
         }
 
-        if let Reproduction::Run(arguments) = &cause.reproduce {
+        if let Some(Reproduction::Run(arguments)) = &cause.reproduce {
             let workflow = arguments.split(' ').next().unwrap();
             assert!(
                 Path::new(&format!("workflows/{workflow}.yaml")).exists(),
@@ -141,7 +145,8 @@ fn each_recorded_failure_gets_its_cause_and_no_other() {
     let mut wrong = Vec::new();
 
     for recorded in Recorded::all() {
-        let answer = summarize(&diagnose(&collect_clues(&recorded.node, &recorded.facts)).finding);
+        let answer =
+            summarize(&diagnose(&collect_clues(&recorded.node, &recorded.facts))[0].finding);
         if answer != recorded.cause {
             wrong.push(format!("{}: {answer}", recorded.cause));
         }
@@ -381,7 +386,7 @@ fn a_workflow_undoes_the_join_if_the_repair_says_so() {
         .iter()
         .filter(|cause| !WITHOUT_RECORD.contains(&cause.id.as_str()))
     {
-        if let Reproduction::Run(workflow) = &cause.reproduce {
+        if let Some(Reproduction::Run(workflow)) = &cause.reproduce {
             let text = std::fs::read_to_string(format!("workflows/{workflow}.yaml")).unwrap();
             let resets = text.contains(" repair: {") || text.contains(" reset: {");
 
@@ -401,7 +406,13 @@ fn repair(text: &str) -> String {
 fn only_a_node_whose_join_has_failed_is_told_to_reset() {
     let skew = "this version of kubeadm only supports deploying clusters with the control plane version >= 1.35.0";
 
-    assert!(repair(&format!("error execution phase preflight: {skew}")).contains("kubeadm reset"));
+    assert!(
+        repair(&format!(
+            "error execution phase kubelet-wait-bootstrap: {skew}"
+        ))
+        .contains("kubeadm reset")
+    );
+    assert!(!repair(&format!("error execution phase preflight: {skew}")).contains("kubeadm reset"));
     assert!(!repair(&format!("[upgrade/config] FATAL: {skew}")).contains("kubeadm reset"));
     assert!(!repair("panic: tocommit(9) is out of range [lastIndex(0)]").contains("kubeadm reset"));
 }
@@ -440,4 +451,116 @@ couldn't validate the identity of the API Server
 error execution phase preflight";
 
     assert_eq!(summarize(&explain(text)), "ca-hash-wrong");
+}
+
+const PREFLIGHT: &str = "[preflight] Running pre-flight checks\n";
+const MEMBER_DOWN: &str = "error execution phase check-etcd: etcd cluster is not healthy: dial tcp 192.0.2.13:2379: i/o timeout\n";
+const NOT_STARTED: &str = "error execution phase etcd-join: the etcd member 12ab is not started\n";
+const SWAP: &str = "E0303 10:00:00.1 1 run.go:72] running with swap on is not supported\n";
+const JOINED: &str =
+    "This node has joined the cluster and a new control plane instance was created:\n";
+
+#[test]
+fn only_a_success_of_the_same_node_and_command_ends_a_failure() {
+    for text in [
+        format!("{MEMBER_DOWN}{PREFLIGHT}This node has joined the cluster:\n"),
+        format!("{MEMBER_DOWN}Your Kubernetes control-plane has initialized successfully!\n"),
+        format!("root@a:~# kubeadm join\n{MEMBER_DOWN}[root@b ~]# kubeadm join\n{JOINED}"),
+        format!("fatal: [a]: FAILED!\n{MEMBER_DOWN}{PREFLIGHT}changed: [b]\n{JOINED}"),
+        format!("{JOINED}{PREFLIGHT}{MEMBER_DOWN}"),
+        format!("[reset] Failed to remove etcd member\n{PREFLIGHT}{MEMBER_DOWN}"),
+    ] {
+        assert_eq!(summarize(&explain(&text)), "member-down", "{text}");
+    }
+}
+
+#[test]
+fn the_kubelet_of_another_node_neither_causes_nor_ends_a_failure() {
+    let journal = |node, line| format!("Mar 03 10:00:00 {node} kubelet[1]: {line}");
+    let elsewhere = format!("a: {NOT_STARTED}{}", journal("b", SWAP));
+    let started_elsewhere = journal("a", SWAP) + &journal("b", "Started kubelet");
+
+    assert_eq!(summarize(&explain(&elsewhere)), "undecided");
+    assert_eq!(summarize(&explain(&started_elsewhere)), "swap");
+}
+
+#[test]
+fn a_member_that_may_vote_by_now_is_only_removed_after_a_check() {
+    for later in [
+        PREFLIGHT,
+        "12ab, started, b, https://192.0.2.12:2380, https://192.0.2.12:2379, false",
+    ] {
+        let steps = repair(&format!("{PREFLIGHT}{NOT_STARTED}{SWAP}{later}"));
+
+        assert!(!steps.contains("remove 12ab"), "{steps}");
+        assert!(steps.find("endpoint health").unwrap() < steps.find("member remove").unwrap());
+    }
+}
+
+#[test]
+fn endless_retries_do_not_push_out_the_first_failure() {
+    let retry =
+        format!("{PREFLIGHT}error execution phase preflight:\n[ERROR Port-10250]: in use\n");
+
+    assert_eq!(
+        summarize(&explain(&format!("{MEMBER_DOWN}{}", retry.repeat(100)))),
+        "member-down"
+    );
+}
+
+#[test]
+fn a_kubelet_that_kubeadm_has_not_started_yet_is_no_cause() {
+    let mut recorded = Recorded::read("etcd-pod-without-annotation");
+    for line in &mut recorded.facts.kubeadm_output {
+        line.text = line
+            .text
+            .replace("list of etcd endpoints", "new")
+            .replace("is missing", "new");
+    }
+
+    let diagnoses = diagnose(&collect_clues(&recorded.node, &recorded.facts));
+    assert_eq!(summarize(&diagnoses[0].finding), "unknown");
+}
+
+#[test]
+fn an_unknown_fatal_line_is_quoted_whole() {
+    for text in [
+        "[upgrade/apply] FATAL: these are wrong:\n\n\t- one\n\t- the reason\n",
+        "error execution phase preflight:\n\t[ERROR One]: one\n\t[ERROR Two]: the reason\n",
+        "panic: the reason",
+        "F0303 10:00:00.1 1 storage.go:57] the reason",
+        r#"{"level":"panic","msg":"the reason"}"#,
+    ] {
+        let Finding::UnknownError { evidence, .. } = explain(text) else {
+            panic!("{text}");
+        };
+        assert!(evidence.concat().contains("the reason"), "{evidence:?}");
+    }
+}
+
+#[test]
+fn a_node_is_not_named_for_a_reset_by_the_prompt_of_another_command() {
+    let after = |command| {
+        repair(&format!(
+            "root@first:~# kubeadm {command}\n{PREFLIGHT}{MEMBER_DOWN}"
+        ))
+    };
+
+    assert!(after("join").contains("on first:"));
+    assert!(!after("token create").contains("on first:"));
+    assert!(!after("init").contains("on first:"));
+}
+
+#[test]
+fn the_text_around_an_error_does_not_hide_it() {
+    let retry =
+        "I0303 10:00:00.1 1 etcd.go:1] Failed to get etcd status for https://192.0.2.13:2379\n";
+
+    for text in [
+        format!("E0303 10:00:00.1 1 installer.go:1] cannot join: {MEMBER_DOWN}"),
+        format!("{MEMBER_DOWN}\nerror execution phase check-etcd: etcd cluster is not healthy\n"),
+        format!("[check-etcd] Checking that\n{retry}\nThe cluster is from\n$ kubeadm init\n"),
+    ] {
+        assert_eq!(summarize(&explain(&text)), "member-down", "{text}");
+    }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::document::{API_SERVER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT};
 use super::hidden_mistakes::is_endpoint;
 use super::host_scanner::WrittenHost;
-use super::read::ConfigFile;
+use super::read::{ConfigFile, Format};
 use crate::cause::{Fact, FactKind};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
 use crate::kubeadm::version_rules::VersionRules;
@@ -27,6 +27,9 @@ const ETCD_LISTEN_FLAGS: [&str; 3] = [
     "listen-metrics-urls",
 ];
 const API_SERVER_ADDRESS_FLAGS: [&str; 2] = ["advertise-address", "bind-address"];
+
+/// What a flag of a Go program takes for false.
+const FALSE_SPELLINGS: [&str; 6] = ["false", "False", "FALSE", "f", "F", "0"];
 
 /// Flags of the API server, each with the minor version that no longer has it.
 const REMOVED_API_SERVER_FLAGS: [(&str, u64); 3] = [
@@ -50,10 +53,31 @@ impl ConfigFile {
             }
         }
 
+        // kind sets the endpoint itself.
+        if self.format == Format::Kind || self.joins_only_workers() {
+            hazards.retain(|hazard| hazard.kind != FactKind::NoEndpoint);
+        }
         for hazard in &mut hazards {
             hazard.description = format!("{}: {}", self.path.display(), hazard.description);
         }
         hazards
+    }
+
+    /// Returns the warnings from reading the file, and about what only breaks a join that the file does not describe.
+    pub(crate) fn find_join_warnings(&self) -> Vec<String> {
+        let mut report = self.new_report();
+
+        let lacks_endpoint = self.has_cluster_configuration()
+            && self.text(CLUSTER_CONFIGURATION, ENDPOINT).is_none();
+        if self.format == Format::Kubeadm && lacks_endpoint && self.joins_only_workers() {
+            report.warn("its only joins are of workers; a second control plane would need a `controlPlaneEndpoint`");
+        }
+        report.warnings
+    }
+
+    fn joins_only_workers(&self) -> bool {
+        let mut joins = self.documents_of_kind(JOIN_CONFIGURATION).peekable();
+        joins.peek().is_some() && !joins.any(Document::is_for_control_plane)
     }
 
     /// Returns a fact if a joining node advertises the address of the endpoint. That address belongs to a load balancer
@@ -140,7 +164,7 @@ fn api_server_hazards(cluster: &Document) -> Vec<Fact> {
     }
     // A node that joins with a token first reads the ConfigMap `cluster-info`, as an anonymous user.
     if let Some(flag) = flags.get("anonymous-auth")
-        && flag.value == "false"
+        && FALSE_SPELLINGS.contains(&flag.value)
     {
         facts.push(flag.to_fact(FactKind::AnonymousAuthOff));
     }

@@ -60,7 +60,7 @@ impl ConfigFile {
     }
 
     /// Returns a report that has only the warnings from reading the file.
-    fn new_report(&self) -> ConfigReport {
+    pub(super) fn new_report(&self) -> ConfigReport {
         let warnings = self.warnings.iter();
         ConfigReport {
             file: self.path.clone(),

@@ -15,7 +15,8 @@ impl KubeadmFailure {
     pub(super) fn new(time: Stamp, node: &str, facts: &FailureFacts) -> Self {
         Self {
             time,
-            diagnosis: diagnose(&collect_clues(node, facts)),
+            // One command gets one diagnosis.
+            diagnosis: diagnose(&collect_clues(node, facts)).remove(0),
         }
     }
 }

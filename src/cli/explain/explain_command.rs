@@ -12,6 +12,7 @@ use super::recorded_run::{diagnose_run, find_run_folder};
 use crate::cause::{Diagnosis, Finding, Row, diagnose};
 use crate::cli::args::WatchOutput;
 use crate::cli::{CommandResult, Exit, Failure, UsageError, stderr, stdout};
+use crate::config_file::ConfigFile;
 use crate::text::make_printable;
 
 const ACCEPTED_INPUT_HINT: &str = "joinder explain reads kubeadm's output, the logs of etcd, the API server and the kubelet, \
@@ -42,13 +43,26 @@ pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
         stderr::print(&mistakes.to_string());
     }
 
+    for warning in files
+        .configs
+        .iter()
+        .flat_map(ConfigFile::find_join_warnings)
+    {
+        stderr::warn(make_printable(&warning));
+    }
+    if files.has_long_file {
+        stderr::warn(
+            "only the first 1 MiB of a file is searched for a configuration; give it as a file of its own",
+        );
+    }
+
     let has_runs = !diagnoses.is_empty();
     if !has_runs && files.has_only_configuration() {
         return check_configuration(&files, args.output);
     }
     // Without a run, even empty input is diagnosed, so that there is a result to print.
     if files.has_read_text_file || !has_runs {
-        diagnoses.push(diagnose(&files.clues));
+        diagnoses.extend(diagnose(&files.clues));
     }
 
     print_diagnoses(&diagnoses, &describe_diagnoses(&diagnoses), args.output)?;
@@ -85,7 +99,8 @@ fn read_inputs(args: &ExplainArgs) -> Result<Inputs, Failure> {
 /// Prints whether the configurations in `files` have a setting that is known to break a later join. The exit
 /// code is a failure if they have one, or if one of them could not be parsed.
 fn check_configuration(files: &LogsAndConfigs, output: Option<WatchOutput>) -> CommandResult {
-    let diagnosis = diagnose(&files.clues);
+    // Without output of kubeadm there is only one.
+    let diagnosis = diagnose(&files.clues).remove(0);
     let breaks_join = !diagnosis.causes().is_empty();
     let has_parse_error = !files.config_mistakes.is_empty();
 

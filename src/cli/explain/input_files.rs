@@ -27,6 +27,8 @@ pub(super) struct LogsAndConfigs {
     /// The mistakes of each configuration that cannot be parsed.
     pub(super) config_mistakes: Vec<Problems>,
     pub(super) has_read_text_file: bool,
+    /// Whether a file was too long to be searched whole for a configuration.
+    pub(super) has_long_file: bool,
 }
 
 impl LogsAndConfigs {
@@ -71,6 +73,7 @@ impl LogsAndConfigs {
         }
 
         self.has_read_text_file = true;
+        self.has_long_file |= head.len() as u64 == HEAD_BYTES;
         self.read_configurations(name, &String::from_utf8_lossy(&head));
 
         let source = Source::File(name.display().to_string());
@@ -108,7 +111,7 @@ impl LogsAndConfigs {
             return;
         }
 
-        let configs = if Format::detect_in_text(text) == Some(Format::Kubeadm) {
+        let configs = if Format::detect_in_text(text).is_some() {
             self.parse_configuration_file(name, text)
         } else {
             ConfigFile::find_embedded(name, text)

@@ -95,7 +95,7 @@ impl KubeadmResults {
 
         self.errors
             .iter()
-            .map(|error| diagnose(&Clues::from_error(&error.node, &error.message)))
+            .flat_map(|error| diagnose(&Clues::from_error(&error.node, &error.message)))
             .collect()
     }
 }

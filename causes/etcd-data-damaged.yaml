@@ -1,0 +1,29 @@
+title: etcd's data is damaged
+about: Usually after a power failure or a full disk, or in a copy that was made while etcd ran, as the backup of `kubeadm upgrade` is.
+frequency: occasional
+endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down, etcd-unreachable, api-refused, api-silent]
+explains: [member-down, api-server-down, wrong-endpoint]
+ruledOutBy: [member-added, worker]
+signs:
+- etcd:
+  - "<walpb|wal|snap>: crc mismatch"
+  - "wal: <file not found|max entry size limit exceeded|slice bounds out of range|snapshot not found>"
+  - failed to recover v3 backend from snapshot
+  - recovering backend from snapshot error
+  - "freepages: failed to get all reachable pages"
+  - "panic: <invalid page type|invalid freelist page|assertion failed: Page expected|page {page} already freed>"
+  - <failed to open database|cannot open database> … <invalid database|checksum error|file size too small>
+  - <failed to read WAL, cannot be repaired|read wal error>
+  - database file … of the backend is missing
+  - found data inconsistency with peers
+  until: [published local member]
+- with: ["alarm:CORRUPT", "etcdserver: corrupt cluster"]
+  until: [alarm cleared]
+repair:
+- >-
+  delete nothing; on {node}, keep a copy: `cp -a /var/lib/etcd "$(mktemp -d /root/etcd-damaged-XXXX)"`
+- >-
+  on another control plane: `etcdctl endpoint health --cluster`. If more than half of all members are healthy, they have all data: follow "Reset a control plane" in docs/guides/recovery.md for the damaged one
+- >-
+  otherwise, or if it is the only member, reset nothing, and restore a backup as "Begin again with one member" on that page shows
+then: nothing

@@ -1,0 +1,13 @@
+title: kubeadm has rolled etcd's data back during an upgrade
+about: It replaces the files while etcd runs, which [can lose acknowledged writes](findings/kubeadm-etcd-rollback.md).
+frequency: rare
+explains: [upgrade-pod-unchanged, member-lost-data, member-down, etcd-no-space, etcd-interrupted, quorum-lost, certificates-expired]
+signs:
+- kubeadm: ["[upgrade/etcd] Rolling back etcd data", fatal error <rolling back|upgrading> local etcd cluster]
+repair:
+- "restart nothing, and do not repeat the upgrade yet: a running etcd still has the current data"
+- save a backup, as docs/guides/recovery.md shows
+- >-
+  follow "Repair" in docs/findings/kubeadm-etcd-rollback.md
+then: nothing
+reproduce: {run: bugs/rollback-when-full}

@@ -1,0 +1,9 @@
+title: A control-plane Node is not Ready, so kubeadm does not begin the upgrade
+about: It may be the Node of a machine that is gone.
+frequency: occasional
+explains: [upgrade-test-job]
+signs:
+- kubeadm: [there are NotReady <control-planes|masters> in the cluster]
+repair:
+- "find out with `kubectl describe node NAME` why, and repair it. Do not ignore the check: with a member down, an upgrade can take the quorum"
+then: join

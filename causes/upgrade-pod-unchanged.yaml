@@ -1,0 +1,13 @@
+title: "The kubelet has not reported the new static pod: its hash did not change"
+about: The kubelet does not run or reads a copy of the old manifest, the new pod does not start, or the two manifests differ only in defaults.
+frequency: common
+endsIn: [upgraded-pod-down]
+commands: [upgrade]
+signs:
+- kubeadm: ["static Pod hash for component {component} on Node {name} did not change"]
+  lastResort: true
+  says: "The kubelet on {name} has not reported a new pod for {component}: its hash did not change"
+repair:
+- move backups and other copies out of /etc/kubernetes/manifests, and look in `journalctl -u kubelet` for why the pod was not replaced
+- if the component is etcd and its version stays the same, add `--etcd-upgrade=false`
+then: join

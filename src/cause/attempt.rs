@@ -1,0 +1,171 @@
+//! One execution of a kubeadm command, as far as its output shows it. Any part may be unknown.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+
+use super::fact::FactKind;
+use super::pattern::Patterns;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Command {
+    Init,
+    Join,
+    Upgrade,
+    Reset,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Role {
+    ControlPlane,
+    Worker,
+}
+
+/// The phases of a join in their order, grouped by what they change. Other commands use those that they share with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Phase {
+    /// Changes nothing.
+    Preflight,
+    /// Writes certificates, kubeconfigs and manifests.
+    Prepare,
+    CheckEtcd,
+    KubeletStart,
+    /// Adds and promotes the member.
+    EtcdJoin,
+    /// Waits for the node's components, and marks the Node.
+    Finish,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Outcome {
+    Failed,
+    Succeeded,
+}
+
+/// Messages of kubeadm, and what each of them shows about its attempt.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+pub(super) struct Milestone {
+    pub(super) messages: Patterns,
+    command: Option<Command>,
+    role: Option<Role>,
+    reached: Option<Phase>,
+    failed_in: Option<Phase>,
+    outcome: Option<Outcome>,
+    fact: Option<FactKind>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Attempt {
+    pub(super) command: Option<Command>,
+    /// The name by which kubeadm itself calls the node.
+    pub(super) host_name: Option<String>,
+    pub(super) role: Option<Role>,
+    /// The last phase that it has announced. In an excerpt it may have got further.
+    pub(super) reached: Option<Phase>,
+    pub(super) failed_in: Option<Phase>,
+    pub(super) outcome: Option<Outcome>,
+    pub(super) facts: BTreeSet<FactKind>,
+}
+
+impl Attempt {
+    pub(super) fn of_milestone(milestone: &Milestone, host_name: Option<&str>) -> Self {
+        Self {
+            command: milestone.command,
+            host_name: host_name.map(str::to_owned),
+            role: milestone.role,
+            reached: milestone.reached,
+            failed_in: milestone.failed_in,
+            outcome: milestone.outcome,
+            facts: milestone.fact.into_iter().collect(),
+        }
+    }
+
+    /// Adds what another part of the same attempt's output shows.
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.command = self.command.or(other.command);
+        self.role = self.role.or(other.role);
+        self.reached = self.reached.max(other.reached);
+        self.failed_in = self.failed_in.max(other.failed_in);
+        self.outcome = self.outcome.or(other.outcome);
+        self.facts.extend(&other.facts);
+        if self.host_name.is_none() {
+            self.host_name.clone_from(&other.host_name);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.outcome == Some(Outcome::Failed)
+    }
+
+    pub(super) fn has_succeeded(&self) -> bool {
+        self.outcome == Some(Outcome::Succeeded)
+    }
+
+    pub(super) fn last_phase(&self) -> Option<Phase> {
+        self.failed_in.or(self.reached)
+    }
+
+    /// Whether the next entry of the output, which shows `next`, belongs to another attempt.
+    pub(super) fn ends_before(&self, next: &Self) -> bool {
+        let starts_over = next.reached == Some(Phase::Preflight) && self.reached > next.reached;
+        let continues_after_error =
+            self.has_failed() && (next.reached.is_some() || next.has_succeeded());
+
+        self.has_succeeded()
+            || starts_over
+            || continues_after_error
+            || are_different(self.command, next.command)
+    }
+
+    /// Whether nothing shows that the two attempts have different purposes.
+    pub(super) fn may_repeat(&self, other: &Self) -> bool {
+        let is_only_one_a_reset =
+            (self.command == Some(Command::Reset)) != (other.command == Some(Command::Reset));
+
+        !is_only_one_a_reset
+            && !are_different(self.command, other.command)
+            && !are_different(self.role, other.role)
+    }
+
+    /// Whether this attempt has got past the point at which an `earlier` one ended.
+    pub(super) fn overtakes(&self, earlier: &Self) -> bool {
+        let has_got_further = earlier.failed_in.is_some() && self.reached > earlier.failed_in;
+        self.may_repeat(earlier) && (self.has_succeeded() || has_got_further)
+    }
+
+    /// Whether this attempt has only failed because of what an `earlier` one left behind.
+    pub(super) fn is_blocked_by(&self, earlier: &Self) -> bool {
+        let checks_what_was_left =
+            self.facts.contains(&FactKind::UsedBefore) || earlier.command == Some(Command::Upgrade);
+
+        checks_what_was_left
+            && self.failed_in == Some(Phase::Preflight)
+            && earlier.failed_in != Some(Phase::Preflight)
+    }
+
+    /// kubeadm never announces a worker, but only a worker goes from reading the configuration straight to the kubelet.
+    pub(super) fn is_join_of_worker(&self) -> bool {
+        let has_skipped_control_plane = self.facts.contains(&FactKind::ConfigurationRead)
+            && self.reached == Some(Phase::KubeletStart);
+
+        self.command == Some(Command::Join)
+            && self.role != Some(Role::ControlPlane)
+            && has_skipped_control_plane
+    }
+}
+
+/// Whether both values are known, and differ.
+pub(super) fn are_different<T: PartialEq>(first: Option<T>, second: Option<T>) -> bool {
+    first
+        .zip(second)
+        .is_some_and(|(first, second)| first != second)
+}

@@ -1,0 +1,233 @@
+//! One thing to explain: an attempt, or logs without one, with only those messages and facts that count for it.
+
+use super::attempt::{Attempt, Command, are_different};
+use super::catalog::CATALOG;
+use super::clues::Clues;
+use super::error_quote::ErrorQuote;
+use super::fact::{Fact, FactKind};
+use super::history::{History, Relevance};
+use super::line_origin::short_host_name;
+use super::member_facts::{fact_about, facts_of_member_list, facts_of_statuses};
+use super::pattern::{NO_PATTERNS, Patterns};
+use super::section::{Message, Section};
+use crate::event::failure::Program;
+use crate::event::{Member, MemberId};
+
+pub(super) struct Incident<'a> {
+    pub(super) node: Option<String>,
+    /// Empty if the input has no open attempt.
+    pub(super) attempt: Attempt,
+    pub(super) facts: Vec<Fact>,
+    clues: &'a Clues,
+    sections: Vec<(&'a Section, Relevance)>,
+}
+
+impl<'a> Incident<'a> {
+    /// Returns an incident for each open failure, or else a single one for the rest of the input.
+    pub(super) fn find_all(clues: &'a Clues) -> Vec<Self> {
+        let history = History {
+            sections: &clues.sections,
+        };
+
+        let failures = history.open_failures();
+        if failures.is_empty() {
+            return vec![Self::new(clues, history, history.last_unfinished())];
+        }
+        failures
+            .into_iter()
+            .map(|index| Self::new(clues, history, Some(index)))
+            .collect()
+    }
+
+    fn new(clues: &'a Clues, history: History<'a>, subject: Option<usize>) -> Self {
+        let label = subject
+            .map(|index| &clues.sections[index])
+            .filter(|section| section.is_node_certain)
+            .and_then(|section| section.node.as_deref());
+        let mut incident = Self {
+            node: label.or(clues.failed_node.as_deref()).map(str::to_owned),
+            attempt: Attempt::default(),
+            facts: clues.facts.clone(),
+            clues,
+            sections: Vec::new(),
+        };
+        if are_different(label, clues.failed_node.as_deref().map(short_host_name)) {
+            incident
+                .facts
+                .retain(|fact| fact.kind != FactKind::OwnMember);
+        }
+
+        for (index, section) in clues.sections.iter().enumerate() {
+            let Some(relevance) = history.relevance(index, subject) else {
+                continue;
+            };
+            if relevance == Relevance::Everything {
+                incident.attempt.merge(&section.attempt);
+            }
+            incident.sections.push((section, relevance));
+        }
+
+        if let Some(subject) = subject {
+            incident.add_attempt_facts(history, subject);
+        }
+        incident.add_etcdctl_facts();
+        incident
+    }
+
+    fn add_attempt_facts(&mut self, history: History<'_>, subject: usize) {
+        if history.may_be_outdated(subject) {
+            self.attempt.facts.insert(FactKind::MayHaveChanged);
+        }
+        if self.attempt.is_join_of_worker() {
+            self.attempt.facts.insert(FactKind::Worker);
+        }
+        if history.has_joined_before(subject) {
+            let description = "an earlier join in the input has succeeded, and no reset follows it";
+            self.facts
+                .push(Fact::new(FactKind::JoinedBefore, description));
+        }
+    }
+
+    fn add_etcdctl_facts(&mut self) {
+        let etcdctl = &self.clues.etcdctl;
+        let own_id = self.unstarted_member_id();
+        let has_added_member = self.has_fact(FactKind::MemberAdded);
+        // etcd has one learner at a time, so it is the one that this attempt has added unless the IDs differ.
+        let is_own_learner = |member: &Member| {
+            has_added_member && member.is_learner && own_id.is_none_or(|id| id == member.id)
+        };
+
+        let mut facts = facts_of_member_list(&etcdctl.members, is_own_learner);
+        if etcdctl.has_cut_row {
+            facts.retain(|fact| fact.kind != FactKind::NoAbandonedLearner);
+        }
+        for member in &etcdctl.members {
+            if is_own_learner(member) && member.has_started() {
+                facts.push(fact_about(FactKind::OwnLearnerStarted, member));
+            }
+        }
+
+        self.facts.extend(facts);
+        self.facts.extend(facts_of_statuses(&etcdctl.statuses));
+    }
+
+    /// The learner that kubeadm has waited for in vain.
+    pub(super) fn unstarted_member_id(&self) -> Option<MemberId> {
+        let message = self.find_kubeadm_message(&CATALOG.unstarted_member)?;
+        if message.is_from_retry() {
+            return None;
+        }
+        message.values().get("member")?.parse().ok()
+    }
+
+    /// The member list; empty if it is unknown.
+    pub(super) fn members(&self) -> &'a [Member] {
+        if self.clues.members.is_empty() {
+            &self.clues.etcdctl.members
+        } else {
+            &self.clues.members
+        }
+    }
+
+    /// Whether the command is unknown or one of `commands`. An empty list stands for all.
+    pub(super) fn may_be_one_of(&self, commands: &[Command]) -> bool {
+        commands.is_empty()
+            || self
+                .attempt
+                .command
+                .is_none_or(|command| commands.contains(&command))
+    }
+
+    /// Whether kubeadm has succeeded, and no failure is open.
+    pub(super) fn has_kubeadm_succeeded(&self) -> bool {
+        let mut attempts = self.clues.sections.iter().map(|section| &section.attempt);
+        !self.attempt.has_failed()
+            && attempts.any(|other| other.has_succeeded() && other.may_repeat(&self.attempt))
+    }
+
+    pub(super) fn error_lines(&self) -> Vec<String> {
+        self.sections
+            .iter()
+            .filter(|(_, relevance)| *relevance == Relevance::Everything)
+            .flat_map(|(section, _)| section.error.masked_lines())
+            .collect()
+    }
+
+    /// The fatal lines of the components that have not started afterwards.
+    pub(super) fn crash_lines(&self) -> Vec<String> {
+        self.sections
+            .iter()
+            .filter(|(_, relevance)| *relevance != Relevance::EtcdLog)
+            .flat_map(|(section, _)| section.crashes.values())
+            .flat_map(ErrorQuote::masked_lines)
+            .collect()
+    }
+
+    pub(super) fn has_fact(&self, kind: FactKind) -> bool {
+        self.attempt.facts.contains(&kind) || self.find_fact(kind).is_some()
+    }
+
+    pub(super) fn has_message(&self, patterns: &'static Patterns) -> bool {
+        self.find_message(patterns).is_some()
+    }
+
+    pub(super) fn find_fact(&self, kind: FactKind) -> Option<&Fact> {
+        self.facts.iter().find(|fact| fact.kind == kind)
+    }
+
+    /// Finds a message of any program that matches one of the patterns.
+    pub(super) fn find_message(&self, patterns: &'static Patterns) -> Option<Message<'_>> {
+        self.find_unresolved_message(None, patterns, &NO_PATTERNS)
+    }
+
+    pub(super) fn find_kubeadm_message(&self, patterns: &'static Patterns) -> Option<Message<'_>> {
+        self.find_unresolved_message(Some(Program::Kubeadm), patterns, &NO_PATTERNS)
+    }
+
+    /// Finds a message of `program` (`None`: of any program) that matches one of `patterns`, and that is not followed
+    /// by one of the `recovery_messages` in the same log.
+    pub(super) fn find_unresolved_message(
+        &self,
+        program: Option<Program>,
+        patterns: &'static Patterns,
+        recovery_messages: &'static Patterns,
+    ) -> Option<Message<'_>> {
+        let mut messages = Vec::new();
+        for pattern in &patterns.expanded {
+            for &(section, relevance) in &self.sections {
+                let unresolved = section
+                    .messages(pattern)
+                    .filter(|message| counts_as(program, message, relevance))
+                    .filter(|message| !self.is_followed_by(recovery_messages, message, section));
+                messages.extend(unresolved);
+            }
+        }
+
+        // An error that kubeadm has only logged while it retried is the weakest evidence.
+        messages.into_iter().min_by_key(Message::is_from_retry)
+    }
+
+    /// Whether one of `patterns` follows a `message` of `section` in the same log of the same node.
+    fn is_followed_by(
+        &self,
+        patterns: &'static Patterns,
+        message: &Message<'_>,
+        section: &Section,
+    ) -> bool {
+        self.clues.sections.iter().any(|other| {
+            other.source == section.source
+                && other.node == section.node
+                && other.has_match_after(message, patterns)
+        })
+    }
+}
+
+/// Whether a message in a section of this `relevance` counts as one of `program` (`None`: of any program).
+fn counts_as(program: Option<Program>, message: &Message<'_>, relevance: Relevance) -> bool {
+    let is_relevant = match relevance {
+        Relevance::Everything => true,
+        Relevance::ComponentLogs => program != Some(Program::Kubeadm),
+        Relevance::EtcdLog => program.is_none() || message.is_from_etcd(),
+    };
+    is_relevant && program.is_none_or(|program| message.may_be_from(program))
+}

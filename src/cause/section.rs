@@ -1,0 +1,178 @@
+//! The part of a file or log that belongs to one node and one attempt, and the known messages in it.
+
+use std::collections::BTreeMap;
+
+use super::attempt::{Attempt, are_different};
+use super::error_quote::ErrorQuote;
+use super::log_entries::EntryKind;
+use super::pattern::{Pattern, Patterns};
+use super::template::PlaceholderValues;
+use crate::event::failure::Program;
+use crate::sys::repeated_lines::FoldedLine;
+
+/// Where messages come from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// A file with any contents, by the name that the user knows it by.
+    File(String),
+    /// One program in a node that joinder has inspected.
+    Log { program: Program, node: String },
+}
+
+impl Source {
+    pub(super) fn log(program: Program, node: &str) -> Self {
+        Self::Log {
+            program,
+            node: node.to_owned(),
+        }
+    }
+
+    pub(super) fn is_log_of(&self, wanted: Program) -> bool {
+        matches!(self, Self::Log { program, .. } if *program == wanted)
+    }
+}
+
+/// The messages of one section that match one pattern.
+#[derive(Clone, Debug)]
+pub(super) struct Occurrences {
+    /// Those of the first message, as is `line_number`.
+    pub(super) values: PlaceholderValues,
+    pub(super) line_number: usize,
+    pub(super) count: u64,
+    /// The number of the last message among the entries of its source.
+    pub(super) last_entry_number: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct MatchKey {
+    pub(super) pattern_text: &'static str,
+    pub(super) entry_kind: EntryKind,
+}
+
+pub(super) type OccurrencesByPattern = BTreeMap<MatchKey, Occurrences>;
+
+/// The output of one attempt, and the logs that follow it up to the next attempt on the same node.
+#[derive(Clone, Debug)]
+pub(super) struct Section {
+    pub(super) source: Source,
+    /// The node that a prefix or a prompt names.
+    pub(super) node: Option<String>,
+    /// Whether a line of the attempt itself names the node. People paste one node's output below the prompt of another.
+    pub(super) is_node_certain: bool,
+    /// Orders the sections of a source: the number of the last entry that shows anything of the attempt.
+    pub(super) position: usize,
+    /// Empty if the section only has logs.
+    pub(super) attempt: Attempt,
+    /// The error with which kubeadm has given up.
+    pub(super) error: ErrorQuote,
+    /// The last fatal line of each component that has not started afterwards.
+    pub(super) crashes: BTreeMap<Program, ErrorQuote>,
+    pub(super) matches: OccurrencesByPattern,
+}
+
+impl Section {
+    pub(super) fn new(source: Source, node: Option<String>) -> Self {
+        Self {
+            source,
+            node,
+            is_node_certain: false,
+            position: 0,
+            attempt: Attempt::default(),
+            error: ErrorQuote::default(),
+            crashes: BTreeMap::new(),
+            matches: OccurrencesByPattern::new(),
+        }
+    }
+
+    pub(super) fn is_of_other_node_than(&self, other: &Self) -> bool {
+        are_different(self.node.as_ref(), other.node.as_ref())
+            || are_different(
+                self.attempt.host_name.as_ref(),
+                other.attempt.host_name.as_ref(),
+            )
+    }
+
+    /// Without names, the sections of one file count as one node's, and those of two files do not.
+    pub(super) fn is_of_same_node_as(&self, other: &Self) -> bool {
+        let are_both_named = (self.node.is_some() && other.node.is_some())
+            || (self.attempt.host_name.is_some() && other.attempt.host_name.is_some());
+        (are_both_named || self.source == other.source) && !self.is_of_other_node_than(other)
+    }
+
+    /// Returns the messages in this section that match `pattern`. Those of the same `EntryKind` are counted
+    /// together, as one `Message`.
+    pub(super) fn messages(&self, pattern: &'static Pattern) -> impl Iterator<Item = Message<'_>> {
+        self.matches
+            .iter()
+            .filter(|(key, _)| key.pattern_text == pattern.text)
+            .map(move |(key, occurrences)| Message {
+                source: &self.source,
+                pattern,
+                kind: key.entry_kind,
+                occurrences,
+            })
+    }
+
+    pub(super) fn has_match_after(
+        &self,
+        message: &Message<'_>,
+        patterns: &'static Patterns,
+    ) -> bool {
+        patterns
+            .expanded
+            .iter()
+            .flat_map(|pattern| self.messages(pattern))
+            .any(|other| {
+                other.occurrences.last_entry_number > message.occurrences.last_entry_number
+            })
+    }
+}
+
+/// A message that was found in the input.
+pub(super) struct Message<'a> {
+    source: &'a Source,
+    pattern: &'a Pattern,
+    kind: EntryKind,
+    occurrences: &'a Occurrences,
+}
+
+impl Message<'_> {
+    pub(super) fn values(&self) -> &PlaceholderValues {
+        &self.occurrences.values
+    }
+
+    /// Whether kubeadm has only logged it while it retried, so that it need not be why kubeadm gave up.
+    pub(super) fn is_from_retry(&self) -> bool {
+        self.kind == EntryKind::RetryLog
+    }
+
+    pub(super) fn is_from_etcd(&self) -> bool {
+        self.kind == EntryKind::EtcdLog
+    }
+
+    pub(super) fn may_be_from(&self, wanted: Program) -> bool {
+        match self.source {
+            Source::Log { program, .. } => *program == wanted,
+            Source::File(_) => self.kind.may_be_from(wanted),
+        }
+    }
+
+    /// Only the words of the pattern and its values are quoted, so nothing else of a line gets into the output.
+    pub(super) fn quote(&self) -> String {
+        self.pattern.quote(self.values())
+    }
+
+    /// The quote, with where and how often it was found.
+    pub(super) fn describe(&self) -> String {
+        let place = match self.source {
+            Source::File(name) => format!("{name}:{}", self.occurrences.line_number),
+            Source::Log { program, node } => format!("{} on {node}", program.as_str()),
+        };
+        let line = FoldedLine {
+            text: format!("{place}: {}", self.quote()),
+            count: self.occurrences.count,
+        };
+
+        line.to_string()
+    }
+}
