@@ -1,0 +1,229 @@
+# Inputs of `joinder explain`, each with its right answer (model-labelled). The output must match the regular expression `has`, and not `lacks`.
+
+- files: [joined-after-member-down.txt]
+  answer: "The last attempt succeeded. No reset: the node is a voter."
+  has: '(?i)succeeded|has joined'
+  lacks: 'kubeadm reset( --\S+)?`'
+
+- files: [joined-after-token.txt]
+  answer: The last attempt succeeded.
+  has: '(?i)succeeded|has joined'
+  lacks: 'join again'
+
+- files: [joined-then-run-again.txt]
+  answer: The node has joined; the second join was needless.
+  has: '(?i)succeeded|has joined'
+  lacks: 'member remove'
+
+- files: [joined-with-slow-kubelet.txt]
+  answer: The join succeeded.
+  has: '(?i)succeeded|has joined'
+  lacks: 'kubelet does not run'
+
+- files: [two-nodes-member-id.txt]
+  answer: Swap on cp3. Remove its learner, not the voter cp2.
+  has: '(?i)swap'
+  lacks: 'member remove 222222222222222a'
+
+- files: [retry-hides-first-error.txt]
+  answer: The first attempt's member did not start; the files are a result. Get logs before a reset.
+  has: 'not started'
+  lacks: 'no error of kubeadm'
+
+- files: [upgrade-retry-hides-feature-gate.txt]
+  answer: The API server refuses a feature gate.
+  has: '(?im)^cause .*(flag|feature gate)'
+  lacks: 'kubeadm reset( --\S+)?`'
+
+- files: [upgrade-last-line.txt]
+  answer: "A member is down. This is an upgrade: no reset."
+  has: '192\.0\.2\.13'
+  lacks: 'kubeadm reset( --\S+)?`|join again'
+
+- files: [preflight-image-any-command.txt]
+  answer: The image cannot be pulled. Preflight changed nothing, and this may be an upgrade.
+  has: '(?im)^cause .*(image)'
+  lacks: 'kubeadm reset( --\S+)?`|member remove'
+
+- files: [etcdctl-error-alone.txt]
+  answer: etcdctl was refused; no join failed.
+  has: '(?i)member'
+  lacks: 'kubeadm reset( --\S+)?`'
+
+- files: [certs-phase-expired.txt]
+  answer: The certificates have expired; renew them.
+  has: '(?im)^cause .*(expired)'
+  lacks: 'kubeadm reset( --\S+)?`|another node'
+
+- files: [preflight-clock.txt]
+  answer: Set the clock and join again. Nothing to undo.
+  has: '(?im)^cause .*(clock)'
+  lacks: 'kubeadm reset( --\S+)?`|member remove'
+
+- files: [preflight-nat-address.txt]
+  answer: The first node advertises VirtualBox's NAT address. No member was added.
+  has: '(?im)^cause .*(10\.0\.2\.15)'
+  lacks: 'member remove'
+
+- files: [worker-tls-bootstrap.txt]
+  answer: Undecided, with the candidates of a worker only.
+  has: '(?m)^undecided'
+  lacks: 'All etcd members|kube-system_etcd'
+
+- files: [init-pause-image.txt]
+  answer: The sandbox image cannot be pulled; then init again.
+  has: '(?im)^cause .*(image)'
+  lacks: 'joining node|join again|member remove'
+
+- files: [init-small-machine.txt]
+  answer: Too few processors; then init again.
+  has: '(?im)^cause .*(processors)'
+  lacks: 'joining node|join again'
+
+- files: [init-kube-vip-image.txt]
+  answer: kube-vip's image cannot be pulled, so nobody holds the endpoint.
+  has: 'kube-vip'
+  lacks: 'joining node|join again'
+
+- files: [upgrade-etcd-rollback.txt]
+  answer: "kubeadm rolled etcd's data back: restart nothing, see the finding."
+  has: '(?i)kubeadm-etcd-rollback|restart nothing'
+  lacks: 'added the new member|before it is reset'
+
+- files: [upgrade-hash-unchanged.txt]
+  answer: "The upgrade failed: the kubelet did not replace etcd's pod."
+  has: '(?i)hash'
+  lacks: 'no error of kubeadm'
+
+- files: [upgrade-address-changed.txt]
+  answer: The node's address changed; etcd's certificate lacks the new one.
+  has: '(?im)^cause .*(certificate|address)'
+  lacks: 'joining node|join again'
+
+- files: [upgrade-newer-than-kubeadm.txt]
+  answer: kubeadm is older than the target. At least quote the reason.
+  has: '(?i)(higher|newer|older) than'
+  lacks: 'kubeadm reset( --\S+)?`'
+
+- files: [reset-only-member.txt]
+  answer: Harmless if it was the only member.
+  has: '(?i)(only|last) (member|control plane)'
+  lacks: 'kubeadm reset( --\S+)?`'
+
+- files: [etcd-wal-damaged.txt]
+  answer: "etcd's data is damaged: replace the member, or restore if it is the only one."
+  has: '(?i)damaged|corrupt|crc mismatch'
+  lacks: '(?m)^no cause|kubeadm reset( --\S+)?`'
+
+- files: [etcd-address-changed.txt]
+  answer: A member with data has lost its address; give it back.
+  has: '(?i)changed|no longer|back'
+  lacks: 'joining node|join again'
+
+- files: [etcd-count-unequal-no-join.txt]
+  answer: The peer lists only itself, so this member is not in its cluster. Not parallel joins.
+  has: '(?i)member list'
+  lacks: 'one node join at a time'
+
+- files: [join-local-api-not-ready.txt]
+  answer: "kubeadm failed: the API server did not answer."
+  has: '(?m)^(undecided|unknown|cause)'
+  lacks: 'no error of kubeadm'
+
+- files: [join-etcd-pod-not-admitted.txt]
+  answer: The kubelet refused etcd's pod.
+  has: '(?i)admit|ephemeral'
+  lacks: 'no error of kubeadm'
+
+- files: [join-started-learner.txt]
+  answer: The learner has started but lags; causes that keep etcd from starting are ruled out.
+  has: 'too slow'
+  lacks: 'Swap is on|cannot pull'
+
+- files: [healthy-foreign-client.txt]
+  answer: Some client had a wrong certificate. etcd works.
+  has: '(?m)^(no cause|undecided)'
+  lacks: '(?m)^cause'
+
+- files: [foreign-client-and-failed-join.txt]
+  answer: "Undecided: kubeadm added the member, so its etcd CA is right."
+  has: '(?m)^undecided'
+  lacks: '(?im)^cause .*(etcd CA)'
+
+- files: [healthy-stray-peer.txt]
+  answer: A peer of another cluster calls this member. The line does not show that this member's data is wrong.
+  has: '(?i)peer|no cause|undecided'
+  lacks: 'after the reset below'
+
+- files: [healthy-etcd-phase.txt]
+  answer: A phase that ran alone ends with this line when it succeeds.
+  has: '(?m)^no cause'
+  lacks: 'has not started'
+
+- files: [healthy-coredns-error.txt]
+  answer: A line of CoreDNS, not of kubeadm.
+  has: '(?m)^no cause'
+  lacks: 'kubeadm has failed'
+
+- files: [log-with-configuration.txt]
+  answer: The input has a fatal line, and is not a configuration alone.
+  has: '(?i)damaged|corrupt|crc mismatch'
+  lacks: 'nothing in this configuration'
+
+- files: [learner.log, members-table.txt]
+  answer: The left-over learner.
+  has: 'member remove b1b2c3d4e5f60722'
+  exitCode: 0
+
+- files: [learner.log, members-wrapped.txt]
+  answer: A wrapped row proves no absence.
+  has: '(?m)^undecided'
+  lacks: 'has no learner'
+  exitCode: 102
+
+- files: [learner.log, members-through-jq.json]
+  answer: The IDs are rounded, so no command has one.
+  has: 'rounded'
+  lacks: 'member remove [0-9a-f]'
+  exitCode: 0
+
+- files: [kind-versioned-patch.yaml]
+  answer: kind always sets an endpoint.
+  has: 'nothing in this configuration'
+  exitCode: 0
+
+- files: [kind-etcd-flag.yaml]
+  answer: All members get one name.
+  has: '--name=oak'
+  exitCode: 100
+
+- files: [anonymous-auth.yaml]
+  answer: Discovery by token is refused.
+  has: 'Anonymous clients'
+  exitCode: 100
+
+- files: [anonymous-auth-capital.yaml]
+  answer: The same with a capital.
+  has: 'Anonymous clients'
+  exitCode: 100
+
+- files: [join-misspelt-key.yaml]
+  answer: The warning of `joinder lint`.
+  has: '(?s)warning.*controlplane'
+
+- files: [no-endpoint-worker-only.yaml]
+  answer: A worker needs no endpoint.
+  has: 'only joins are of workers'
+  exitCode: 0
+
+- files: [name-is-a-flag.log]
+  answer: A flag is no name.
+  has: 'kubectl delete node NAME'
+  lacks: '--all'
+  exitCode: 0
+
+- files: [path-outside-proc.log]
+  answer: Only a path below /proc/sys is filled in.
+  has: 'echo 1 > SYSCTL'
+  lacks: '/srv/'
+  exitCode: 0
