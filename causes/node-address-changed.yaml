@@ -12,6 +12,7 @@ signs:
 - symptom: etcd-unreachable
   with: ["authentication handshake failed … x509: certificate is valid for … , not {address}"]
   says: etcd's certificate lacks the address {address}, so the node's address has changed since it was issued
+- fact: lost-address
 repair:
 - "give that member's node its old address back, and make it static. etcd's certificate has it: `openssl x509 -noout -ext subjectAltName -in /etc/kubernetes/pki/etcd/server.crt`"
 - if that is impossible and the other control planes have a quorum, replace the node as docs/guides/recovery.md shows. Never reset the only control plane

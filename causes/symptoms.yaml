@@ -118,7 +118,7 @@ symptoms:
   - timeout waiting for etcd cluster to be available
   - attempting to see if all cluster endpoints … are available <2|3|4|5|6|7|8>/8
   check: &component-logs
-    how: on {node}, before you change or reset anything, run this, and give its output to `joinder explain` too
+    how: on {node}, before you change or reset anything, run `sudo joinder explain --live`. Or run this, and give its output to `joinder explain` too
     command: >-
       journalctl -u kubelet -n 100 --no-pager; tail -n 100 /var/log/pods/kube-system_etcd-*/*/*.log
       /var/log/pods/kube-system_kube-apiserver-*/*/*.log

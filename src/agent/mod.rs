@@ -43,6 +43,7 @@ pub(crate) use etcd::EtcdAccess;
 pub use etcd::MemberChange;
 pub(crate) use host_connection::{Agent, AgentError, Replies};
 pub(crate) use init_process::run_init_process;
+pub(crate) use inspect::take_snapshot;
 pub use inspect::{InspectOptions, Probe};
 pub use load::{LoadClient, LoadSpec};
 pub(crate) use load_balancer::{BACKENDS_FILE, HealthCheck, run_load_balancer};

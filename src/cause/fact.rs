@@ -57,6 +57,8 @@ pub(crate) enum FactKind {
     /// The failed node cannot have an etcd member.
     Worker,
     ForeignAdvertisedAddress,
+    /// The same on a node that has joined.
+    LostAddress,
     CertificateNotYetValid,
     CertificateExpired,
     EtcdCaDiffers,

@@ -27,12 +27,16 @@ mod incident;
 mod line_origin;
 mod log_entries;
 mod member_facts;
+mod obstacles;
 mod pattern;
 mod repair;
 mod run_facts;
 mod search;
 mod section;
 mod situation;
+mod snapshot_facts;
+#[cfg(test)]
+mod snapshot_tests;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -41,5 +45,7 @@ pub(crate) use clues::Clues;
 pub(crate) use diagnose::diagnose;
 pub(crate) use diagnosis::{Diagnosis, Finding, Row};
 pub(crate) use fact::{Fact, FactKind};
+pub(crate) use obstacles::NodeReport;
 pub(crate) use run_facts::collect_clues;
 pub(crate) use section::Source;
+pub(crate) use snapshot_facts::combine_with_snapshots;

@@ -10,7 +10,7 @@ use crate::event::failure::{
     Program,
 };
 use crate::event::upstream::etcd::Alarm;
-use crate::event::{Member, parse_address};
+use crate::event::{Collected, Member, MemberStatus, parse_address};
 use crate::sys::repeated_lines::FoldedLine;
 use crate::sys::secret;
 
@@ -32,7 +32,9 @@ pub(crate) fn collect_clues(failed_node: &str, collected: &FailureFacts) -> Clue
     clues.members = cluster.members().to_vec();
     cluster.read_logs(&mut clues);
     clues.facts.extend(cluster.blocked_ports());
-    clues.facts.extend(cluster.endpoint_fact());
+    clues
+        .facts
+        .extend(cluster.endpoint_fact(&collected.endpoint));
     clues.facts.extend(cluster.member_facts());
     clues.facts.extend(cluster.certificate_facts());
     clues.facts.extend(cluster.failed.foreign_address());
@@ -43,17 +45,16 @@ pub(crate) fn collect_clues(failed_node: &str, collected: &FailureFacts) -> Clue
 }
 
 #[derive(Clone, Copy)]
-struct Node<'a> {
-    name: &'a str,
-    facts: &'a NodeFacts,
+pub(super) struct Node<'a> {
+    pub(super) name: &'a str,
+    pub(super) facts: &'a NodeFacts,
 }
 
 /// The nodes that have answered.
-struct FailedCluster<'a> {
-    endpoint: &'a str,
-    failed: Node<'a>,
+pub(super) struct FailedCluster<'a> {
+    pub(super) failed: Node<'a>,
     /// The other control planes, whether they have joined or not.
-    others: Vec<Node<'a>>,
+    pub(super) others: Vec<Node<'a>>,
 }
 
 impl<'a> FailedCluster<'a> {
@@ -75,7 +76,6 @@ impl<'a> FailedCluster<'a> {
         }
 
         Some(Self {
-            endpoint: &facts.endpoint,
             failed: failed?,
             others,
         })
@@ -92,7 +92,7 @@ impl<'a> FailedCluster<'a> {
     }
 
     /// Searches all logs of the failed node, etcd's log of each other voter, and the alarms of all members.
-    fn read_logs(&self, clues: &mut Clues) {
+    pub(super) fn read_logs(&self, clues: &mut Clues) {
         for node in self.nodes() {
             for (&program, component) in &node.facts.components {
                 if self.is_log_relevant(node, program)
@@ -103,7 +103,10 @@ impl<'a> FailedCluster<'a> {
             }
 
             // The same patterns recognise an alarm in a member's status and in etcd's log.
-            clues.read_log(&Source::log(Program::Etcd, node.name), &node.alarms());
+            clues.read_log(
+                &Source::log(Program::Etcd, node.name),
+                &alarm_lines(&node.facts.etcd_status),
+            );
         }
     }
 
@@ -142,7 +145,7 @@ impl<'a> FailedCluster<'a> {
     }
 
     /// Finds out why the failed node gets no API server at the endpoint, if it has that problem.
-    fn endpoint_fact(&self) -> Option<Fact> {
+    fn endpoint_fact(&self, endpoint: &str) -> Option<Fact> {
         let connection_result = self.failed.endpoint_connection()?.result;
         if connection_result == ConnectionResult::UnknownName {
             // kubeadm's own error already says that the name cannot be resolved.
@@ -153,7 +156,7 @@ impl<'a> FailedCluster<'a> {
         let fact = match listening_node {
             // The endpoint works.
             Some(_) if connection_result == ConnectionResult::Open => return None,
-            Some(server) => self.explain_unreachable_endpoint(connection_result, server),
+            Some(server) => self.explain_unreachable_endpoint(endpoint, connection_result, server),
             // Without an answer from another control plane, there is too little to conclude from.
             None if self.others.is_empty() => return None,
             None => Fact::new(
@@ -161,18 +164,20 @@ impl<'a> FailedCluster<'a> {
                 "no control plane listens on the API server's port",
             ),
         };
-        Some(fact.with("endpoint", self.endpoint))
+        Some(fact.with("endpoint", endpoint))
     }
 
     /// Explains why the failed node cannot connect to the endpoint, although the API server of `server` listens.
-    fn explain_unreachable_endpoint(&self, result: ConnectionResult, server: Node<'_>) -> Fact {
+    fn explain_unreachable_endpoint(
+        &self,
+        endpoint: &str,
+        result: ConnectionResult,
+        server: Node<'_>,
+    ) -> Fact {
         let failed_name = self.failed.name;
-        let attempt = format!(
-            "from {failed_name}, the endpoint {} {result}",
-            self.endpoint
-        );
+        let attempt = format!("from {failed_name}, the endpoint {endpoint} {result}");
 
-        if let Some(address) = parse_address(self.endpoint)
+        if let Some(address) = parse_address(endpoint)
             && self.failed.facts.addresses.contains(&address)
         {
             let description = format!("{attempt}; {failed_name} has that address on an interface");
@@ -257,7 +262,7 @@ impl<'a> FailedCluster<'a> {
         Some(Fact::new(FactKind::NoLeader, description))
     }
 
-    fn certificate_facts(&self) -> Vec<Fact> {
+    pub(super) fn certificate_facts(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
         for node in self.nodes() {
             facts.extend(self.invalid_certificates(node));
@@ -294,7 +299,7 @@ impl<'a> FailedCluster<'a> {
     }
 
     /// Returns a fact if the failed node has another CA for etcd than a node whose etcd answers.
-    fn different_etcd_ca(&self) -> Option<Fact> {
+    pub(super) fn different_etcd_ca(&self) -> Option<Fact> {
         let member = self
             .others
             .iter()
@@ -318,7 +323,7 @@ impl<'a> Node<'a> {
         self.facts.connection(Some(server.name), listener)
     }
 
-    fn endpoint_connection(self) -> Option<&'a Connection> {
+    pub(super) fn endpoint_connection(self) -> Option<&'a Connection> {
         self.facts.connection(None, Listener::ApiServer)
     }
 
@@ -327,7 +332,7 @@ impl<'a> Node<'a> {
     }
 
     /// Whether it reaches a port of its own.
-    fn listens(self, listener: Listener) -> bool {
+    pub(super) fn listens(self, listener: Listener) -> bool {
         self.facts.reaches(Some(self.name), listener)
     }
 
@@ -360,24 +365,6 @@ impl<'a> Node<'a> {
         )
     }
 
-    /// Returns the alarms of this node's etcd, such as `NOSPACE`, as lines of a log. etcd's status lists its alarms
-    /// among its `errors`.
-    fn alarms(self) -> Vec<FoldedLine> {
-        let Ok(status) = &self.facts.etcd_status else {
-            return Vec::new();
-        };
-
-        status
-            .errors
-            .iter()
-            .filter(|error| Alarm::parse(error).is_some())
-            .map(|alarm| FoldedLine {
-                text: alarm.clone(),
-                count: 1,
-            })
-            .collect()
-    }
-
     /// Returns a fact if this node is a worker. A run only tries to connect to the API server's port of control planes,
     /// so a node without such an attempt at its own port is a worker.
     fn worker_fact(self) -> Option<Fact> {
@@ -386,7 +373,7 @@ impl<'a> Node<'a> {
     }
 
     /// Returns a fact if the node advertises an address that is on none of its interfaces.
-    fn foreign_address(self) -> Option<Fact> {
+    pub(super) fn foreign_address(self) -> Option<Fact> {
         let advertised = self.facts.advertised_address?;
         if self.facts.addresses.contains(&advertised) {
             return None;
@@ -429,7 +416,7 @@ impl<'a> Node<'a> {
         facts
     }
 
-    fn component_facts(self) -> Vec<Fact> {
+    pub(super) fn component_facts(self) -> Vec<Fact> {
         let components = self.facts.components.iter();
         components
             .filter_map(|(&program, component)| self.stopped_component(program, component))
@@ -463,8 +450,26 @@ impl<'a> Node<'a> {
     }
 }
 
+/// Returns the alarms of a member, such as `NOSPACE`, as lines of a log. etcd's status lists its alarms
+/// among its `errors`.
+pub(super) fn alarm_lines(status: &Collected<MemberStatus>) -> Vec<FoldedLine> {
+    let Ok(status) = status else {
+        return Vec::new();
+    };
+
+    status
+        .errors
+        .iter()
+        .filter(|error| Alarm::parse(error).is_some())
+        .map(|alarm| FoldedLine {
+            text: alarm.clone(),
+            count: 1,
+        })
+        .collect()
+}
+
 /// Returns the facts about the member of the node on which kubeadm has failed.
-fn facts_of_failed_nodes_member(member: &Member) -> Vec<Fact> {
+pub(super) fn facts_of_failed_nodes_member(member: &Member) -> Vec<Fact> {
     let mut facts = vec![fact_about(FactKind::OwnMember, member)];
     if member.is_learner && member.has_started() {
         facts.push(fact_about(FactKind::OwnLearnerStarted, member));

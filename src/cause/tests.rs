@@ -26,10 +26,10 @@ const WITHOUT_RECORD: [&str; 6] = [
 /// Without the facts of a run, the first cause shows as the second, whose words and repair cover both.
 const BROADER_CAUSES: [(&str, &str); 1] = [("address-not-on-node", "etcd-address-of-one-node")];
 
-struct Recorded {
+pub(super) struct Recorded {
     cause: &'static str,
-    node: String,
-    facts: FailureFacts,
+    pub(super) node: String,
+    pub(super) facts: FailureFacts,
 }
 
 impl Recorded {
@@ -43,7 +43,7 @@ impl Recorded {
             .collect()
     }
 
-    fn read(cause: &'static str) -> Self {
+    pub(super) fn read(cause: &'static str) -> Self {
         let path = Path::new(DATA).join(format!("{cause}.jsonl.gz"));
         let file = input::open(&path).unwrap_or_else(|error| panic!("{cause}: {error}"));
 
@@ -97,7 +97,7 @@ fn explain(text: &str) -> Finding {
 }
 
 /// The ids of the causes, or else the kind of finding.
-fn summarize(finding: &Finding) -> String {
+pub(super) fn summarize(finding: &Finding) -> String {
     match finding {
         Finding::Proven { causes } => {
             let ids: Vec<&str> = causes.iter().map(|cause| cause.id).collect();

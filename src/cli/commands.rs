@@ -107,7 +107,7 @@ pub(super) enum Command {
     /// Export logs to a folder, or merge a cluster's kubeconfig into yours
     #[command(subcommand)]
     Export(Export),
-    /// Name the cause of a failed join, from kubeadm's output, logs, a member list or a configuration
+    /// Name the cause of a failed join or upgrade, from logs, a configuration or the node itself
     Explain(ExplainArgs),
     /// Watch a running cluster: members, leader, learner, resource use
     Watch(WatchArgs),

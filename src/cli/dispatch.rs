@@ -136,7 +136,7 @@ async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
             // Without a run's folder, clap requires `--rounds`.
             None => report::print_ledger_table(&rounds),
         },
-        Command::Explain(args) => explain::explain(&args),
+        Command::Explain(args) => explain::explain(&args).await,
         Command::Watch(args) => watch::watch(&args).await,
         Command::Advise { cluster, output } => advise::advise(&cluster.name, output).await,
         Command::Test(command) => dispatch_test(command).await,

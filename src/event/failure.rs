@@ -97,6 +97,21 @@ pub struct ConnectionTarget {
     pub port: u16,
 }
 
+impl ConnectionTarget {
+    /// Parses `HOST:PORT` or `[IPV6]:PORT`, also in a URL. Returns `None` if it has no valid port.
+    pub(crate) fn parse(endpoint: &str, listener: Listener) -> Option<Self> {
+        let without_scheme = endpoint.rsplit("://").next()?;
+        let (host, port) = without_scheme.trim_end_matches('/').rsplit_once(':')?;
+
+        Some(Self {
+            node: None,
+            listener,
+            host: host.trim_matches(['[', ']']).to_owned(),
+            port: port.parse().ok()?,
+        })
+    }
+}
+
 /// What should listen on a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -15,6 +15,7 @@ pub mod inspection;
 mod join_preconditions;
 mod join_span;
 mod node;
+pub(crate) mod node_snapshot;
 mod observation;
 mod probe;
 mod secrets;

@@ -66,7 +66,7 @@ impl FailureInspector {
         let endpoint = self.endpoint_called_by_kubeadm(kubeadm_error.as_deref());
         // Each node tests whether it can connect to these.
         let mut connection_targets = self.targets.clone();
-        connection_targets.extend(endpoint_target(&endpoint));
+        connection_targets.extend(ConnectionTarget::parse(&endpoint, Listener::ApiServer));
 
         let nodes = self.nodes_to_ask(failed_node);
         let requests = nodes.iter().map(async |node| {
@@ -121,17 +121,4 @@ async fn collect_node_facts(
         )),
         Err(error) => Err(NotCollected::from_error(error)),
     }
-}
-
-/// Parses an API server's endpoint, `HOST:PORT` or `[IPV6]:PORT`, into a target for connection attempts. Returns `None`
-/// if it has no valid port.
-fn endpoint_target(endpoint: &str) -> Option<ConnectionTarget> {
-    let (host, port) = endpoint.rsplit_once(':')?;
-
-    Some(ConnectionTarget {
-        node: None,
-        listener: Listener::ApiServer,
-        host: host.trim_matches(['[', ']']).to_owned(),
-        port: port.parse().ok()?,
-    })
 }

@@ -71,7 +71,7 @@ async fn try_connection(target: &ConnectionTarget) -> Connection {
 }
 
 /// Tries to open a TCP connection to `host`, which is a name or an address, and returns how the attempt has ended.
-async fn connect(host: &str, port: u16) -> ConnectionResult {
+pub(super) async fn connect(host: &str, port: u16) -> ConnectionResult {
     let Some(address) = find_address(host).await else {
         return ConnectionResult::UnknownName;
     };
@@ -86,7 +86,7 @@ async fn connect(host: &str, port: u16) -> ConnectionResult {
 }
 
 /// Parses `host` as an IP address, or else resolves it as a name. Returns `None` if it cannot be resolved in time.
-async fn find_address(host: &str) -> Option<IpAddr> {
+pub(super) async fn find_address(host: &str) -> Option<IpAddr> {
     if let Ok(address) = host.parse() {
         return Some(address);
     }

@@ -13,6 +13,7 @@ mod inspect_error;
 mod kubeadm_files;
 mod kubeadm_inputs;
 mod kubeconfig;
+mod node_snapshot;
 mod probe_connection;
 mod retry;
 mod single_probe;
@@ -22,6 +23,7 @@ pub use control_plane::InspectOptions;
 pub(super) use control_plane::inspect_node;
 pub(super) use failure_facts::collect_node_facts;
 pub(super) use inspect_error::InspectError;
+pub(crate) use node_snapshot::take_snapshot;
 pub use single_probe::Probe;
 
 use retry::retry;

@@ -8,8 +8,9 @@ use clap::Args;
 use serde_json::json;
 
 use super::input_files::LogsAndConfigs;
+use super::live_node::{inspect_this_node, save_snapshot};
 use super::recorded_run::{diagnose_run, find_run_folder};
-use crate::cause::{Diagnosis, Finding, Row, diagnose};
+use crate::cause::{Diagnosis, Finding, NodeReport, Row, combine_with_snapshots, diagnose};
 use crate::cli::args::WatchOutput;
 use crate::cli::{CommandResult, Exit, Failure, UsageError, stderr, stdout};
 use crate::config_file::ConfigFile;
@@ -20,12 +21,18 @@ const ACCEPTED_INPUT_HINT: &str = "joinder explain reads kubeadm's output, the l
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Takes kubeadm's output, the logs of etcd, the API server and the kubelet, `etcdctl member list` and `endpoint status`, and a kubeadm configuration, in any mix; or the folder of a run. Needs no engine and no network.\n\nExit codes: 0 with one cause, otherwise 102. For a configuration alone: 0 if nothing is wrong, otherwise 100.\n\nExamples:\n  joinder explain join.log etcd.log members.txt\n  kubeadm join --config join.yaml 2>&1 | joinder explain\n  joinder explain kubeadm-config.yaml\n  joinder explain _artifacts/latest -o json"
+    after_help = "Takes kubeadm's output, the logs of etcd, the API server and the kubelet, `etcdctl member list` and `endpoint status`, and a kubeadm configuration, in any mix; or the folder of a run. Needs no engine, and without --live no network.\n\nExit codes: 0 with one cause, otherwise 102. For a configuration alone: 0 if nothing is wrong, otherwise 100.\n\nExamples:\n  joinder explain join.log etcd.log members.txt\n  kubeadm join --config join.yaml 2>&1 | joinder explain\n  joinder explain --live --save cp2.json\n  joinder explain kubeadm-config.yaml\n  joinder explain _artifacts/latest -o json"
 )]
 pub(in crate::cli) struct ExplainArgs {
     /// Files and folders; `-` is standard input [default: standard input]
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
+    /// Also inspect this machine, a kubeadm node; needs root, and changes nothing
+    #[arg(long)]
+    live: bool,
+    /// Write what --live has found to a file, without secrets, for `joinder explain FILE`
+    #[arg(long, value_name = "FILE", requires = "live")]
+    save: Option<PathBuf>,
     /// Output format [default: text]
     #[arg(long, short)]
     output: Option<WatchOutput>,
@@ -34,11 +41,11 @@ pub(in crate::cli) struct ExplainArgs {
 /// Runs `joinder explain`: diagnoses each recorded run by itself and all other files together, and prints the
 /// diagnoses. Exits with 0 only if they all name the same single cause. If the input is only a configuration, checks
 /// that instead.
-pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
+pub(in crate::cli) async fn explain(args: &ExplainArgs) -> CommandResult {
     let Inputs {
         run_diagnoses: mut diagnoses,
         files,
-    } = read_inputs(args)?;
+    } = read_inputs(args).await?;
     for mistakes in &files.config_mistakes {
         stderr::print(&mistakes.to_string());
     }
@@ -61,12 +68,22 @@ pub(in crate::cli) fn explain(args: &ExplainArgs) -> CommandResult {
         return check_configuration(&files, args.output);
     }
     // Without a run, even empty input is diagnosed, so that there is a result to print.
-    if files.has_read_text_file || !has_runs {
-        diagnoses.extend(diagnose(&files.clues));
+    if files.has_read_text_file || !files.snapshots.is_empty() || !has_runs {
+        diagnoses.extend(
+            combine_with_snapshots(&files.clues, &files.snapshots)
+                .iter()
+                .flat_map(diagnose),
+        );
     }
 
-    print_diagnoses(&diagnoses, &describe_diagnoses(&diagnoses), args.output)?;
-    if shows_neither_failure_nor_success(&diagnoses) {
+    let nodes: Vec<NodeReport> = files.snapshots.iter().map(NodeReport::new).collect();
+    print_diagnoses(
+        &diagnoses,
+        &nodes,
+        &describe_diagnoses(&diagnoses, &nodes),
+        args.output,
+    )?;
+    if nodes.is_empty() && shows_neither_failure_nor_success(&diagnoses) {
         stderr::print(ACCEPTED_INPUT_HINT);
     }
 
@@ -85,13 +102,21 @@ struct Inputs {
     files: LogsAndConfigs,
 }
 
-fn read_inputs(args: &ExplainArgs) -> Result<Inputs, Failure> {
+async fn read_inputs(args: &ExplainArgs) -> Result<Inputs, Failure> {
     let mut inputs = Inputs::default();
     for path in input_paths(args)? {
         match find_run_folder(&path) {
             Some(folder) => inputs.run_diagnoses.extend(diagnose_run(&folder)?),
             None => inputs.files.read(&path)?,
         }
+    }
+
+    if args.live {
+        let snapshot = inspect_this_node().await;
+        if let Some(path) = &args.save {
+            save_snapshot(&snapshot, path)?;
+        }
+        inputs.files.snapshots.push(snapshot);
     }
     Ok(inputs)
 }
@@ -115,7 +140,7 @@ fn check_configuration(files: &LogsAndConfigs, output: Option<WatchOutput>) -> C
     } else {
         "nothing in this configuration is known to break a join\n".to_owned()
     };
-    print_diagnoses(&[diagnosis], &text, output)?;
+    print_diagnoses(&[diagnosis], &[], &text, output)?;
 
     if !has_parse_error && !files.has_cluster_configuration() {
         stderr::warn("it has no ClusterConfiguration, which most checks are about");
@@ -130,19 +155,22 @@ fn check_configuration(files: &LogsAndConfigs, output: Option<WatchOutput>) -> C
 /// Prints the diagnoses as JSON if `output` asks for that. Otherwise prints `text`, which describes them for people.
 fn print_diagnoses(
     diagnoses: &[Diagnosis],
+    nodes: &[NodeReport],
     text: &str,
     output: Option<WatchOutput>,
 ) -> CommandResult {
     match output {
-        Some(WatchOutput::Json) => stdout::print_json(&json!({ "diagnoses": diagnoses })),
+        Some(WatchOutput::Json) => {
+            stdout::print_json(&json!({ "diagnoses": diagnoses, "nodes": nodes }))
+        }
         None => stdout::print_text(&make_printable(text)),
     }
 }
 
 /// Returns the files and folders on the command line. If no path is given, returns `-` for standard input, unless
-/// that is a terminal.
+/// that is a terminal or the node itself is the input.
 fn input_paths(args: &ExplainArgs) -> Result<Vec<PathBuf>, UsageError> {
-    if !args.files.is_empty() {
+    if args.live || !args.files.is_empty() {
         return Ok(args.files.clone());
     }
     if io::stdin().is_terminal() {
@@ -178,12 +206,13 @@ fn shows_neither_failure_nor_success(diagnoses: &[Diagnosis]) -> bool {
     }
 }
 
-/// Formats each diagnosis as a paragraph.
-fn describe_diagnoses(diagnoses: &[Diagnosis]) -> String {
+/// Formats each diagnosis and each inspected node as a paragraph.
+fn describe_diagnoses(diagnoses: &[Diagnosis], nodes: &[NodeReport]) -> String {
     let has_several = diagnoses.len() > 1;
     let paragraphs: Vec<String> = diagnoses
         .iter()
         .map(|diagnosis| heading(diagnosis, has_several) + &Row::to_text(&diagnosis.rows()))
+        .chain(nodes.iter().map(|node| Row::to_text(&node.rows())))
         .collect();
     paragraphs.join("\n")
 }
@@ -191,7 +220,7 @@ fn describe_diagnoses(diagnoses: &[Diagnosis]) -> String {
 /// The text above a diagnosis, which may be empty.
 fn heading(diagnosis: &Diagnosis, is_one_of_several: bool) -> String {
     if is_one_of_several && let Some(node) = &diagnosis.node {
-        return format!("kubeadm has failed on {node}:\n");
+        return format!("The failure on {node}:\n");
     }
 
     let cause_count = diagnosis.causes().len();

@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
+use super::live_node::{is_saved_snapshot, read_snapshot};
 use crate::cause::{Clues, Source};
 use crate::cli::stderr;
 use crate::config_file::{ConfigFile, Format};
+use crate::event::node_snapshot::NodeSnapshot;
 use crate::record::events_file;
 use crate::sys::input;
 use crate::workflow::Problems;
@@ -23,6 +25,7 @@ const BINARY_TEST_BYTES: usize = 512;
 #[derive(Default)]
 pub(super) struct LogsAndConfigs {
     pub(super) clues: Clues,
+    pub(super) snapshots: Vec<NodeSnapshot>,
     pub(super) configs: Vec<ConfigFile>,
     /// The mistakes of each configuration that cannot be parsed.
     pub(super) config_mistakes: Vec<Problems>,
@@ -51,7 +54,7 @@ impl LogsAndConfigs {
     /// Whether the input contains a configuration, but no output of a cluster, such as a log or a member list.
     pub(super) fn has_only_configuration(&self) -> bool {
         let has_config = !self.configs.is_empty() || !self.config_mistakes.is_empty();
-        has_config && !self.clues.has_output()
+        has_config && !self.clues.has_output() && self.snapshots.is_empty()
     }
 
     pub(super) fn has_cluster_configuration(&self) -> bool {
@@ -69,6 +72,12 @@ impl LogsAndConfigs {
 
         if let Some(problem) = describe_unusable(&head) {
             stderr::warn(format!("{} {problem}", name.display()));
+            return Ok(());
+        }
+
+        if is_saved_snapshot(&String::from_utf8_lossy(&head)) {
+            self.snapshots
+                .push(read_snapshot(head.as_slice().chain(text))?);
             return Ok(());
         }
 

@@ -2,6 +2,7 @@
 
 mod explain_command;
 mod input_files;
+mod live_node;
 mod recorded_run;
 
 pub(super) use explain_command::{ExplainArgs, explain};

@@ -1,0 +1,166 @@
+//! What a join, a reset or an upgrade would meet now, by the snapshot of a control-plane node.
+
+use serde::Serialize;
+
+use super::diagnosis::Row;
+use super::run_facts::alarm_lines;
+use super::snapshot_facts::as_node;
+use crate::event::failure::{ConnectionResult, Listener};
+use crate::event::node_snapshot::{NodeSnapshot, ProbedMember};
+
+/// A database that fills more of its quota may reach it during an upgrade.
+const NEARLY_FULL_PERCENT: u64 = 80;
+
+/// What joinder says about an inspected node apart from causes. It is a part of `joinder explain -o json`.
+#[derive(Debug, Serialize)]
+pub(crate) struct NodeReport {
+    node: String,
+    unread: Vec<String>,
+    /// `None` on a node without stacked etcd.
+    obstacles: Option<Obstacles>,
+}
+
+#[derive(Debug, Default, Serialize)]
+struct Obstacles {
+    /// For another control-plane node.
+    join: Vec<String>,
+    reset: Vec<String>,
+    upgrade: Vec<String>,
+}
+
+impl NodeReport {
+    pub(crate) fn new(snapshot: &NodeSnapshot) -> Self {
+        Self {
+            node: snapshot.node.clone(),
+            unread: snapshot.unread.clone(),
+            obstacles: Obstacles::find(snapshot),
+        }
+    }
+
+    pub(crate) fn rows(&self) -> Vec<Row> {
+        let mut rows = vec![
+            Row::new("node", [self.node.clone()]),
+            Row::new("not read", self.unread.clone()),
+        ];
+
+        if let Some(Obstacles {
+            join,
+            reset,
+            upgrade,
+        }) = &self.obstacles
+        {
+            for (label, obstacles) in [("join", join), ("reset", reset), ("upgrade", upgrade)] {
+                let all_clear = obstacles.is_empty().then(|| "no known obstacle".to_owned());
+                rows.push(Row::new(label, obstacles.iter().cloned().chain(all_clear)));
+            }
+        }
+        rows
+    }
+}
+
+impl Obstacles {
+    fn find(snapshot: &NodeSnapshot) -> Option<Self> {
+        let etcd = snapshot.etcd.as_ref()?;
+
+        let mut obstacles = Self::default();
+        obstacles.check_quorum(snapshot);
+        obstacles.check_node(snapshot);
+        for probed in &etcd.members {
+            obstacles.check_member(probed, etcd.quota_bytes);
+        }
+        Some(obstacles)
+    }
+
+    fn add_to_join_and_upgrade(&mut self, obstacle: String) {
+        self.join.push(obstacle.clone());
+        self.upgrade.push(obstacle);
+    }
+
+    fn add_to_all(&mut self, obstacle: String) {
+        self.reset.push(obstacle.clone());
+        self.add_to_join_and_upgrade(obstacle);
+    }
+
+    fn check_quorum(&mut self, snapshot: &NodeSnapshot) {
+        let voters: Vec<&ProbedMember> = snapshot
+            .members()
+            .iter()
+            .filter(|probed| !probed.member.is_learner)
+            .collect();
+        let healthy: Vec<&ProbedMember> = voters
+            .iter()
+            .copied()
+            .filter(|voter| voter.is_healthy())
+            .collect();
+        if !is_majority(healthy.len(), voters.len()) {
+            self.add_to_all("this node reaches no quorum of etcd".to_owned());
+            return;
+        }
+        if snapshot.own_member().is_none_or(|member| member.is_learner) {
+            return;
+        }
+        if voters.len() == 1 {
+            self.reset
+                .push("this node has the only voter: a reset destroys the cluster".to_owned());
+            return;
+        }
+
+        let healthy_others = healthy
+            .iter()
+            .filter(|voter| !snapshot.is_own(&voter.member))
+            .count();
+        if !is_majority(healthy_others, voters.len()) {
+            self.upgrade
+                .push("etcd has no quorum while this node's member restarts".to_owned());
+            self.reset.push("the quorum needs this node's member, which a reset can wipe without removing it: follow docs/guides/recovery.md".to_owned());
+        }
+    }
+
+    fn check_node(&mut self, snapshot: &NodeSnapshot) {
+        let node = as_node(snapshot);
+
+        if node
+            .endpoint_connection()
+            .is_some_and(|connection| connection.result != ConnectionResult::Open)
+        {
+            self.add_to_all("the cluster's endpoint does not answer".to_owned());
+        }
+        if !node.listens(Listener::ApiServer) {
+            self.reset.push(
+                "this node's API server is down, so a reset can leave its member in the list"
+                    .to_owned(),
+            );
+            self.upgrade
+                .push("this node's API server is down".to_owned());
+        }
+        for (path, certificate) in &node.facts.certificates {
+            if certificate.not_after < node.facts.clock {
+                self.add_to_all(format!("{path} has expired"));
+            }
+        }
+    }
+
+    fn check_member(&mut self, probed: &ProbedMember, quota_bytes: u64) {
+        let id = probed.member.id;
+
+        if probed.member.is_learner {
+            self.join.push(format!(
+                "etcd has the learner {id}, and by default accepts only one"
+            ));
+        } else if !probed.is_healthy() {
+            self.add_to_join_and_upgrade(format!("voter {id} is not healthy"));
+        }
+        if !alarm_lines(&probed.status).is_empty() {
+            self.add_to_join_and_upgrade(format!("member {id} reports an alarm"));
+        }
+        if let Ok(status) = &probed.status
+            && status.db_size > quota_bytes / 100 * NEARLY_FULL_PERCENT
+        {
+            self.upgrade.push(format!("the database of member {id} is nearly full: see docs/findings/kubeadm-etcd-rollback.md"));
+        }
+    }
+}
+
+fn is_majority(count: usize, total: usize) -> bool {
+    count > total / 2
+}

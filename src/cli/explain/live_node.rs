@@ -1,0 +1,56 @@
+//! `--live` and `--save`: takes a snapshot of this machine, and writes and reads the file that has one.
+
+use std::io::{self, Read};
+use std::path::Path;
+
+use anyhow::Context;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::agent::{EtcdAccess, take_snapshot};
+use crate::cluster::node::path::{ETCD_ADDRESS, ETCD_HEALTHCHECK_CLIENT};
+use crate::event::node_snapshot::NodeSnapshot;
+use crate::sys::file::write_atomic;
+use crate::sys::secret::mask_json;
+
+/// The only key of a saved file, by which it is told from a log.
+const FILE_KEY: &str = "joinderNodeSnapshot";
+
+/// A snapshot has less than 1 MiB.
+const MAX_FILE_BYTES: u64 = 10 << 20;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct SavedFile {
+    joinder_node_snapshot: NodeSnapshot,
+}
+
+pub(super) async fn inspect_this_node() -> NodeSnapshot {
+    let etcd = EtcdAccess {
+        address: ETCD_ADDRESS.into(),
+        ca: ETCD_HEALTHCHECK_CLIENT.ca.into(),
+        cert: Some(ETCD_HEALTHCHECK_CLIENT.cert.into()),
+        key: ETCD_HEALTHCHECK_CLIENT.key.into(),
+    };
+    take_snapshot(&etcd).await
+}
+
+pub(super) fn save_snapshot(snapshot: &NodeSnapshot, path: &Path) -> anyhow::Result<()> {
+    let text = format!("{:#}\n", mask_json(&json!({ FILE_KEY: snapshot })));
+    write_atomic(path, text.as_bytes(), 0o600)
+        .with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Whether a file that begins with `head` was written by `--save`.
+pub(super) fn is_saved_snapshot(head: &str) -> bool {
+    let first_key = head
+        .trim_start()
+        .strip_prefix('{')
+        .and_then(|rest| rest.split('"').nth(1));
+    first_key == Some(FILE_KEY)
+}
+
+pub(super) fn read_snapshot(text: impl Read) -> io::Result<NodeSnapshot> {
+    let file: SavedFile = serde_json::from_reader(text.take(MAX_FILE_BYTES))?;
+    Ok(file.joinder_node_snapshot)
+}

@@ -1,0 +1,75 @@
+//! What `joinder explain --live` finds on one node, and `--save` writes. `cause` draws the conclusions.
+
+use serde::{Deserialize, Serialize};
+
+use super::failure::{ConnectionResult, NodeFacts};
+use super::{Collected, Member, MemberStatus};
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct NodeSnapshot {
+    /// Its host name.
+    pub(crate) node: String,
+    pub(crate) setup: Setup,
+    /// `None` if it has no manifest of etcd.
+    pub(crate) etcd: Option<StackedEtcd>,
+    /// Whether it has a manifest of the API server.
+    pub(crate) has_api_server: bool,
+    pub(crate) facts: NodeFacts,
+    /// What could not be read, each with the reason.
+    pub(crate) unread: Vec<String>,
+}
+
+/// How far kubeadm has set up the kubelet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Setup {
+    NotConfigured,
+    /// Only a join configures the kubelet before it has credentials.
+    WithoutCredentials,
+    Complete,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct StackedEtcd {
+    /// The name of the node's member in its manifest.
+    pub(crate) name: String,
+    pub(crate) quota_bytes: u64,
+    /// Empty if no member has given its list.
+    pub(crate) members: Vec<ProbedMember>,
+}
+
+/// A member, as the inspected node reaches it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ProbedMember {
+    pub(crate) member: Member,
+    pub(crate) status: Collected<MemberStatus>,
+    pub(crate) client_port: ConnectionResult,
+    pub(crate) peer_port: ConnectionResult,
+}
+
+impl ProbedMember {
+    /// Whether it answers, and knows a leader.
+    pub(crate) fn is_healthy(&self) -> bool {
+        self.status.as_ref().is_ok_and(MemberStatus::knows_leader)
+    }
+}
+
+impl NodeSnapshot {
+    pub(crate) fn members(&self) -> &[ProbedMember] {
+        self.etcd.as_ref().map_or(&[], |etcd| &etcd.members)
+    }
+
+    /// The address alone does not tell, because a node can advertise that of another.
+    pub(crate) fn is_own(&self, member: &Member) -> bool {
+        let has_own_name = self
+            .etcd
+            .as_ref()
+            .is_some_and(|etcd| etcd.name == member.name);
+        self.facts.has_member(member) && (has_own_name || !member.has_started())
+    }
+
+    pub(crate) fn own_member(&self) -> Option<&Member> {
+        let mut members = self.members().iter().map(|probed| &probed.member);
+        members.find(|member| self.is_own(member))
+    }
+}
