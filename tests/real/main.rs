@@ -14,6 +14,7 @@ mod assertions;
 mod cluster;
 mod engines;
 mod etcd;
+mod explain;
 mod explore;
 mod faults;
 mod isolation;

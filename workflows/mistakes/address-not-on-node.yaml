@@ -20,6 +20,11 @@ tasks:
         localAPIEndpoint: {advertiseAddress: 10.213.251.200}
   expect:
     joins: {cp2: {fails: "is not started"}}
+- name: ask the node
+  exec:
+    nodes: cp2
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/address-not-on-node]}
 - {name: clean up, repair: {}}
 - name: join again
   join: {nodes: cp2}

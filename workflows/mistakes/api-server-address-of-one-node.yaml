@@ -18,6 +18,11 @@ tasks:
   join: {nodes: cp2}
   expect:
     joins: {cp2: {fails: "failed while waiting for TLS bootstrap"}}
+- name: ask the node
+  exec:
+    nodes: cp2
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/api-server-address-of-one-node]}
 - name: remove it
   exec:
     nodes: cp1

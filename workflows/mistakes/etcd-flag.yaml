@@ -18,6 +18,11 @@ tasks:
   join: {nodes: cp2}
   expect:
     joins: {cp2: {fails: "is not started"}}
+- name: ask the node
+  exec:
+    nodes: cp2
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/etcd-flag]}
 - name: remove it
   exec:
     nodes: cp1

@@ -18,6 +18,11 @@ tasks:
   expect:
     joins: {cp2: {fails: is not started, residue: unnamed-learner}}
     logs: {etcd: {some: [cannot assign requested address]}}
+- name: ask the node
+  exec:
+    nodes: cp2
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/etcd-listens-on-first-address]}
 - name: remove the flag
   exec:
     nodes: cp1

@@ -18,6 +18,11 @@ tasks:
     joins: {cp2: {fails: is not started, residue: unnamed-learner}}
     members: {voters: 1, learners: 1}
     writeGap: {max: 5s}
+- name: ask the node
+  exec:
+    nodes: cp2
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/firewall-2380]}
 - {name: open the port, heal: peers}
 - {name: clean up, repair: {}}
 - name: join again

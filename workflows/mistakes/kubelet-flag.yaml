@@ -17,6 +17,11 @@ tasks:
         kubeletExtraArgs: [{name: network-plugin, value: cni}]
   expect:
     joins: {cp2: {fails: "is not started"}}
+- name: ask the node
+  exec:
+    nodes: cp2
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/kubelet-flag]}
 - {name: clean up, repair: {}}
 - name: join again
   join: {nodes: cp2}

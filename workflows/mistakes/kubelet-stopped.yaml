@@ -22,6 +22,11 @@ tasks:
       timeouts: {kubeletHealthCheck: 10s}
   expect:
     joins: {worker1: {fails: "kubelet"}}
+- name: ask the node
+  exec:
+    nodes: worker1
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/kubelet-stopped]}
 - name: unmask it
   exec:
     nodes: worker1

@@ -24,6 +24,11 @@ tasks:
   join: {nodes: cp2}
   expect:
     joins: {cp2: {fails: "failed while waiting for TLS bootstrap"}}
+- name: ask the node
+  exec:
+    nodes: cp2
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/missing-file]}
 - name: copy it
   copy: {from: "cp1:/etc/audit/policy.yaml", to: "cp2:/etc/audit/"}
 - {name: clean up, repair: {}}

@@ -17,6 +17,11 @@ tasks:
   join: {nodes: cp2}
   expect:
     joins: {cp2: {fails: "is not started"}}
+- name: ask the node
+  exec:
+    nodes: cp2
+    command: [/kind/joinder, explain, --live]
+    output: {contains: [mistakes/resolv-conf-missing]}
 - name: create it
   exec:
     nodes: cp2

@@ -1,0 +1,26 @@
+# yaml-language-server: $schema=../../schema/workflow.v2.json
+# `printed` takes each command from the output of `joinder explain`. Run this from the root of the repository.
+version: 2
+summary: The printed repair removes a voter whose machine is gone
+cluster:
+  kubernetes: v1.36
+  endpoint: first-node
+  controlPlanes: 3
+tasks:
+- {name: init, timeout: 4m, init: {}}
+- {name: join, timeout: 5m, join: {}}
+- {name: tools, copy: {from: scripts/support/in-nodes/bin, to: "control-planes:/usr/local/"}}
+- name: a machine is lost
+  fault: {id: lost, do: {kill: {what: node, nodes: cp3}}}
+- name: remove its member
+  exec:
+    nodes: cp1
+    script: |
+      timeout 15 /kind/joinder explain --live | tee /root/plan
+      grep '^upgrade .*no quorum' /root/plan
+      [ "$(printed 'endpoint health' 2>&1 | grep -c 'is healthy')" = 2 ]
+      printed 'member remove'
+  expect:
+    members: {voters: 2, learners: 0}
+    progress: {within: 30s}
+    lostWrites: {max: 0}
