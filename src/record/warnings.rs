@@ -93,7 +93,7 @@ impl ReadWarnings {
     }
 }
 
-/// Sums up the warnings about a record for the files that are made from it. `None` if there are none.
+/// Sums up the warnings about a record for the files that are made from it. `None` without a warning.
 pub(crate) fn describe_damage(warnings: &[String]) -> Option<String> {
     if warnings.is_empty() {
         return None;
