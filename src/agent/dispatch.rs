@@ -16,14 +16,16 @@ use super::etcd_calls::{self, EtcdCallError};
 use super::etcd_sampler::sample_etcd;
 use super::http_client::{ApiClient, HttpError, HttpResponse, Method};
 use super::inspect::{self, InspectError, InspectOptions, Probe};
+use super::kubeadm_watch::watch_kubeadm;
 use super::load::{self, MemberError};
 use super::node_sampler::{fetch_etcd_metrics, sample_node};
 use super::process_group::{ProcessError, run_process};
 use super::procfs_reader::ProcFs;
 use super::protocol::{Call, CallResult, Responder};
-use super::proxy::{self, FaultRules, ProxyError, Traffic};
+use super::proxy::{self, FaultRules, LateAuthority, ProxyError, Traffic};
 use joinder_model::event::failure::ConnectionTarget;
 use joinder_system::clock::Stamp;
+use joinder_system::lock;
 
 /// The host receives its text as [`CallResult::Failed`].
 #[derive(Debug, Error)]
@@ -32,6 +34,8 @@ enum CallError {
     Cancelled,
     #[error("the proxy of kubeadm's calls: {0}")]
     Proxy(#[from] ProxyError),
+    #[error("cannot watch kubeadm: {0}; if the binary is mounted, pass it with --kubeadm instead")]
+    Watch(#[source] std::io::Error),
     #[error(transparent)]
     Cgroup(#[from] CgroupError),
     #[error(transparent)]
@@ -55,6 +59,7 @@ pub(super) struct CallHandler {
     /// Cancels this call.
     pub(super) stop: CancellationToken,
     pub(super) proxy_faults: FaultRules,
+    pub(super) proxy_authority: LateAuthority,
     pub(super) process_grace: Duration,
 }
 
@@ -100,6 +105,9 @@ impl CallHandler {
                     run_process(&argv, &env, responder, &self.stop, self.process_grace).await?;
                 return Ok(exit);
             }
+            Call::WatchKubeadm => watch_kubeadm(responder, &self.stop)
+                .await
+                .map_err(CallError::Watch)?,
             Call::StartDaemon { argv, env, log } => daemon::start(&argv, &env, &log).await?,
             Call::StopDaemon { program, kill } => {
                 daemon::end(&program, stop_signal(kill), &self.stop).await?;
@@ -168,6 +176,7 @@ impl CallHandler {
                 })
                 .await?;
             }
+            Call::SetProxyAuthority { authority } => *lock(&self.proxy_authority) = Some(authority),
             Call::AddFault { fault } => self.proxy_faults.add(fault),
             Call::RemoveFault { key } => proxy::remove_fault(&self.proxy_faults, &key).await?,
 
@@ -190,16 +199,23 @@ impl CallHandler {
     async fn run_proxy(&self, traffic: Traffic) -> Result<(), ProxyError> {
         let responder = self.responder.clone();
         let publish = Arc::new(move |result| responder.send(result));
-        proxy::serve(traffic, self.proxy_faults.clone(), publish, &self.stop).await
+        proxy::serve(
+            traffic,
+            self.proxy_faults.clone(),
+            self.proxy_authority.clone(),
+            publish,
+            &self.stop,
+        )
+        .await
     }
 }
 
-/// Whether a call must not simply be dropped when it is cancelled. A process and the proxy have to clean up, and etcd would change
+/// Whether a call must not simply be dropped when it is cancelled. A process, the watch and the proxy have to clean up, and etcd would change
 /// the member list even if nobody waited for its answer.
 fn must_run_to_its_end(call: &Call) -> bool {
     matches!(
         call,
-        Call::Run { .. } | Call::Proxy { .. } | Call::ChangeMembers { .. }
+        Call::Run { .. } | Call::WatchKubeadm | Call::Proxy { .. } | Call::ChangeMembers { .. }
     )
 }
 

@@ -20,6 +20,7 @@ pub mod fuzzing;
 mod http_client;
 mod init_process;
 mod inspect;
+pub mod kubeadm_watch;
 mod kubelet_log;
 mod load;
 mod load_balancer;

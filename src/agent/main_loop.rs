@@ -13,7 +13,7 @@ use super::cgroup::CgroupFs;
 use super::dispatch::CallHandler;
 use super::procfs_reader::ProcFs;
 use super::protocol::{Call, CallResult, NO_CALL_ID, Reply, Request, Responder, write_message};
-use super::proxy::FaultRules;
+use super::proxy::{FaultRules, LateAuthority};
 use super::standard_streams;
 use joinder_system::wait::{timeout, wait_for_all};
 
@@ -71,6 +71,7 @@ struct Server {
     stops_by_id: HashMap<u64, CancellationToken>,
     stop_all: CancellationToken,
     proxy_faults: FaultRules,
+    proxy_authority: LateAuthority,
     process_grace: Duration,
 }
 
@@ -82,6 +83,7 @@ impl Server {
             stops_by_id: HashMap::new(),
             stop_all: CancellationToken::new(),
             proxy_faults: FaultRules::default(),
+            proxy_authority: LateAuthority::default(),
             process_grace,
         }
     }
@@ -129,6 +131,7 @@ impl Server {
             responder: self.responder(id),
             stop,
             proxy_faults: self.proxy_faults.clone(),
+            proxy_authority: self.proxy_authority.clone(),
             process_grace: self.process_grace,
         };
         self.calls.spawn(async move {

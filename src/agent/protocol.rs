@@ -11,8 +11,9 @@ use tokio::sync::mpsc;
 
 use super::etcd::{EtcdAccess, MemberChange};
 use super::inspect::{InspectOptions, Probe};
+use super::kubeadm_watch::ShimReport;
 use super::load::LoadSpec;
-use super::proxy::{ApiServers, CallFault};
+use super::proxy::{ApiServers, AuthorityFiles, CallFault};
 use joinder_model::event::failure::{ConnectionTarget, NodeFacts};
 use joinder_model::event::inspection::{AdvertisedUrl, Inspection, NeighbourView};
 use joinder_model::event::upstream::etcd::CallFailure;
@@ -46,6 +47,9 @@ pub enum Call {
         /// In addition to the agent's environment.
         env: BTreeMap<String, String>,
     },
+    /// Reports each kubeadm that others start, until cancelled: [`CallResult::WatchStarted`], then [`CallResult::WatchedKubeadm`]s and
+    /// [`CallResult::UnseenKubeadm`]s, then [`CallResult::Done`].
+    WatchKubeadm,
     /// Asks the container runtime at a Unix socket for its version: [`CallResult::Done`] or [`CallResult::Failed`].
     #[serde(rename = "cri")]
     CheckCri { socket: String },
@@ -131,6 +135,8 @@ pub enum Call {
         /// With this, the proxy stands before the API servers instead of etcd.
         api_servers: Option<ApiServers>,
     },
+    /// Gives the cluster's CA to a proxy that has started without it: [`CallResult::Done`].
+    SetProxyAuthority { authority: AuthorityFiles },
     /// Adds a fault to the node's proxy: [`CallResult::Done`].
     #[serde(rename = "disturb")]
     AddFault {
@@ -195,9 +201,14 @@ pub struct Reply {
 #[serde(tag = "say", rename_all = "kebab-case")]
 pub enum CallResult {
     /// The agent's version and clocks, which must match the host's.
-    Hello { version: String, now: Stamp },
+    Hello {
+        version: String,
+        now: Stamp,
+    },
     /// The process runs, with this id in the node.
-    Started { pid: u32 },
+    Started {
+        pid: u32,
+    },
     /// The process wrote a line.
     Line {
         pipe: Pipe,
@@ -215,13 +226,29 @@ pub enum CallResult {
         code: Option<i32>,
         signal: Option<i32>,
     },
+    /// A kubeadm that starts from now on is reported.
+    WatchStarted,
+    WatchedKubeadm {
+        pid: u32,
+        report: ShimReport,
+    },
+    UnseenKubeadm {
+        reason: String,
+    },
     /// The response of an API server or of etcd's metrics.
     #[serde(rename = "answer")]
-    HttpResponse { status: u16, body: String },
+    HttpResponse {
+        status: u16,
+        body: String,
+    },
     /// A sample of the member.
-    Sample { sample: EtcdSample },
+    Sample {
+        sample: EtcdSample,
+    },
     /// The member list, sorted by id.
-    Members { members: Vec<Member> },
+    Members {
+        members: Vec<Member>,
+    },
     /// etcd has refused the call or not answered.
     Refused {
         #[serde(rename = "why")]
@@ -231,7 +258,9 @@ pub enum CallResult {
     },
     /// What the node has used.
     #[serde(rename = "used")]
-    Usage { usage: ResourceUsage },
+    Usage {
+        usage: ResourceUsage,
+    },
     /// What the node and its components have used so far, and its member's metrics.
     #[serde(rename = "metered")]
     NodeSample {
@@ -253,10 +282,14 @@ pub enum CallResult {
     },
     /// The proxy listens on this port.
     #[serde(rename = "proxying")]
-    ProxyStarted { port: u16 },
+    ProxyStarted {
+        port: u16,
+    },
     /// A call of kubeadm has ended.
     #[serde(rename = "proxied")]
-    ProxiedCall { call: KubeadmCall },
+    ProxiedCall {
+        call: KubeadmCall,
+    },
     /// A connection from kubeadm failed in the proxy.
     #[serde(rename = "unproxied")]
     ProxyConnectionFailed {
@@ -277,7 +310,9 @@ pub enum CallResult {
     },
     /// A call of one of joinder's clients has ended.
     #[serde(rename = "called")]
-    ClientCall { call: ClientCall },
+    ClientCall {
+        call: ClientCall,
+    },
     /// What etcd holds.
     #[serde(rename = "kept")]
     FinalRead {
@@ -285,13 +320,21 @@ pub enum CallResult {
         final_read: FinalRead,
     },
     /// The inspection of this node.
-    Inspected { inspection: Box<Inspection> },
+    Inspected {
+        inspection: Box<Inspection>,
+    },
     /// What this node knows about a failure of kubeadm.
-    FailureFacts { facts: Box<NodeFacts> },
+    FailureFacts {
+        facts: Box<NodeFacts>,
+    },
     /// What this node sees of another one.
-    Reached { neighbour: NeighbourView },
+    Reached {
+        neighbour: NeighbourView,
+    },
     /// The probe was tried. It has succeeded unless there is a problem.
-    Probed { problem: Option<String> },
+    Probed {
+        problem: Option<String>,
+    },
     /// The call has succeeded.
     Done,
     /// The call has failed.
@@ -314,6 +357,9 @@ impl CallResult {
         match self {
             Self::Started { .. }
             | Self::Line { .. }
+            | Self::WatchStarted
+            | Self::WatchedKubeadm { .. }
+            | Self::UnseenKubeadm { .. }
             | Self::Sample { .. }
             | Self::NodeSample { .. }
             | Self::Notice { .. }

@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 
 use super::node::{Node, path};
 use super::running_cluster::Cluster;
+use joinder_agent::kubeadm_watch::KubeadmCommand;
 use joinder_agent::{Call, CallResult, InspectOptions};
 use joinder_model::event::inspection::{AdvertisedUrl, NeighbourView};
 use joinder_model::event::{Collected, Event, Inspection, NotCollected, Operation};
@@ -18,15 +19,34 @@ use joinder_system::stop::Stop;
 const RETRY_TIME: Duration = Duration::from_secs(10);
 const AGENT_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// A `kubeadm init` or `kubeadm join` that has succeeded.
+#[derive(Clone, Debug)]
+pub struct NodeSetup {
+    pub operation: Operation,
+    pub began: Stamp,
+    /// The path of its configuration in the node.
+    pub config: String,
+    /// Set if someone other than joinder has configured kubeadm.
+    pub command: Option<KubeadmCommand>,
+}
+
+impl NodeSetup {
+    pub fn by_joinder(operation: Operation, began: Stamp) -> Self {
+        Self {
+            operation,
+            began,
+            config: path::KUBEADM_CONFIG.to_owned(),
+            command: None,
+        }
+    }
+}
+
 /// A control plane on which kubeadm has just succeeded.
 #[derive(Clone, Copy)]
 pub struct NewControlPlane<'a> {
     pub cluster: &'a Cluster,
     pub node: &'a Node,
-    /// What kubeadm has done: `init` or `join`.
-    pub operation: Operation,
-    /// When that began.
-    pub began: Stamp,
+    pub setup: &'a NodeSetup,
     /// Whether the node has an etcd member.
     pub has_member: bool,
 }
@@ -45,7 +65,7 @@ impl NewControlPlane<'_> {
 
         events.publish(Event::Inspected {
             node: self.node.name.clone(),
-            after: self.operation,
+            after: self.setup.operation,
             began,
             inspection,
         });
@@ -87,11 +107,12 @@ impl NewControlPlane<'_> {
         InspectOptions {
             host_name,
             address: self.node.address,
-            config: path::KUBEADM_CONFIG.to_owned(),
-            kubeadm_start: self.began.wall,
+            config: self.setup.config.clone(),
+            command: self.setup.command.clone(),
+            kubeadm_start: self.setup.began.wall,
             etcd: etcd_access,
             // whether to also test that the newly joined node works
-            probes: self.operation == Operation::Join,
+            probes: self.setup.operation == Operation::Join,
             retry_for,
         }
     }

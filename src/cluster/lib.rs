@@ -56,7 +56,7 @@ pub use addresses::{ClusterNetwork, FIRST_NODE_INDEX, Host, NetworkOptions, url_
 pub use api_queries::{ApiError, ApiRequestError, get_body, has_api_server_loaded_objects};
 pub use cluster_images::ClusterImages;
 pub use cluster_images::UpgradeVersions;
-pub use control_plane_inspection::NewControlPlane;
+pub use control_plane_inspection::{NewControlPlane, NodeSetup};
 pub use create::{PartialCluster, create};
 pub use create_error::CreateError;
 pub use create_options::CreateOptions;

@@ -18,9 +18,21 @@ impl Cluster {
         node: &Node,
         wait_options: &WaitOptions,
     ) -> Result<(), NodeError> {
-        let condition = format!("API server of {}", node.name);
-        wait(condition, wait_options, || self.poll_api_server(node)).await?;
+        self.wait_for_api_server(node, wait_options).await?;
+        self.add_ready_backend(node).await
+    }
 
+    pub async fn wait_for_api_server(
+        &self,
+        node: &Node,
+        wait_options: &WaitOptions,
+    ) -> Result<(), NodeError> {
+        let condition = format!("API server of {}", node.name);
+        Ok(wait(condition, wait_options, || self.poll_api_server(node)).await?)
+    }
+
+    /// Adds the node to the backends of the load balancer, if there is one, with the port in its API server's manifest.
+    pub async fn add_ready_backend(&self, node: &Node) -> Result<(), NodeError> {
         if self.load_balancer.is_some() {
             self.add_backend(node, node.layout().await?.api_port())
                 .await?;
@@ -34,6 +46,15 @@ impl Cluster {
         let options = self.network.options;
         if options.endpoint == Endpoint::TcpLoadBalancer && node.role == Role::ControlPlane {
             self.add_backend(node, options.api_port).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds all control planes to the backends, for an installer that may set up any of them. Health checks skip the others.
+    pub async fn add_all_backends(&self) -> Result<(), NodeError> {
+        for node in self.control_planes() {
+            self.add_backend(node, self.network.options.api_port)
+                .await?;
         }
         Ok(())
     }

@@ -168,7 +168,7 @@ impl CaseHistory {
         let time = entry.time;
         match &entry.event {
             Event::KubeadmLine { node, line, .. } => self.add_kubeadm_line(node, line),
-            Event::KubeadmStarted { node, argv } => {
+            Event::KubeadmStarted { node, argv, .. } => {
                 let command = code_cell(&shell::command_line(argv));
                 self.add_row(time, node, command);
             }

@@ -64,7 +64,9 @@ impl TaskLogs {
                 line,
                 ..
             } => self.write_line(*task_index, node, line)?,
-            Event::KubeadmStarted { node, argv } => self.write_kubeadm_start(case, node, argv)?,
+            Event::KubeadmStarted { node, argv, .. } => {
+                self.write_kubeadm_start(case, node, argv)?;
+            }
             Event::KubeadmLine { node, line, .. } => self.write_kubeadm_line(node, line)?,
             Event::TaskFinished { index, .. } => self.close_log(*index, case)?,
             _ => {}

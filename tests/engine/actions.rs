@@ -98,6 +98,7 @@ async fn create_skewed_cluster(task_count: usize) -> Rig {
 
 pub(crate) fn options() -> ActionOptions {
     ActionOptions {
+        inspects_nodes: true,
         cluster_name: "one".into(),
         only_node: None,
         dry_run: false,
@@ -173,7 +174,7 @@ pub(crate) async fn do_action(
 fn kubeadm_commands(events: &[Event]) -> Vec<String> {
     let mut commands = Vec::new();
     for event in events {
-        if let Event::KubeadmStarted { node, argv } = event {
+        if let Event::KubeadmStarted { node, argv, .. } = event {
             commands.push(format!("{node}: {}", argv[1..].join(" ")));
         }
     }

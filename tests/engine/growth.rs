@@ -334,7 +334,7 @@ async fn every_call_of_a_scale_fails_once_and_leaves_nothing() {
 fn kubeadm_runs(run: &FinishedRun, wanted_node: &str) -> Vec<String> {
     let mut commands = Vec::new();
     for event in &run.events {
-        if let Event::KubeadmStarted { node, argv } = event
+        if let Event::KubeadmStarted { node, argv, .. } = event
             && node == wanted_node
         {
             let mut args = argv[1..].to_vec();
@@ -371,7 +371,7 @@ async fn a_staged_join_holds_one_ticket_for_etcd() {
     let mut nodes_in_etcd_phase: Vec<&String> = Vec::new();
     for event in &run.events {
         match event {
-            Event::KubeadmStarted { node, argv } if argv.iter().any(|arg| arg == "phase") => {
+            Event::KubeadmStarted { node, argv, .. } if argv.iter().any(|arg| arg == "phase") => {
                 assert_eq!(started_phases, promotions, "all earlier members vote");
                 started_phases += 1;
                 if !nodes_in_etcd_phase.is_empty() {

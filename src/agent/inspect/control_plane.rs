@@ -14,6 +14,7 @@ use super::kubeadm_inputs::{NodeConfig, kubeadm_version};
 use super::{InspectError, api_objects, kubeadm_files, retry};
 use crate::etcd::{Credentials, EtcdAccess, EtcdClient};
 use crate::http_client::ApiClient;
+use crate::kubeadm_watch::KubeadmCommand;
 use joinder_model::event::inspection::{
     AdvertisedUrl, InspectedFile, KubeadmInputs, Listener, ProbeResults, StoredFile,
 };
@@ -32,6 +33,9 @@ pub struct InspectOptions {
     pub address: IpAddr,
     /// The file with the configuration that kubeadm was given.
     pub config: String,
+    /// Set if someone other than joinder has configured kubeadm.
+    #[serde(default)]
+    pub command: Option<KubeadmCommand>,
     /// When kubeadm was started.
     #[serde(rename = "since")]
     pub kubeadm_start: Timestamp,
@@ -46,7 +50,10 @@ pub struct InspectOptions {
 /// Collects what kubeadm has set up on this control plane, so that the host can check it: its configuration, its files, its Node
 /// object, and where etcd stores its data. If the options ask for it, also tests that etcd and the API server work.
 pub(crate) async fn inspect_node(options: &InspectOptions) -> Result<Inspection, InspectError> {
-    let config = NodeConfig::read(&options.config)?;
+    let config = match &options.command {
+        Some(command) => NodeConfig::of_command(command, &options.config)?,
+        None => NodeConfig::read(&options.config)?,
+    };
     let name = config.name().unwrap_or_else(|| options.host_name.clone());
     let files = kubeadm_files::read_kubeadm_files(options.kubeadm_start)?;
 
@@ -63,6 +70,7 @@ pub(crate) async fn inspect_node(options: &InspectOptions) -> Result<Inspection,
         version,
         node: config.settings(),
         patches: config.patches()?,
+        callers_documents: config.callers_documents,
         cluster: stored_configs.cluster,
         kubelet: stored_configs.kubelet,
     };

@@ -6,11 +6,12 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use tokio::process::Command;
 
 use super::InspectError;
 use super::api_objects::describe_taints;
+use crate::kubeadm_watch::{KubeadmCommand, UNWATCHED_VARIABLE};
 use joinder_model::event::inspection::{NodeSettings, Patch, PatchKind};
 use joinder_system::wait::timeout;
 
@@ -22,6 +23,7 @@ pub(super) struct NodeConfig {
     node: Value,
     /// The `ClusterConfiguration`; null for a join.
     cluster: Value,
+    pub(super) callers_documents: Vec<Value>,
 }
 
 impl NodeConfig {
@@ -36,7 +38,64 @@ impl NodeConfig {
             .or_else(|| find_document(&documents, "InitConfiguration"))
             .ok_or_else(|| InspectError::missing("the node's part of kubeadm's configuration"))?;
         let cluster = find_document(&documents, "ClusterConfiguration").unwrap_or_default();
-        Ok(Self { node, cluster })
+        Ok(Self {
+            node,
+            cluster,
+            callers_documents: Vec::new(),
+        })
+    }
+
+    /// The settings of a command that joinder has not made, whose file and documents are all optional. `path` has its `--config`.
+    pub(super) fn of_command(command: &KubeadmCommand, path: &str) -> Result<Self, InspectError> {
+        let args = command.args();
+        let text = match args.flag("config") {
+            Some(original) => fs::read_to_string(path).map_err(InspectError::reading(original))?,
+            None => String::new(),
+        };
+        let documents: Vec<Value> = serde_saphyr::from_multiple(&text)?;
+
+        let node_kind = match args.subcommand() {
+            Some("init") => "InitConfiguration",
+            _ => "JoinConfiguration",
+        };
+        let shared_kinds = ["ClusterConfiguration", "KubeletConfiguration"];
+        let mut config = Self {
+            node: find_document(&documents, node_kind).unwrap_or_default(),
+            cluster: find_document(&documents, "ClusterConfiguration").unwrap_or_default(),
+            callers_documents: shared_kinds
+                .iter()
+                .filter_map(|kind| find_document(&documents, kind))
+                .collect(),
+        };
+        config.apply_flags(command);
+        Ok(config)
+    }
+
+    /// Writes the flags that stand for settings of the node into its document.
+    fn apply_flags(&mut self, command: &KubeadmCommand) {
+        let args = command.args();
+        for (flag, section, key) in [
+            ("node-name", "nodeRegistration", "name"),
+            ("cri-socket", "nodeRegistration", "criSocket"),
+            (
+                "apiserver-advertise-address",
+                "localAPIEndpoint",
+                "advertiseAddress",
+            ),
+            ("patches", "patches", "directory"),
+        ] {
+            if let Some(value) = args.flag(flag) {
+                self.node[section][key] = json!(value);
+            }
+        }
+
+        let skipped_phases: Vec<&str> = args.skipped_phases().collect();
+        if !skipped_phases.is_empty() {
+            self.node["skipPhases"] = json!(skipped_phases);
+        }
+        if let Some(dir) = self.node["patches"]["directory"].as_str() {
+            self.node["patches"]["directory"] = json!(command.dir.join(dir));
+        }
     }
 
     /// The name of the Node object, chosen as kubeadm does: the kubelet's `hostname-override`, or else `nodeRegistration.name`, in
@@ -187,6 +246,7 @@ pub(super) async fn kubeadm_version() -> Option<String> {
     // The child must not inherit the agent's standard input, which carries the host's requests.
     command
         .args(["version", "--output", "short"])
+        .env(UNWATCHED_VARIABLE, "1")
         .stdin(Stdio::null())
         .kill_on_drop(true);
     let Ok(Ok(output)) = timeout(VERSION_TIMEOUT, command.output()).await else {

@@ -99,6 +99,7 @@ impl Fixture {
         };
         let calls = self.calls.clone();
         let proxy = Proxy {
+            late_authority: Arc::default(),
             certificates: IssuedCertificates::default(),
             ca_dir: PathBuf::new(),
             state: ProxyState {

@@ -88,3 +88,11 @@ pub(crate) fn path_with_kubeadm_wrapper_if_proxied(usual_path: &str) -> Option<S
     }
     Some(format!("{SCRIPT_DIR}:{usual_path}"))
 }
+
+/// Moves this process into kubeadm's control group, if that exists.
+pub(crate) fn enter_kubeadm_cgroup_if_proxied() {
+    if let Some(group) = group_path() {
+        let members = Path::new(CGROUP_ROOT).join(group).join("cgroup.procs");
+        let _ = fs::write(members, std::process::id().to_string());
+    }
+}

@@ -23,10 +23,11 @@ use super::fault_rules::{CallAction, FaultRules};
 use super::kubeadm_cgroup::{KubeadmCgroup, KubeadmCgroupError};
 use super::proxied_call::{ProxyState, Publisher};
 use super::redirect::{self, BYPASS_MARK, NftError};
-use super::traffic::{ApiServers, Traffic};
+use super::traffic::{ApiServers, LateAuthority, Traffic};
 use crate::node_layout::NodeLayout;
 use crate::protocol::CallResult;
 use joinder_model::event::Server;
+use joinder_system::lock;
 use joinder_system::wait::timeout;
 
 /// Where kubeadm keeps etcd's CA by default.
@@ -54,6 +55,7 @@ pub(crate) enum ProxyError {
 pub(crate) async fn serve(
     traffic: Traffic,
     faults: FaultRules,
+    late_authority: LateAuthority,
     publish: Publisher,
     stop: &CancellationToken,
 ) -> Result<(), ProxyError> {
@@ -73,7 +75,7 @@ pub(crate) async fn serve(
     redirect::install(&traffic, port).await?;
     publish(CallResult::ProxyStarted { port });
 
-    let proxy = Proxy::new(traffic, faults, publish);
+    let proxy = Proxy::new(traffic, faults, late_authority, publish);
     let serving_result = tokio::select! {
         () = stop.cancelled() => Ok(()),
         Err(error) = proxy.accept_connections(&listener) => Err(ProxyError::Accept(error)),
@@ -103,11 +105,17 @@ pub(super) struct Proxy {
     pub(super) certificates: IssuedCertificates,
     /// Where the CA is in kubeadm's default configuration.
     pub(super) ca_dir: PathBuf,
+    pub(super) late_authority: LateAuthority,
     pub(super) state: ProxyState,
 }
 
 impl Proxy {
-    fn new(traffic: Traffic, faults: FaultRules, publish: Publisher) -> Self {
+    fn new(
+        traffic: Traffic,
+        faults: FaultRules,
+        late_authority: LateAuthority,
+        publish: Publisher,
+    ) -> Self {
         let ca_dir = match traffic.server() {
             Server::Etcd => ETCD_CA_DIR,
             Server::ApiServer => CLUSTER_CA_DIR,
@@ -115,6 +123,7 @@ impl Proxy {
         Self {
             certificates: IssuedCertificates::default(),
             ca_dir: ca_dir.into(),
+            late_authority,
             state: ProxyState {
                 traffic: Arc::new(traffic),
                 faults,
@@ -218,8 +227,9 @@ impl Proxy {
     }
 
     fn load_api_tls(&self, api_servers: &ApiServers) -> Result<ApiTls, CertificateError> {
+        let late_authority = lock(&self.late_authority);
         ApiTls::load(
-            api_servers.authority.as_ref(),
+            api_servers.authority.as_ref().or(late_authority.as_ref()),
             Path::new(&self.locate_ca()),
             self.certificates.clone(),
         )
@@ -243,7 +253,14 @@ impl Proxy {
         K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let tls = ProxyTls::issue(Path::new(&self.locate_ca()), member.ip())?;
+        let tls = match ProxyTls::issue(Path::new(&self.locate_ca()), member.ip()) {
+            Ok(tls) => tls,
+            // The key of an external etcd's CA is not here, and the API server depends on this connection.
+            Err(error) => {
+                copy_unchanged(kubeadm, etcd).await;
+                return Err(ConnectionError::NotRecorded(error));
+            }
+        };
         let handshakes = make_handshakes(tls, kubeadm, etcd, member.ip());
         let (kubeadm_tls, etcd_tls) = with_handshake_timeout(handshakes).await?;
         forward_calls(kubeadm_tls, etcd_tls, &member.to_string(), &self.state).await?;

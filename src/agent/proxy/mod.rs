@@ -33,8 +33,10 @@ pub(super) use body::{END_OF_STREAM, MORE_FOLLOWS, read_body};
 pub(super) use fault_rules::FaultRules;
 pub use fault_rules::{CallAction, CallFault, CallStage};
 pub(super) use grpc::GrpcStatus;
-pub(super) use kubeadm_cgroup::path_with_kubeadm_wrapper_if_proxied;
+pub(super) use kubeadm_cgroup::{
+    enter_kubeadm_cgroup_if_proxied, path_with_kubeadm_wrapper_if_proxied,
+};
 pub(super) use listener::{ProxyError, remove_fault, serve};
 pub(super) use redirect::BYPASS_MARK;
-pub(super) use traffic::Traffic;
 pub use traffic::{ApiServers, AuthorityFiles};
+pub(super) use traffic::{LateAuthority, Traffic};

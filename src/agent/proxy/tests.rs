@@ -561,6 +561,7 @@ async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
 
     let (publish, mut reports) = Reports::channel();
     let proxy = Proxy {
+        late_authority: Arc::default(),
         certificates: IssuedCertificates::default(),
         ca_dir: ca_dir.path().to_owned(),
         state: ProxyState {

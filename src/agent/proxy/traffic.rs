@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,9 @@ impl fmt::Debug for AuthorityFiles {
         f.debug_struct("AuthorityFiles").finish_non_exhaustive()
     }
 }
+
+/// The CA of a cluster that was initialized after the proxy had started.
+pub(crate) type LateAuthority = Arc<Mutex<Option<AuthorityFiles>>>;
 
 /// kubeadm's connections to one kind of server.
 #[derive(Clone, Debug, Default)]

@@ -119,7 +119,21 @@ impl Agent {
 
     /// Sends a call that has a single reply, and waits for that reply for at most `limit`.
     pub async fn request(&self, call: Call, limit: Duration) -> Result<CallResult, AgentError> {
+        self.wait_for_reply(&mut self.call(call), limit).await
+    }
+
+    /// Sends a call whose first reply says that it has started, and waits for that for at most `limit`. Returns the further replies.
+    pub async fn start_call(&self, call: Call, limit: Duration) -> Result<Replies, AgentError> {
         let mut replies = self.call(call);
+        self.wait_for_reply(&mut replies, limit).await?;
+        Ok(replies)
+    }
+
+    async fn wait_for_reply(
+        &self,
+        replies: &mut Replies,
+        limit: Duration,
+    ) -> Result<CallResult, AgentError> {
         match timeout(limit, replies.next()).await {
             Ok(reply) => reply,
             Err(_elapsed) => Err(AgentError::TimedOut {

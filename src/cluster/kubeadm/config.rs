@@ -19,7 +19,7 @@ use joinder_model::event::JoinTimeouts;
 use joinder_model::workflow::Endpoint;
 
 /// Preflight errors that a container cannot avoid.
-pub(crate) const IGNORED_PREFLIGHT_ERRORS: &[&str] = &[
+pub const IGNORED_PREFLIGHT_ERRORS: &[&str] = &[
     // wants to load the kernel's configuration from the host's module tree
     "SystemVerification",
     // br_netfilter is a module, and pods' packets are routed, not bridged
@@ -123,6 +123,16 @@ pub fn init_documents(
         kube_proxy_configuration(),
     ];
     patch_and_write_yaml(cluster_settings, &node.patches, documents)
+}
+
+/// Returns the YAML of the settings that the kubelet and kube-proxy need in a container, for an installer's own configuration.
+pub fn component_documents(
+    cluster_settings: &ClusterSettings,
+    rules: &VersionRules,
+) -> Result<String, ConfigError> {
+    let documents = vec![kubelet_configuration(rules), kube_proxy_configuration()];
+    let no_config_patches_of_node = [];
+    patch_and_write_yaml(cluster_settings, &no_config_patches_of_node, documents)
 }
 
 /// Builds kubeadm's `ClusterConfiguration`, before the user's patches are applied.

@@ -10,7 +10,10 @@ pub mod overrides;
 pub mod phases;
 mod pod_settings;
 pub mod predict;
+mod recording;
+mod transcript;
 pub mod version_rules;
+pub mod watch;
 
 pub use execution::{Kubeadm, KubeadmError};
 pub use failure_facts::FailureInspector;

@@ -11,6 +11,7 @@ use super::version_rules::{
     UnsupportedKeyAlgorithm, VersionError, VersionRules, check_key_algorithm,
 };
 use crate::node::path;
+use joinder_model::event::upstream::kubeadm_args::REQUIRED_VERBOSITY;
 
 /// The controller manager's flag. It stays off: joinder gives each node a range and routes it, and the controller would choose others.
 pub(super) const ALLOCATE_NODE_CIDRS: &str = "allocate-node-cidrs";
@@ -185,7 +186,7 @@ impl KubeadmOverrides {
 
     /// Returns the value for kubeadm's `--v`. The default is 5, because joinder needs the lines of that level.
     pub fn log_level(&self) -> u8 {
-        self.verbosity.unwrap_or(5)
+        self.verbosity.unwrap_or(REQUIRED_VERBOSITY)
     }
 
     /// The rules for this version of Kubernetes, with the configuration API that the user has chosen, if any.

@@ -47,6 +47,8 @@ pub(crate) const EMPTY_DISK: &str = "/kind/empty-disk.tar.gz";
 pub(crate) const SAVE_DIR: &str = "/kind/save";
 /// The files of a saved node, which a fork unpacks when it starts.
 pub(crate) const FORK_ARCHIVE: &str = "/kind/fork.tar";
+/// What `joinder do kubeadm-init` has found on this node.
+pub const FIRST_INSPECTION: &str = "/kind/inspection.json";
 /// Where a custom etcd waits to be imported into the image store.
 pub const ETCD_OVERRIDE: &str = "/kind/override/etcd";
 /// Where files are staged on their way in or out; the engine's archives include this folder.
@@ -59,6 +61,7 @@ pub const KUBELET: &str = "/usr/bin/kubelet";
 pub const KUBERNETES_DIR: &str = "/etc/kubernetes";
 /// The administrator's kubeconfig.
 pub const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
+pub const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 pub(crate) const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
 pub const PKI_DIR: &str = "/etc/kubernetes/pki";
 pub const CLUSTER_CA: &str = "/etc/kubernetes/pki/ca.crt";

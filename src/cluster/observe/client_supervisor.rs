@@ -14,7 +14,7 @@ use super::agent_restart::wait_for_new_agent;
 use crate::agent_client::{Agent, AgentError};
 use crate::node::{Node, Role, path};
 use joinder_agent::{Call, CallResult, EtcdAccess, LoadClient, LoadSpec};
-use joinder_model::event::Event;
+use joinder_model::event::{Event, Operation};
 use joinder_model::state::Bus;
 
 /// Pause after a client ended unexpectedly.
@@ -33,6 +33,8 @@ pub struct LoadSettings {
     /// Bytes of a value.
     pub value_size: usize,
     pub run_id: String,
+    /// Whether they only start once `kubeadm init` has ended.
+    pub waits_for_init: bool,
 }
 
 impl LoadSettings {
@@ -71,14 +73,18 @@ pub(super) struct ClientContext {
 }
 
 /// Keeps the set of voters in `sender` up to date until `stop` fires. It can only change when a member reaches a milestone, such as its
-/// promotion or removal.
+/// promotion or removal. If it `waits_for_init`, the set is empty until then.
 pub(super) async fn track_voters(
     events: Bus,
     sender: watch::Sender<Voters>,
+    waits_for_init: bool,
     stop: CancellationToken,
 ) {
     let mut records = events.subscribe();
-    send_voters_if_changed(&events, &sender);
+    let mut is_initialized = !waits_for_init;
+    if is_initialized {
+        send_voters_if_changed(&events, &sender);
+    }
 
     loop {
         let next_record = tokio::select! {
@@ -87,7 +93,15 @@ pub(super) async fn track_voters(
         };
         let Some(record) = next_record else { return };
 
-        if matches!(record.event, Event::MemberMilestone { .. }) {
+        let ends_init = matches!(
+            record.event,
+            Event::OperationFinished {
+                operation: Operation::Init,
+                ..
+            }
+        );
+        is_initialized |= ends_init;
+        if ends_init || (is_initialized && matches!(record.event, Event::MemberMilestone { .. })) {
             send_voters_if_changed(&events, &sender);
         }
     }

@@ -145,9 +145,17 @@ impl Observer {
 
     /// Starts joinder's own etcd and API clients. They run in each node while its member is a voter, also in nodes that are added later.
     pub fn start_clients(&mut self, settings: LoadSettings) {
+        if self.clients.is_some() {
+            return;
+        }
+
         let (sender, voters) = watch::channel(Voters::new());
-        self.tasks
-            .spawn(track_voters(self.events.clone(), sender, self.stop.clone()));
+        self.tasks.spawn(track_voters(
+            self.events.clone(),
+            sender,
+            settings.waits_for_init,
+            self.stop.clone(),
+        ));
 
         let context = ClientContext {
             settings,

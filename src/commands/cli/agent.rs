@@ -1,5 +1,6 @@
 //! `joinder agent`: joinder inside a container. Only joinder itself calls this.
 
+use std::ffi::{OsStr, OsString};
 use std::net::{IpAddr, Ipv4Addr};
 
 use anyhow::Context;
@@ -67,4 +68,11 @@ pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
         .context("the agent failed")
         .map_err(|error| Exit::Unexpected.because(error))?;
     Ok(Exit::Passed)
+}
+
+pub(super) fn run_kubeadm_shim(real_kubeadm: &OsStr, args: &[OsString]) -> CommandResult {
+    let code = joinder_agent::kubeadm_watch::run_shim(real_kubeadm, args)
+        .with_context(|| format!("cannot run {}", real_kubeadm.display()))
+        .map_err(|error| Exit::Unexpected.because(error))?;
+    Ok(Exit::Remote(code))
 }

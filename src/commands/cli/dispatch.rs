@@ -16,6 +16,7 @@ use super::{
     migrate, parse, pod, qualify, report, run, save_and_fork, scale, schema, stderr, version,
     watch,
 };
+use joinder_agent::kubeadm_watch::SHIM_SUBCOMMAND;
 use joinder_cluster::ServerAddress;
 use joinder_report::sanitize_for_output;
 use joinder_system::secret;
@@ -33,6 +34,12 @@ pub fn main() -> Exit {
     exit_on_panic();
     let invoked_as = InvokedAs::detect();
     let words: Vec<OsString> = std::env::args_os().collect();
+    // Building the parser would delay each watched kubeadm.
+    if let [_, subcommand, real_kubeadm, args @ ..] = words.as_slice()
+        && subcommand == SHIM_SUBCOMMAND
+    {
+        return stderr::report_result(agent::run_kubeadm_shim(real_kubeadm, args));
+    }
     // Secrets on the command line must be known before anything is printed, so that they are masked.
     let texts: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
     secret::remember_from(&texts);

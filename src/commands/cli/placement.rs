@@ -460,7 +460,7 @@ fn files_named_by_plan(plan: &Plan, options: &PlanOptions) -> Result<Vec<PathBuf
         paths.push(config.file.clone());
     }
     for task in plan.all_tasks() {
-        if let Step::Cmd(cmd) = &task.step {
+        if let Some(cmd) = &task.local_command() {
             paths.extend(files_named_by_command(cmd));
         }
         if let Step::Copy(copy) = &task.step

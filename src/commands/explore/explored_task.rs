@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value, json};
 
 use super::error::ExploreError;
+use super::fault_trials::FaultKind;
 use crate::runner::suggest_name;
 use joinder_cluster::{FIRST_CONTROL_PLANE, Topology};
 use joinder_model::workflow::Selector;
-use joinder_tasks::plan::{Language, Plan, Step};
+use joinder_tasks::plan::{Language, Plan, Step, Task};
 
 /// A task that runs kubeadm. The parts of its workflow are kept as they are written, to make other workflows from them.
 #[derive(Clone, Debug)]
@@ -23,6 +24,9 @@ pub struct Subject {
     pub(super) task: Value,
     pub(super) task_name: String,
     pub(super) step: Step,
+    /// Whether the task runs the user's own command, which may retry kubeadm.
+    pub(super) is_installer: bool,
+    has_cluster_before: bool,
     /// A step that brings the cluster back to where it was before the task, if there is one.
     pub(super) undo_step: Option<Value>,
     pub(super) has_load: bool,
@@ -59,6 +63,8 @@ impl Subject {
             task,
             task_name: task_name.to_owned(),
             step,
+            is_installer: plan.tasks[position].watches_kubeadm(),
+            has_cluster_before: plan.tasks[..position].iter().any(initializes_cluster),
             has_load: !plan.load.off,
             cluster_name: plan.topology.name.clone(),
             short_names: short_names.collect(),
@@ -79,8 +85,14 @@ impl Subject {
         matches!(&self.step, Step::Upgrade(upgrade) if self.settings["cluster"]["kubernetes"] == upgrade.to)
     }
 
+    /// Whether there is no cluster before the task.
     pub(super) fn is_init(&self) -> bool {
-        matches!(self.step, Step::Init(_))
+        matches!(self.step, Step::Init(_)) || (self.is_installer && !self.has_cluster_before)
+    }
+
+    /// Whether such a fault is meant to fail the task, which is then run again. An installer must recover by itself.
+    pub(super) fn needs_second_attempt(&self, kind: FaultKind) -> bool {
+        kind.ends_kubeadm() && !self.is_installer
     }
 
     /// Whether the user's workflow injects faults into the task.
@@ -103,12 +115,13 @@ impl Subject {
         self.undo_step.is_some()
     }
 
-    /// Whether joinder knows how to go on after kubeadm was killed in the task.
+    /// Whether joinder or the installer knows how to go on after kubeadm was killed in the task.
     pub(super) fn can_recover_from_kill(&self) -> bool {
-        matches!(
-            self.step,
-            Step::Join(_) | Step::Reset(_) | Step::Upgrade(_) | Step::Certs(_)
-        )
+        self.is_installer
+            || matches!(
+                self.step,
+                Step::Join(_) | Step::Reset(_) | Step::Upgrade(_) | Step::Certs(_)
+            )
     }
 }
 
@@ -162,11 +175,13 @@ fn find_task(plan: &Plan, name: &str) -> Result<usize, ExploreError> {
         return Err(explain_missing_task(plan, name));
     };
     let cluster_has_kubeadm = !plan.topology.is_etcd_only();
-    let runs_kubeadm = cluster_has_kubeadm && can_run_kubeadm(&plan.tasks[position].step);
+    let task = &plan.tasks[position];
+    let runs_kubeadm =
+        cluster_has_kubeadm && (can_run_kubeadm(&task.step) || task.watches_kubeadm());
     if !runs_kubeadm {
         return Err(unsuitable_task(
             name,
-            "name one that runs kubeadm with init, join, reset, upgrade, certs or exec, or a group of them",
+            "name one that runs kubeadm with init, join, reset, upgrade, certs, install or exec, or a group of them",
         ));
     }
     Ok(position)
@@ -192,6 +207,10 @@ fn unsuitable_task(name: &str, reason: &'static str) -> ExploreError {
         task: name.to_owned(),
         reason,
     }
+}
+
+fn initializes_cluster(task: &Task) -> bool {
+    matches!(task.step, Step::Init(_) | Step::Capi(_)) || task.watches_kubeadm()
 }
 
 fn can_run_kubeadm(step: &Step) -> bool {

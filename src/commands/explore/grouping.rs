@@ -114,7 +114,9 @@ impl Grouping<'_> {
             | FaultKind::Outage => Some(FaultClass::FailedCall(*kind)),
             // The points of several nodes have no fixed order that a chain could follow.
             FaultKind::KilledBefore | FaultKind::KilledAfter => {
-                (!self.baseline.has_calls_from_several_nodes()).then_some(FaultClass::Kill)
+                let can_chain =
+                    !self.baseline.has_calls_from_several_nodes() && !self.subject.is_installer;
+                can_chain.then_some(FaultClass::Kill)
             }
             // The kubelet waits longer before each restart of etcd, so these faults would add up.
             FaultKind::LeaderKilledBefore | FaultKind::LeaderKilledAfter | FaultKind::PowerOff => {

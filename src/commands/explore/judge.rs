@@ -68,7 +68,7 @@ impl Judge<'_> {
     fn find_loss(&self, trial: &Trial, tasks: &TrialTasks, run: &RunLog<'_>) -> Option<Symptom> {
         run.ended(tasks.with_fault.first()?)?;
         // A fault that was not healed may itself have taken the quorum.
-        let has_fault_worked = find_ineffective_fault(trial, tasks, run).is_none();
+        let has_fault_worked = self.find_ineffective_fault(trial, tasks, run).is_none();
 
         run.ended_among(tasks.all())
             .into_iter()
@@ -89,7 +89,7 @@ impl Judge<'_> {
         run: &RunLog<'_>,
     ) -> Option<TrialResult> {
         let task_with_fault = run.ended(tasks.with_fault.first()?)?;
-        if let Some(reason) = find_ineffective_fault(trial, tasks, run) {
+        if let Some(reason) = self.find_ineffective_fault(trial, tasks, run) {
             return Some(TrialResult::Undecided { reason });
         }
 
@@ -149,12 +149,20 @@ impl Judge<'_> {
     /// Builds the symptom of a task that has gone wrong, with the worst severity that applies.
     fn describe_failure(&self, log: &TaskLog, trial: &Trial) -> Symptom {
         let facts = log.facts.clone().unwrap_or_default();
-        let mut symptom = match find_kubeadm_error(log) {
+        let error = if self.subject.is_installer {
+            find_installer_error(log)
+        } else {
+            find_kubeadm_error(log)
+        };
+        let mut symptom = match error {
             Some(error) => self.describe_failed_command(log, &facts, error, trial),
             None => self.describe_false_success(log, &facts),
         };
 
-        if self.has_lost_quorum(&facts) {
+        let has_long_gap = log
+            .with_verdict(Verdict::Fail)
+            .any(|failed| failed.name.is_expectation(ExpectationKey::WriteGap));
+        if self.has_lost_quorum(&facts) || (self.subject.is_installer && has_long_gap) {
             symptom.severity = Severity::LostQuorum;
         }
         for failed in log.with_verdict(Verdict::Fail) {
@@ -239,15 +247,21 @@ impl Judge<'_> {
         };
         etcd_after_good_runs.contains(HAS_QUORUM) && facts.lacks_quorum()
     }
-}
 
-fn find_ineffective_fault(trial: &Trial, tasks: &TrialTasks, run: &RunLog<'_>) -> Option<String> {
-    let mut logs = run.ended_among(&tasks.with_fault).into_iter();
-    logs.find_map(|log| explain_ineffective_fault(trial, log))
+    fn find_ineffective_fault(
+        &self,
+        trial: &Trial,
+        tasks: &TrialTasks,
+        run: &RunLog<'_>,
+    ) -> Option<String> {
+        let must_fail = self.subject.needs_second_attempt(trial.fault.kind);
+        let mut logs = run.ended_among(&tasks.with_fault).into_iter();
+        logs.find_map(|log| explain_ineffective_fault(log, must_fail))
+    }
 }
 
 /// Explains why the trial's fault has not taken effect. Returns `None` if it has.
-fn explain_ineffective_fault(trial: &Trial, task_with_fault: &TaskLog) -> Option<String> {
+fn explain_ineffective_fault(task_with_fault: &TaskLog, must_fail: bool) -> Option<String> {
     // The run judges each fault too. That judgement passes if the fault has taken effect.
     let judgements: Vec<&Judgement> = task_with_fault
         .judgements
@@ -265,7 +279,7 @@ fn explain_ineffective_fault(trial: &Trial, task_with_fault: &TaskLog) -> Option
             return Some(describe_judgement(judgement));
         }
     }
-    if trial.fault.kind.ends_kubeadm() && task_with_fault.has_step_passed() {
+    if must_fail && task_with_fault.has_step_passed() {
         return Some("kubeadm had done its work before it was killed".to_owned());
     }
     None
@@ -283,6 +297,11 @@ fn find_missing_evidence(logs: &[&TaskLog], run: &RunLog<'_>) -> Option<String> 
 
 fn is_about_fault(verdict: &Judgement) -> bool {
     matches!(verdict.name, CheckId::Fault { .. } | CheckId::Faults)
+}
+
+/// A failed kubeadm only counts if the installer has not recovered from it.
+fn find_installer_error(log: &TaskLog) -> Option<String> {
+    log.failure().filter(|_| !log.has_step_passed())
 }
 
 /// Returns the error with which kubeadm has failed in a task, or `None` if it has reported success. Where kubeadm's own

@@ -120,6 +120,7 @@ impl TaskLog {
                 node,
                 observed_at,
                 phase,
+                ..
             } => self.phases.push(PhaseEntry {
                 node: subject.short_name(node),
                 phase: phase.clone(),

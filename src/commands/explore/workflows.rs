@@ -32,6 +32,8 @@ const TRIAL_TIME_MARGIN: Duration = Duration::from_secs(90);
 const RESTART_TIME: &str = "20s";
 /// No invariant allows a wrong state for longer.
 const INVARIANT_TIME: &str = "11s";
+/// Longer than an election, or the promotion of the second member.
+const MAX_GAP_WITH_QUORUM: &str = "20s";
 
 fn short_timeouts() -> Value {
     json!({"etcdAPICall": "25s", "tlsBootstrap": "60s", "discovery": "30s"})
@@ -192,10 +194,11 @@ impl Subject {
                 TrialGroup::Own(_) => format!("trial {number}"),
                 TrialGroup::Shared(_) => format!("shared run {number}"),
             };
-            let requirements = json!({
-                "expect": self.complete_expectations(baseline),
-                "timeout": trial_timeout(baseline, group.combined()),
-            });
+            let mut requirements = json!({"expect": self.complete_expectations(baseline)});
+            // An installer has its own timeouts and retries, so its task keeps the limit that the user has set.
+            if !self.is_installer {
+                requirements["timeout"] = json!(trial_timeout(baseline, group.combined()));
+            }
             let mut task_names =
                 self.push_group(&mut tasks, &label, group, baseline, &requirements);
 
@@ -270,7 +273,7 @@ impl Subject {
         let attempts = self.attempts_with_faults(label, group);
         let with_fault = attempts.iter().map(task_name).collect();
 
-        let new_tasks = if group.combined().fault.kind.ends_kubeadm() {
+        let new_tasks = if self.needs_second_attempt(group.combined().fault.kind) {
             self.chain_kills(label, attempts, group, baseline, requirements)
         } else {
             attempts
@@ -402,11 +405,22 @@ impl Subject {
     /// Expects the state of a good run, each of its writes, and no lost data.
     fn complete_expectations(&self, baseline: &Baseline) -> Value {
         let mut expect = json!({"state": baseline.after});
-        expect_writes(&mut expect, &baseline.writes);
-        if self.has_load && !self.is_init() {
+        // An installer may reach the same state in another way.
+        if !self.is_installer {
+            expect_writes(&mut expect, &baseline.writes);
+        }
+        self.expect_lasting_quorum(&mut expect);
+        if self.has_load && !matches!(self.step, Step::Init(_)) {
             expect["lostWrites"] = json!({"max": 0});
         }
         expect
+    }
+
+    /// The state afterwards does not show a quorum that an installer has lost and restored.
+    fn expect_lasting_quorum(&self, expect: &mut Value) {
+        if self.is_installer && self.has_load {
+            expect["writeGap"] = json!({"max": MAX_GAP_WITH_QUORUM});
+        }
     }
 
     /// Builds the `expect` section for a workflow that reproduces one symptom. It only checks what was wrong, so that a
@@ -426,6 +440,9 @@ impl Subject {
         required_writes.retain(|call, _| symptom.missing_writes.contains(call));
         expect_writes(&mut expect, &required_writes);
 
+        if symptom.severity == Severity::LostQuorum {
+            self.expect_lasting_quorum(&mut expect);
+        }
         // `lostWrites` is about the test data that joinder's load writes to etcd.
         if symptom.severity == Severity::LostData && self.has_load {
             expect["lostWrites"] = json!({"max": 0});

@@ -104,12 +104,14 @@ fn has_reset_all_behind_endpoint(cluster: &Cluster, state: &ClusterState) -> boo
         _ => cluster.nodes.len(),
     };
     let mut nodes = cluster.control_planes().take(behind_endpoint);
-    state.has_kubeadm && !nodes.any(|node| state.nodes.get(&node.name).is_some_and(is_set_up))
+    let knows_all_commands = state.has_kubeadm && state.last_unseen_kubeadm.is_none();
+    knows_all_commands && !nodes.any(|node| state.nodes.get(&node.name).is_some_and(is_set_up))
 }
 
 fn is_set_up(node: &NodeState) -> bool {
+    // A reset by the user's own command declares nothing.
     let last_run = node.kubeadm_runs.last();
-    !node.is_removed && last_run.is_some_and(|run| run.command != "reset")
+    !node.is_removed && last_run.is_some_and(|run| run.command != "reset" || run.pid.is_some())
 }
 
 /// Whether a task expects that the cluster is unavailable, or lets kinder's commands or Cluster API take it down.

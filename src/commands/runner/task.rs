@@ -83,6 +83,7 @@ pub(super) async fn run_task(
                     check_group_results(group, &results)
                 }
                 Step::Fault(fault) => inject_lasting_fault(task, fault, context, step_stop).await,
+                _ if task.watch_kubeadm => Box::pin(run_watched(task, context, step_stop)).await,
                 step => {
                     step.run_alone(context, &task_context(task, step_stop))
                         .await
@@ -102,6 +103,14 @@ pub(super) async fn run_task(
     result
 }
 
+/// Runs an `exec` or a `cmd` that has `watchKubeadm`.
+async fn run_watched(task: &Task, context: &mut CaseContext, stop: &Stop) -> Result<(), StepError> {
+    let run_step = async |context: &CaseContext| {
+        Box::pin(task.step.run(context, &task_context(task, stop))).await
+    };
+    step::watch_command(context, stop, run_step).await?.result
+}
+
 /// Sets up the task's faults, and the recording of kubeadm's calls if the task asks for it. Returns `None` if it needs
 /// neither.
 async fn create_nodes_and_arm_faults(
@@ -110,8 +119,8 @@ async fn create_nodes_and_arm_faults(
     stop: &Stop,
 ) -> Result<Option<ArmedFaults>, StepError> {
     let needs_nodes = !task.faults.is_empty() || task.watches_calls();
-    // Both need running nodes, which `init` would only create later. Nodes that already exist are kept.
-    if matches!(task.step, Step::Init(_)) && needs_nodes {
+    // Both need running nodes, which these steps would only create later. Nodes that already exist are kept.
+    if matches!(task.step, Step::Init(_) | Step::Install(_)) && needs_nodes {
         step::create_cluster(context, stop).await?;
     }
     arm_faults(task, context, stop).await

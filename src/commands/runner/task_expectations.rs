@@ -23,7 +23,7 @@ pub(super) async fn collect_evidence_before_step(
 ) -> Vec<Evidence> {
     let mut collected = Vec::new();
     for (_key, expectation) in task.expect.by_key() {
-        collected.extend(expectation.prepare(task.step.kind(), context).await);
+        collected.extend(expectation.prepare(task.step_kind(), context).await);
     }
 
     for evidence in &collected {

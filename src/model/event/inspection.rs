@@ -51,6 +51,9 @@ pub struct KubeadmInputs {
     pub node: NodeSettings,
     /// The patches in the folder that the configuration names.
     pub patches: Vec<Patch>,
+    /// The `ClusterConfiguration` and the `KubeletConfiguration` in kubeadm's file, unless joinder has written that.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub callers_documents: Vec<Value>,
     /// The `ClusterConfiguration` that is stored in the cluster.
     pub cluster: Collected<Value>,
     /// The `KubeletConfiguration` that is stored in the cluster.

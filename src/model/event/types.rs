@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::failure::FailureFacts;
+use super::upstream::kubeadm_args::KubeadmArgs;
 use super::{
     CasePlan, CheckId, ClientCall, Collected, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
     Inspection, Judgement, KubeadmCall, MemberId, NodeChange, Notice, Outcome, ProbeResult,
@@ -178,11 +179,16 @@ pub enum Event {
     /// kubeadm begins on a node.
     KubeadmStarted {
         node: String,
+        /// Set in all events of a kubeadm that joinder has not started itself, because several of those can run in a node at once.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pid: Option<u32>,
         argv: Vec<String>,
     },
     /// kubeadm wrote a line.
     KubeadmLine {
         node: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pid: Option<u32>,
         /// When the node read it.
         #[serde(rename = "seen")]
         observed_at: Stamp,
@@ -192,6 +198,8 @@ pub enum Event {
     /// kubeadm entered a phase.
     KubeadmPhase {
         node: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pid: Option<u32>,
         /// When the node read the line that shows it.
         #[serde(rename = "seen")]
         observed_at: Stamp,
@@ -201,6 +209,8 @@ pub enum Event {
     /// kubeadm ended on a node.
     KubeadmFinished {
         node: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pid: Option<u32>,
         /// Exit code; `None` when it was killed.
         #[serde(rename = "code")]
         exit_code: Option<i32>,
@@ -210,6 +220,11 @@ pub enum Event {
         error: Option<String>,
         #[serde(rename = "took")]
         duration: Duration,
+    },
+    /// A kubeadm may have run on a node without being recorded.
+    KubeadmUnseen {
+        node: String,
+        reason: String,
     },
     /// The nodes were asked for facts, because kubeadm has exited with an error on this one.
     FailureInspected {
@@ -370,10 +385,7 @@ impl Event {
     /// revisions from before cannot be compared with those after it.
     pub fn begins_cluster(&self) -> bool {
         match self {
-            Self::KubeadmStarted { argv, .. } => {
-                let subcommand = argv.get(1);
-                subcommand.is_some_and(|subcommand| subcommand == "init")
-            }
+            Self::KubeadmStarted { argv, .. } => KubeadmArgs::parse(argv).founds_etcd_cluster(),
             Self::Restored {} => true,
             _ => false,
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::fault_log::{FaultKey, GRPC_OK};
 use super::join_tracker::FinishedJoin;
-use super::kubeadm_run::{AnnouncedPhase, subcommand_of};
+use super::kubeadm_run::{AnnouncedPhase, KubeadmRun, UnseenKubeadm, name_command};
 use super::member_tracking::SAMPLE_INTERVAL;
 use super::{
     ClusterState, Downtime, JoinSpan, LeaderTerm, NodeMilestone, Observation, OperationRecord,
@@ -140,18 +140,23 @@ impl ClusterState {
         }
     }
 
-    /// Applies an event of a kubeadm command to the last command of its node; other events are ignored.
+    /// Applies an event of a kubeadm command; other events are ignored.
     fn apply_kubeadm_event(&mut self, entry: &EventRecord) {
         match &entry.event {
-            Event::KubeadmStarted { node, argv } => {
-                self.record_kubeadm_start(entry.seq, node, argv);
+            Event::KubeadmStarted { node, pid, argv } => {
+                let run = KubeadmRun {
+                    pid: *pid,
+                    ..KubeadmRun::new(&name_command(argv, *pid), self.now)
+                };
+                self.record_kubeadm_start(entry.seq, node, run);
             }
             Event::KubeadmPhase {
                 node,
+                pid,
                 observed_at,
                 phase,
             } => {
-                if let Some(run) = self.node_mut(node).kubeadm_runs.last_mut() {
+                if let Some(run) = self.node_mut(node).kubeadm_run_mut(*pid) {
                     run.phases.push(AnnouncedPhase {
                         name: phase.clone(),
                         began: *observed_at,
@@ -160,21 +165,32 @@ impl ClusterState {
             }
             Event::KubeadmLine {
                 node,
+                pid,
                 observed_at,
                 line,
-            } => self.node_mut(node).record_kubeadm_line(*observed_at, line),
+            } => self
+                .node_mut(node)
+                .record_kubeadm_line(*pid, *observed_at, line),
             Event::KubeadmFinished {
                 node,
+                pid,
                 exit_code,
                 error,
                 duration,
                 ..
             } => {
                 let node_state = self.node_mut(node);
-                if let Some(run) = node_state.kubeadm_runs.last_mut() {
+                if let Some(run) = node_state.kubeadm_run_mut(*pid) {
                     run.finish(entry, *exit_code, error.clone(), *duration);
                 }
-                node_state.record_kubeadm_end(entry);
+                node_state.record_kubeadm_end(*pid, entry);
+            }
+            Event::KubeadmUnseen { node, reason } => {
+                self.has_kubeadm = true;
+                self.last_unseen_kubeadm = Some(UnseenKubeadm {
+                    noticed: self.now,
+                    description: format!("joinder could not see a kubeadm on {node}: {reason}"),
+                });
             }
             Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {
                 self.record_proxied_call(entry.seq, node, call);
@@ -446,19 +462,16 @@ impl ClusterState {
         }
     }
 
-    /// Records that kubeadm has started on a node with the command line `argv`. `seq` is the number of the event.
-    fn record_kubeadm_start(&mut self, seq: u64, node: &str, argv: &[String]) {
-        let command = subcommand_of(argv).unwrap_or("kubeadm");
-        let now = self.now;
-        self.node_mut(node).record_kubeadm_start(command, now, seq);
-
+    /// Records that kubeadm has started on a node. `seq` is the number of the event.
+    fn record_kubeadm_start(&mut self, seq: u64, node: &str, run: KubeadmRun) {
         self.has_kubeadm = true;
-        match command {
+        match run.command.as_str() {
             "join" => self.join_count += 1,
             // a reset disturbs etcd, because it removes the node's member
-            "reset" => self.last_disturbance_at = Some(now),
+            "reset" => self.last_disturbance_at = Some(self.now),
             _ => {}
         }
+        self.node_mut(node).record_kubeadm_start(run, seq);
     }
 
     /// Records that an etcd member has reached a milestone, such as being started or promoted. If the milestone is

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::client_stats::LongestWriteGap;
 use super::fault_log::FaultKey;
 use super::join_tracker::JoinTracker;
+use super::kubeadm_run::UnseenKubeadm;
 use super::measurements::Measurements;
 use super::{
     ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, OperationRecord,
@@ -145,6 +146,7 @@ pub struct ClusterState {
 
     /// Whether any kubeadm has run. If not, this is etcd without Kubernetes, and the workflow starts members itself.
     pub has_kubeadm: bool,
+    pub last_unseen_kubeadm: Option<UnseenKubeadm>,
     pub init_ended: Option<Stamp>,
     /// The first control plane at the end of `init`; `None` if it was not inspected.
     pub first_control_plane: Option<Arc<Collected<Box<Inspection>>>>,
@@ -255,6 +257,17 @@ impl ClusterState {
             }
         }
         None
+    }
+
+    /// Whether an installer has configured an external etcd in its `kubeadm init`.
+    pub fn has_installers_external_etcd(&self) -> bool {
+        let Some(Ok(inspection)) = self.first_control_plane.as_deref() else {
+            return false;
+        };
+        let documents = &inspection.kubeadm_inputs.callers_documents;
+        documents
+            .iter()
+            .any(|document| document["etcd"]["external"].is_object())
     }
 
     /// Whether the last `kubeadm join` that has ended on this node failed.

@@ -283,6 +283,7 @@ mod tests {
         bus.publish(Event::KubeadmStarted {
             node: "a".into(),
             argv: vec![TOKEN.into()],
+            pid: None,
         });
 
         let started = events.try_recv().expect("an event").event;

@@ -291,6 +291,7 @@ impl RunFixture {
         self.publish(Event::KubeadmStarted {
             node: node.into(),
             argv,
+            pid: None,
         })
     }
 
@@ -299,6 +300,7 @@ impl RunFixture {
             node: node.into(),
             observed_at: self.now(),
             line: line.into(),
+            pid: None,
         })
     }
 
@@ -307,6 +309,7 @@ impl RunFixture {
             node: node.into(),
             observed_at: self.now(),
             phase: phase.into(),
+            pid: None,
         })
     }
 
@@ -325,6 +328,7 @@ impl RunFixture {
             phase: Some("etcd".into()),
             error: error.map(str::to_owned),
             duration: Duration::from_secs(9),
+            pid: None,
         });
     }
 

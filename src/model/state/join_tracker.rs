@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::join_timeline::JoinTimeline;
-use super::kubeadm_run::subcommand_of;
+use super::kubeadm_run::name_command;
 use super::{JoinSpan, MemberHistory};
 use crate::event::upstream::kubeadm;
 use crate::event::{
@@ -20,6 +20,8 @@ pub(super) struct JoinTracker {
 #[derive(Clone, Debug, Default)]
 struct OpenJoin {
     timeline: JoinTimeline,
+    /// As in the events of its last kubeadm.
+    pid: Option<u32>,
     /// Whether its last kubeadm has succeeded and its API server serves.
     has_succeeded: bool,
 }
@@ -42,6 +44,11 @@ impl JoinTracker {
 
         let node = affected_node(&entry.event, members)?;
         let join = self.joins_by_node.get_mut(node)?;
+        if let Event::KubeadmLine { pid, .. } | Event::KubeadmFinished { pid, .. } = &entry.event
+            && *pid != join.pid
+        {
+            return None;
+        }
         join.apply(entry);
 
         if join.is_finished_by(&entry.event) {
@@ -53,11 +60,12 @@ impl JoinTracker {
 
     /// If the event is the start of `kubeadm join`, adds that command to the node's join, which is opened if it is new.
     fn record_start_of_kubeadm_join(&mut self, entry: &EventRecord) {
-        if let Event::KubeadmStarted { node, argv } = &entry.event
-            && subcommand_of(argv) == Some("join")
+        if let Event::KubeadmStarted { node, pid, argv } = &entry.event
+            && name_command(argv, *pid) == "join"
         {
             let join = self.joins_by_node.entry(node.clone()).or_default();
             join.timeline.command_starts.push(entry.time);
+            join.pid = *pid;
         }
     }
 
@@ -203,6 +211,7 @@ mod tests {
         Event::KubeadmStarted {
             node: node.into(),
             argv: vec!["kubeadm".into(), command.into()],
+            pid: None,
         }
     }
 
@@ -213,6 +222,7 @@ mod tests {
             phase: None,
             error: None,
             duration: Duration::ZERO,
+            pid: None,
         }
     }
 
@@ -221,6 +231,7 @@ mod tests {
             node: node.into(),
             observed_at: at_millis(millis),
             line: line.into(),
+            pid: None,
         }
     }
 

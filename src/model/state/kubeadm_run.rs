@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::event::upstream::etcd::Refusal;
 use crate::event::upstream::kubeadm;
+use crate::event::upstream::kubeadm_args::KubeadmArgs;
 use crate::event::{EventRecord, SpanKind};
 use joinder_system::clock::Stamp;
 use joinder_system::repeated_lines::FoldedLog;
@@ -25,6 +26,8 @@ pub struct AnnouncedPhase {
 pub struct KubeadmRun {
     /// `init`, `join`.
     pub command: String,
+    /// Set if joinder has not started it itself.
+    pub pid: Option<u32>,
     pub began: Stamp,
     pub ended: Option<Stamp>,
     /// Its exit code; `None` while it runs, and when it was killed.
@@ -45,6 +48,14 @@ pub struct KubeadmRun {
     pub add_was_refused: bool,
     /// Its last lines; empty if it passed.
     pub last_lines: FoldedLog,
+}
+
+/// A kubeadm that may have run without being recorded.
+#[derive(Clone, Debug)]
+pub struct UnseenKubeadm {
+    pub noticed: Stamp,
+    /// A sentence with the node and the reason.
+    pub description: String,
 }
 
 /// etcd's refusals to add a member while it has as many learners as it allows.
@@ -72,6 +83,11 @@ impl KubeadmRun {
         } else {
             None
         }
+    }
+
+    /// An installer also runs commands such as `kubeadm version`, which are no progress of their node.
+    pub fn is_milestone(&self) -> bool {
+        self.pid.is_none() || matches!(self.command.as_str(), "init" | "join" | "reset" | "upgrade")
     }
 
     pub fn passed(&self) -> bool {
@@ -173,11 +189,14 @@ impl KubeadmRun {
     }
 }
 
-/// The subcommand in kubeadm's command line: `join` in `kubeadm join --config …`.
-pub(super) fn subcommand_of(argv: &[String]) -> Option<&str> {
-    match argv {
-        [_program, subcommand, ..] if !subcommand.is_empty() => Some(subcommand),
-        _ => None,
+/// The name of a [`KubeadmRun`]: `join` for `kubeadm join --config …`. An installer's `kubeadm join --help` is not a join, whereas a
+/// step's join is one with any arguments.
+pub(super) fn name_command(argv: &[String], pid: Option<u32>) -> String {
+    let args = KubeadmArgs::parse(argv);
+    let subcommand = args.subcommand().unwrap_or("kubeadm");
+    match args.flag_without_effect() {
+        Some(flag) if pid.is_some() => format!("{subcommand} --{flag}"),
+        _ => subcommand.to_owned(),
     }
 }
 

@@ -284,8 +284,14 @@ impl NodeState {
 
     pub(super) fn running_kubeadm_mut(&mut self) -> Option<&mut KubeadmRun> {
         self.kubeadm_runs
-            .last_mut()
+            .iter_mut()
+            .rfind(|run| run.is_milestone())
             .filter(|run| run.ended.is_none())
+    }
+
+    /// The command that an event with this `pid` belongs to.
+    pub(super) fn kubeadm_run_mut(&mut self, pid: Option<u32>) -> Option<&mut KubeadmRun> {
+        self.kubeadm_runs.iter_mut().rfind(|run| run.pid == pid)
     }
 
     /// The id of its member's cluster; `None` if that is not known.
@@ -336,15 +342,19 @@ impl NodeState {
         });
     }
 
-    pub(super) fn record_kubeadm_start(&mut self, command: &str, time: Stamp, seq: u64) {
-        self.is_joining = command == "join";
-        self.kubeadm_runs.push(KubeadmRun::new(command, time));
-        self.record_milestone(NodeMilestone::KubeadmStarted, time, seq);
+    pub(super) fn record_kubeadm_start(&mut self, run: KubeadmRun, seq: u64) {
+        // Only joinder's own commands are certain to run one after the other.
+        let earlier_join_goes_on = self.is_joining && run.pid.is_some();
+        self.is_joining = run.command == "join" || earlier_join_goes_on;
+        if run.is_milestone() {
+            self.record_milestone(NodeMilestone::KubeadmStarted, run.began, seq);
+        }
+        self.kubeadm_runs.push(run);
     }
 
     /// Adds a line of kubeadm's output to its current command, and to the node's last lines, from which the oldest may be dropped.
-    pub(super) fn record_kubeadm_line(&mut self, time: Stamp, line: &str) {
-        if let Some(run) = self.kubeadm_runs.last_mut() {
+    pub(super) fn record_kubeadm_line(&mut self, pid: Option<u32>, time: Stamp, line: &str) {
+        if let Some(run) = self.kubeadm_run_mut(pid) {
             run.record_line(time, line);
         }
 
@@ -357,7 +367,14 @@ impl NodeState {
         }
     }
 
-    pub(super) fn record_kubeadm_end(&mut self, entry: &EventRecord) {
+    pub(super) fn record_kubeadm_end(&mut self, pid: Option<u32>, entry: &EventRecord) {
+        if self
+            .kubeadm_run_mut(pid)
+            .is_some_and(|run| !run.is_milestone())
+        {
+            return;
+        }
+
         self.record_milestone(NodeMilestone::KubeadmFinished, entry.time, entry.seq);
         if self.is_joining {
             self.is_joining = false;

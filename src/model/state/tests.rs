@@ -77,6 +77,7 @@ fn simulate_second(cluster: &mut ClusterState, second: u64) {
             node,
             observed_at: time,
             line: format!("line {second}"),
+            pid: None,
         };
         cluster.apply(&EventRecord {
             seq: second,

@@ -55,6 +55,7 @@ fn node_events(number: u64, second: u64) -> Vec<Event> {
         node: node_name(number),
         observed_at: time,
         line: format!("line {second}"),
+        pid: None,
     });
     events
 }
@@ -178,6 +179,7 @@ fn random_event(random: &mut Rng, time: Stamp) -> Event {
             node,
             observed_at: time,
             phase: "etcd".into(),
+            pid: None,
         },
         5 => Event::MemberMilestone {
             id: MemberId(random.u64(..3)),
@@ -188,6 +190,7 @@ fn random_event(random: &mut Rng, time: Stamp) -> Event {
         6 => Event::KubeadmStarted {
             node,
             argv: vec!["kubeadm".into(), "join".into()],
+            pid: None,
         },
         _ => {
             let status = Some(MemberStatus {

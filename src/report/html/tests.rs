@@ -400,6 +400,7 @@ fn hundred_nodes_over_an_hour() -> RunFixture {
                     node: node_name(number),
                     observed_at: fixture_time(ms),
                     phase: "etcd".into(),
+                    pid: None,
                 };
                 push_event(&mut fixture, ms, event);
             }
@@ -410,6 +411,7 @@ fn hundred_nodes_over_an_hour() -> RunFixture {
         let event = Event::KubeadmStarted {
             node: node_name(number),
             argv: vec![],
+            pid: None,
         };
         push_event(&mut fixture, HOUR_MS, event);
     }

@@ -188,7 +188,7 @@ fn describe_detail(entry: &EventRecord) -> Option<String> {
             )
         }
         Event::NodeUp { node, address, .. } => format!("  {node} is up at {address}"),
-        Event::KubeadmStarted { node, argv } => format!("  {node}: {}", argv.join(" ")),
+        Event::KubeadmStarted { node, argv, .. } => format!("  {node}: {}", argv.join(" ")),
         Event::KubeadmPhase { node, phase, .. } => format!("  {node}: [{phase}]"),
         Event::Output { node, line, .. } => {
             let prefix = suffix_unless_empty(node, ": ");

@@ -13,6 +13,8 @@ use joinder_model::workflow::{
 pub enum StepKind<'a> {
     Join(&'a Join),
     Scale,
+    /// A user's command whose kubeadm is recorded.
+    Watched,
     Member,
     Group,
     /// The task has only expectations.

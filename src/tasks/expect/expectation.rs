@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use super::{CheckContext, FailedPart, Failure, GatherContext, JudgeContext, StepKind};
 use crate::step::CaseContext;
-use joinder_model::event::{Evidence, Judgement, Verdict};
+use joinder_model::event::{Evidence, ExpectationKey, Judgement, Verdict};
 use joinder_model::workflow::When;
 
 /// An expectation: its type contains its keys in a workflow.
@@ -53,6 +53,31 @@ pub trait Expectation {
         judgements: &[Judgement],
     ) -> Vec<Failure> {
         Failure::from_judgements(part, judgements)
+    }
+}
+
+/// An expectation about kubeadm cannot pass if some kubeadm of the task was not recorded. A failure stands only if that kubeadm's
+/// missing lines and calls cannot be its cause.
+pub(super) fn doubt_if_kubeadm_was_unseen(
+    key: ExpectationKey,
+    judgements: &mut [Judgement],
+    context: &JudgeContext<'_>,
+) {
+    let unseen = context.state.last_unseen_kubeadm.as_ref();
+    let Some(unseen) = unseen.filter(|unseen| unseen.noticed >= context.window.start) else {
+        return;
+    };
+    let failure_stands = match key {
+        ExpectationKey::Joins | ExpectationKey::Promotion | ExpectationKey::Time => true,
+        ExpectationKey::Order | ExpectationKey::Logs | ExpectationKey::Calls => false,
+        _ => return,
+    };
+
+    for judgement in judgements {
+        if judgement.verdict != Verdict::Fail || !failure_stands {
+            judgement.verdict = Verdict::Inconclusive;
+            judgement.actual.clone_from(&unseen.description);
+        }
     }
 }
 
@@ -118,7 +143,8 @@ macro_rules! expectations {
                     }
 
                     let context = context.for_expectation(key);
-                    let judgements = expectation.judge(&context);
+                    let mut judgements = expectation.judge(&context);
+                    expectation::doubt_if_kubeadm_was_unseen(key, &mut judgements, &context);
                     let part = FailedPart::Expectation(key);
                     let failures = expectation.failures(part, &context, &judgements);
 

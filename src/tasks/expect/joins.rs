@@ -39,7 +39,7 @@ const SCHEMA_DESCRIPTION: &str = r"How the joins of the task end.
 - `oracle`: as joinder [predicts](predictions.md) from the versions and from the state before the task. Only for joins in parallel or `serial`, without
   `inFlight`, `jitter` and faults of the task.
 
-If exactly the expected joins fail, the task passes. For tasks with `join` or `scale`. Inconclusive if no join, or not the expected one, was seen to
+If exactly the expected joins fail, the task passes. For tasks with `join`, `scale`, `install` or `watchKubeadm`. A join that was retried counts as failed. Inconclusive if no join, or not the expected one, was seen to
 end; if no voter can say what is left; or if the oracle predicts nothing.";
 
 /// How the joins of the task end.
@@ -288,10 +288,13 @@ fn check_failures(
 impl Expectation for Joins {
     /// Reports mistakes in a workflow's `joins` before the run.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
-        if !matches!(context.step, StepKind::Join(_) | StepKind::Scale) {
+        if !matches!(
+            context.step,
+            StepKind::Join(_) | StepKind::Scale | StepKind::Watched
+        ) {
             context.report_with_help(
                 "`joins` is about the joins of its own task",
-                "move it to a task with join or scale",
+                "move it to a task with join, scale, install or `watchKubeadm: true`",
             );
         }
 

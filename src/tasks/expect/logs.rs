@@ -555,6 +555,7 @@ mod tests {
                 Event::KubeadmStarted {
                     node: "cp-2".into(),
                     argv: Vec::new(),
+                    pid: None,
                 },
             );
             for _ in 0..line_count {
@@ -566,6 +567,7 @@ mod tests {
                         node: "cp-2".into(),
                         observed_at: now,
                         line: "all well".into(),
+                        pid: None,
                     },
                 );
             }

@@ -74,6 +74,13 @@ pub(super) fn check(context: &mut CheckContext<'_, '_>) {
             );
             return;
         }
+        StepKind::Watched => {
+            context.report_with_help(
+                "the oracle cannot predict the joins of your own command",
+                "write `joins: ok`, or name the nodes that fail",
+            );
+            return;
+        }
         // `joins` is not allowed with any other step, which the caller has already reported.
         _ => return,
     };

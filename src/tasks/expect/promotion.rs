@@ -146,7 +146,11 @@ impl Expectation for Promotion {
     fn check(&self, context: &mut CheckContext<'_, '_>) {
         let may_add_learners = matches!(
             context.step,
-            StepKind::Join(_) | StepKind::Scale | StepKind::Member | StepKind::Group
+            StepKind::Join(_)
+                | StepKind::Scale
+                | StepKind::Watched
+                | StepKind::Member
+                | StepKind::Group
         );
         if !may_add_learners {
             context.report_with_help(

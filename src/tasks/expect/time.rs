@@ -163,7 +163,7 @@ fn check_id(subject: &str) -> CheckId {
 fn require_joins(context: &mut CheckContext<'_, '_>, key: &'static str) {
     let may_join_nodes = matches!(
         context.step,
-        StepKind::Join(_) | StepKind::Scale | StepKind::Group
+        StepKind::Join(_) | StepKind::Scale | StepKind::Watched | StepKind::Group
     );
     if !may_join_nodes {
         context.at_key(key).report_with_help(
@@ -274,6 +274,7 @@ mod tests {
         let started = Event::KubeadmStarted {
             node: "cp-2".into(),
             argv: strings(&["kubeadm", "join"]),
+            pid: None,
         };
         apply_event(&mut state, 10, at_second(10), started);
 
@@ -287,6 +288,7 @@ mod tests {
                 node: "cp-2".into(),
                 observed_at: at_second(11),
                 line: line.into(),
+                pid: None,
             };
             apply_event(&mut state, 11, at_second(11), printed);
         }
@@ -297,6 +299,7 @@ mod tests {
             phase: None,
             error: None,
             duration: Duration::ZERO,
+            pid: None,
         };
         apply_event(&mut state, 25, at_second(25), finished);
 

@@ -247,6 +247,7 @@ mod tests {
                 node: node.into(),
                 observed_at: Stamp::now(),
                 phase: phase.into(),
+                pid: None,
             };
             counter
                 .record_event(&event, &ClusterState::default())

@@ -420,6 +420,7 @@ mod tests {
             node: "cp-1".into(),
             observed_at: Stamp::now(),
             phase: "etcd".into(),
+            pid: None,
         };
 
         bus.publish(phase.clone());

@@ -14,13 +14,15 @@ use joinder_agent::{ApiServers, AuthorityFiles, Call, CallFault, CallResult};
 use joinder_cluster::Cluster;
 use joinder_cluster::agent_client::{AgentError, Replies};
 use joinder_cluster::node::Node;
-use joinder_model::event::{Event, Server};
+use joinder_model::event::{Event, EventRecord, Server};
 use joinder_model::state::Bus;
 use joinder_system::lock;
 use joinder_system::wait::timeout;
 
 const START_OR_STOP_TIMEOUT: Duration = Duration::from_secs(15);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// By then the manifests exist too, which say where the certificates are.
+const PHASE_AFTER_CERTIFICATES: &str = "kubelet-start";
 
 /// Why a proxy has not ended as planned. Its `nft` rule may still exist then.
 #[derive(Clone, Debug, Error)]
@@ -147,6 +149,9 @@ impl SharedProxy {
             Server::Etcd => None,
             Server::ApiServer => Some(describe_api_servers(cluster).await),
         };
+        let lacks_authority = api_servers
+            .as_ref()
+            .is_some_and(|servers| servers.authority.is_none());
         let replies = start_in_agent(node, api_servers).await?;
 
         // `None` until the proxy has ended
@@ -173,12 +178,46 @@ impl SharedProxy {
             let result = reporter.follow(replies, &stop).await;
             end_sender.send_replace(Some(result));
         });
+        if lacks_authority {
+            background_task.spawn(supply_authority(
+                node.clone(),
+                cluster.nodes.clone(),
+                events.subscribe(),
+            ));
+        }
 
         Ok(Self {
             user_count: 1,
             proxy,
             _background_task: background_task,
         })
+    }
+}
+
+/// An installer runs `init` and `join` within one task, so the proxies start before the CA exists. This sends it to the proxy on
+/// `receiver` whenever a kubeadm has finished its certificates.
+async fn supply_authority(
+    receiver: Arc<Node>,
+    nodes: Vec<Arc<Node>>,
+    mut records: mpsc::UnboundedReceiver<EventRecord>,
+) {
+    while let Some(record) = records.recv().await {
+        if let Event::KubeadmPhase {
+            node,
+            phase,
+            pid: Some(_),
+            ..
+        } = &record.event
+            && phase == PHASE_AFTER_CERTIFICATES
+            && let Some(source) = nodes.iter().find(|source| source.name == *node)
+            && let Some(authority) = read_cluster_authority(source).await
+        {
+            // Without the CA, the proxy reports each connection whose calls it cannot record.
+            let _ = receiver
+                .agent()
+                .request(Call::SetProxyAuthority { authority }, REQUEST_TIMEOUT)
+                .await;
+        }
     }
 }
 
@@ -229,15 +268,8 @@ async fn start_in_agent(
     api_servers: Option<ApiServers>,
 ) -> Result<Replies, AgentError> {
     let ipv6 = node.address.is_ipv6();
-    let mut replies = node.agent().call(Call::Proxy { ipv6, api_servers });
-    let Ok(first_reply) = timeout(START_OR_STOP_TIMEOUT, replies.next()).await else {
-        return Err(AgentError::TimedOut {
-            node: node.name.clone(),
-            limit: START_OR_STOP_TIMEOUT,
-        });
-    };
-    first_reply?;
-    Ok(replies)
+    let call = Call::Proxy { ipv6, api_servers };
+    node.agent().start_call(call, START_OR_STOP_TIMEOUT).await
 }
 
 impl Proxy {

@@ -85,7 +85,7 @@ impl InspectedJoin<'_> {
     /// Fails with "not applicable" if etcd is external, so that a check of the node's own etcd ends
     /// early.
     pub(super) fn require_stacked_etcd(&self) -> Result<(), NoVerdict> {
-        if self.context.setup.has_external_etcd {
+        if self.context.has_external_etcd() {
             Err(NoVerdict::NotApplicable(EXTERNAL_ETCD))
         } else {
             Ok(())

@@ -51,7 +51,9 @@ impl InvariantChecker {
                 setup: &self.setup,
                 is_violation_expected: self.expected_violations.contains(invariant),
             };
-            if let Err(violation) = rule.check_event(record, &context) {
+            let may_be_misled =
+                invariant.info().needs_kubeadm_events && state.last_unseen_kubeadm.is_some();
+            if !may_be_misled && let Err(violation) = rule.check_event(record, &context) {
                 violated.push(InvariantVerdict::from_violation(*invariant, violation));
             }
         }
@@ -75,8 +77,14 @@ impl InvariantChecker {
                 is_violation_expected: self.expected_violations.contains(&invariant),
             };
             let mut result = rule.final_result(&context);
-            if invariant.info().needs_all_samples {
+            let info = invariant.info();
+            if info.needs_all_samples {
                 result = require_all_samples(result, &context);
+            }
+            if let Some(unseen) = &state.last_unseen_kubeadm
+                && (info.needs_kubeadm_events || info.needs_inspection)
+            {
+                result = RuleResult::Inconclusive(unseen.description.clone());
             }
             verdicts.push(InvariantVerdict::from_result(invariant, result));
         }

@@ -16,6 +16,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     tolerance: "2 s around a promotion or a removal",
     origin: "kubernetes/kubeadm#3287",
     excused_by_known_join_failure: true,
+    needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS
 };
 

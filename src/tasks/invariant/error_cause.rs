@@ -15,6 +15,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     origin: "kubernetes/kubeadm#3269",
     ends_tasks: false,
     excused_by_known_join_failure: true,
+    needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -35,6 +36,7 @@ impl Rule for ErrorCause {
     ) -> Result<(), Violation> {
         let Event::KubeadmFinished {
             node,
+            pid,
             exit_code: Some(code),
             error,
             ..
@@ -42,7 +44,7 @@ impl Rule for ErrorCause {
         else {
             return Ok(());
         };
-        if *code == 0 {
+        if *code == 0 || !context.is_milestone_command(node, *pid) {
             return Ok(());
         }
 

@@ -272,6 +272,7 @@ impl EventFixture {
         self.publish(Event::KubeadmStarted {
             node: node_name(node),
             argv: vec!["kubeadm".into(), command.into()],
+            pid: None,
         })
     }
 
@@ -281,6 +282,7 @@ impl EventFixture {
             node: node_name(node),
             observed_at: now,
             line: line.to_owned(),
+            pid: None,
         })
     }
 
@@ -292,6 +294,7 @@ impl EventFixture {
             phase: None,
             error: error.map(str::to_owned),
             duration: Duration::ZERO,
+            pid: None,
         })
     }
 

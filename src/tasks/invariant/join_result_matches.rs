@@ -16,6 +16,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "no voter responded after a join",
     origin: "kubernetes/kubeadm#3111, #3317; kubernetes/kubernetes#138403",
     excused_by_known_join_failure: true,
+    needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -83,7 +84,7 @@ impl Rule for JoinResultMatches {
             Event::EtcdSampled { .. } => self.compare_with_samples(context.state),
             // Once a node joins again or is reset, etcd no longer shows the result of its last
             // join.
-            Event::KubeadmStarted { node, .. } => {
+            Event::KubeadmStarted { node, pid, .. } if context.is_milestone_command(node, *pid) => {
                 self.unconfirmed.retain(|join| join.node != *node);
                 Ok(())
             }

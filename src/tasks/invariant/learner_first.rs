@@ -12,6 +12,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     tolerance: "the feature gate `EtcdLearnerMode: false` of kubeadm 1.30 and 1.31; a member that was there before the join",
     inconclusive_if: "a join succeeded, and its member was not seen before it had started and voted",
     origin: "kubernetes/enhancements#3614",
+    needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS
 };
 

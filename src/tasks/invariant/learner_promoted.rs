@@ -16,6 +16,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "never: `truthful` reports a join whose member was not seen as a voter",
     origin: "the join would hang until kubeadm's own timeouts end it",
     excused_by_known_join_failure: true,
+    needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -82,6 +83,8 @@ impl Rule for LearnerPromoted {
             Event::KubeadmLine { node, line, .. } => {
                 self.track_kubeadm_output(node, line, record.seq);
             }
+            Event::KubeadmFinished { node, pid, .. }
+                if !context.is_milestone_command(node, *pid) => {}
             Event::KubeadmFinished {
                 node,
                 exit_code: Some(0),

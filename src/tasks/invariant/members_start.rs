@@ -16,6 +16,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "no voter returned a list",
     origin: "kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269",
     excused_by_known_join_failure: true,
+    needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS
 };
 

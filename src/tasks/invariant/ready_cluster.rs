@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::prober::{AGENT_TIMEOUT, probe_from, require_all, retry};
 use crate::step::CaseContext;
 use joinder_agent::Probe;
 use joinder_cluster::Cluster;
 use joinder_cluster::agent_client::AgentError;
-use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
+use joinder_cluster::kubeadm::overrides::{INIT_CONFIGURATION, KubeadmOverrides};
 use joinder_cluster::node::{Node, path};
 use joinder_model::event::inspection::Patch;
 use joinder_model::event::{ProbeFailure, ProbeResult};
@@ -79,6 +79,10 @@ impl ReadyCluster {
         }
 
         let mut config = case.kubeadm_overrides.clone();
+        config.merges.extend(
+            case.events
+                .read_state(|state| installers_settings(&state.cluster)),
+        );
         for documents in cluster.settings_of(cluster.first_node()).kubeadm {
             config
                 .add_documents(&documents)
@@ -196,6 +200,17 @@ impl ReadyCluster {
         }
         result
     }
+}
+
+/// What an installer has asked of its `kubeadm init`, as documents.
+fn installers_settings(state: &ClusterState) -> Vec<Value> {
+    let Some(Ok(inspection)) = state.first_control_plane.as_deref() else {
+        return Vec::new();
+    };
+    let inputs = &inspection.kubeadm_inputs;
+    let mut documents = inputs.callers_documents.clone();
+    documents.push(json!({"kind": INIT_CONFIGURATION, "skipPhases": inputs.node.skipped_phases}));
+    documents
 }
 
 fn patches_of_init(state: &ClusterState) -> Vec<Patch> {

@@ -27,6 +27,8 @@ pub struct InvariantInfo {
     pub needs_all_samples: bool,
     /// Does it need the inspection of each control plane that kubeadm has set up?
     pub needs_inspection: bool,
+    /// Does it need to know of each kubeadm that has run? One that needs inspections does so anyway.
+    pub needs_kubeadm_events: bool,
 }
 
 impl InvariantInfo {
@@ -42,6 +44,7 @@ impl InvariantInfo {
         excused_by_known_join_failure: false,
         needs_all_samples: false,
         needs_inspection: false,
+        needs_kubeadm_events: false,
     };
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{Invariant, RuleResult};
 use joinder_model::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
 use joinder_model::event::{Event, Operation};
-use joinder_model::state::ClusterState;
+use joinder_model::state::{ClusterState, KubeadmRun};
 
 /// Why invariants about etcd's members do not apply.
 pub(super) const EXTERNAL_ETCD: &str = "etcd is external";
@@ -93,7 +93,7 @@ impl RuleContext<'_> {
             "no kubeadm runs here"
         } else if self.state.join_count == 0 {
             "nobody joined"
-        } else if self.setup.has_external_etcd {
+        } else if self.has_external_etcd() {
             EXTERNAL_ETCD
         } else {
             "no control plane joined"
@@ -122,7 +122,23 @@ impl RuleContext<'_> {
             .nodes
             .get(node)
             .is_some_and(|node| node.has_member);
-        has_member && !self.setup.has_external_etcd
+        has_member && !self.has_external_etcd()
+    }
+
+    /// False for an installer's minor commands, such as `kubeadm token create`.
+    pub(super) fn is_milestone_command(&self, node: &str, pid: Option<u32>) -> bool {
+        let mut runs = self
+            .state
+            .nodes
+            .get(node)
+            .into_iter()
+            .flat_map(|node| &node.kubeadm_runs);
+        runs.rfind(|run| run.pid == pid)
+            .is_none_or(KubeadmRun::is_milestone)
+    }
+
+    pub(super) fn has_external_etcd(&self) -> bool {
+        self.setup.has_external_etcd || self.state.has_installers_external_etcd()
     }
 
     /// Whether `kubeadm join` is running on this node now.

@@ -23,7 +23,7 @@ impl JoinCheck for Writes {
         let probes = join.probes()?;
 
         let mut unanswered = Vec::new();
-        let node_runs_etcd = !join.context.setup.has_external_etcd;
+        let node_runs_etcd = !join.context.has_external_etcd();
         if node_runs_etcd && let Err(error) = &probes.etcd_write {
             unanswered.push(format!("its etcd does not serve a write: {error}"));
         }

@@ -13,6 +13,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started responding, a voter that never started, a reset, a fault",
     inconclusive_if: "no voter named a leader",
     origin: "joins were measured to change no leader; kubeadm's own tests allow one change",
+    needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS
 };
 

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use super::Step;
 use super::case_planner::{CaseInputs, NoPlan, plan_case};
 use super::cluster_planner::ClusterInputs;
 use super::cluster_values::find_cluster_values;
@@ -155,7 +154,7 @@ pub fn plan_text(
 fn register_secrets_for_masking(plan: &Plan) {
     secret::remember_from(&plan.workflow);
     for task in plan.all_tasks() {
-        if let Step::Cmd(cmd) = &task.step {
+        if let Some(cmd) = task.local_command() {
             secret::remember_from(&cmd.args);
         }
     }

@@ -101,7 +101,7 @@ fn check_task_can_fail(
     }
 
     // A residue is what a failed join leaves in etcd's member list.
-    let joins_nodes = matches!(task.step, Step::Join(_) | Step::Scale(_));
+    let joins_nodes = matches!(task.step, Step::Join(_) | Step::Scale(_)) || task.watches_kubeadm();
     if entry.fails.residue.is_some() && !joins_nodes {
         let message = format!(
             "no node joins in `{}`, so no failed join can leave anything",

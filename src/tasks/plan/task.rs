@@ -17,6 +17,7 @@ use joinder_model::workflow::{DurationSpec, Findings, KeyPath, When};
 /// One task: a name, exactly one step, and what is expected after it.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a key of workflows")]
 pub struct Task {
     /// Its number: from 1, in version 1 from 0 as with kinder. Tasks of a group are counted after it.
     #[serde(skip)]
@@ -47,6 +48,10 @@ pub struct Task {
     /// makes in this step.
     #[serde(default)]
     pub watch_calls: bool,
+    /// For `exec` and `cmd`: [record and judge each kubeadm](../guides/installers.md#how-joinder-sees-kubeadm) that the command starts in
+    /// a node. `install` always does.
+    #[serde(default)]
+    pub watch_kubeadm: bool,
     /// What it does.
     #[serde(rename = "one of", deserialize_with = "deserialize_step")]
     pub step: Step,
@@ -77,6 +82,7 @@ impl Task {
             if_failed: None,
             faults: Vec::new(),
             watch_calls: false,
+            watch_kubeadm: false,
             step,
             expect: Expectations::default(),
         }
@@ -85,6 +91,28 @@ impl Task {
     /// Whether `watchCalls` is set, on the task or on its `join`.
     pub fn watches_calls(&self) -> bool {
         self.watch_calls || matches!(&self.step, Step::Join(join) if join.watch_calls)
+    }
+
+    /// Whether it runs a user's command whose kubeadm is recorded.
+    pub fn watches_kubeadm(&self) -> bool {
+        self.watch_kubeadm || matches!(self.step, Step::Install(_))
+    }
+
+    /// The command that it runs on this machine, if any.
+    pub fn local_command(&self) -> Option<step::Cmd> {
+        match &self.step {
+            Step::Cmd(cmd) => Some(cmd.clone()),
+            Step::Install(install) => Some(install.command()),
+            _ => None,
+        }
+    }
+
+    pub fn step_kind(&self) -> StepKind<'_> {
+        if self.watches_kubeadm() {
+            StepKind::Watched
+        } else {
+            self.step.kind()
+        }
     }
 
     /// Whether this task, or a task in its group, injects a fault that needs the nodes to have disks of their own.
@@ -161,7 +189,7 @@ impl Task {
 ///     promotion: {max: 30s}
 /// ```
 ///
-/// Tasks of a group cannot be `create`, `init`, `scale`, `upgrade`, `downgrade`, `delete`, `fault`, `heal`, `group` or `import`. Fails if one of them fails, unless `ignoreError` or `knownBad` covers it.
+/// Tasks of a group cannot be `create`, `init`, `install`, `scale`, `upgrade`, `downgrade`, `delete`, `fault`, `heal`, `group` or `import`. Fails if one of them fails, unless `ignoreError` or `knownBad` covers it.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Group {
@@ -243,7 +271,7 @@ macro_rules! steps {
             /// Classifies the step for the checks of the task's expectations, some of which only make sense after
             /// certain steps. Steps that these checks treat alike have the same kind. A task with nothing but
             /// expectations has no step, so its kind is `None`.
-            pub fn kind(&self) -> StepKind<'_> {
+            fn kind(&self) -> StepKind<'_> {
                 match self {
                     Self::Join(join) => StepKind::Join(join),
                     Self::Scale(_) | Self::Capi(_) => StepKind::Scale,

@@ -4,7 +4,7 @@ use super::suggest::suggest_name;
 use super::{Step, Task};
 use crate::expect::{CheckContext, Joins};
 use crate::fault::{Fault, FaultChecker, StepActivity};
-use crate::step::PlannedCluster;
+use crate::step::{PlannedCluster, Prerequisite};
 use joinder_cluster::Topology;
 use joinder_model::workflow::{ClusterSpec, DurationSpec, Findings, KeyPath, Load};
 
@@ -55,6 +55,9 @@ impl TaskChecker<'_> {
     fn check_task(&mut self, task: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
         let step_path = path.key(task.step.key());
         self.check_timeout(task, &step_path, findings);
+        if task.watches_kubeadm() {
+            self.check_watched_command(task, path, findings);
+        }
         self.check_step(task, &step_path, findings);
         self.track_unhealed_faults(&task.step, &step_path, findings);
         self.check_faults(task, path, findings);
@@ -101,6 +104,48 @@ impl TaskChecker<'_> {
             );
             findings.report_with_help(step_path, message, "give the task a longer `timeout`");
         }
+    }
+
+    fn check_watched_command(
+        &mut self,
+        task: &Task,
+        task_path: &KeyPath,
+        findings: &mut Findings<'_>,
+    ) {
+        let key = if task.watch_kubeadm {
+            "watchKubeadm"
+        } else {
+            task.step.key()
+        };
+        let path = task_path.key(key);
+
+        if task.watch_kubeadm && !matches!(task.step, Step::Exec(_) | Step::Cmd(_)) {
+            findings.report_with_help(
+                &path,
+                "`watchKubeadm` is only for `exec` and `cmd`",
+                "remove it; the other steps record their kubeadm anyway",
+            );
+            return;
+        }
+        if task.watch_kubeadm {
+            self.cluster
+                .check_prerequisite(Prerequisite::Nodes, key, &path, findings);
+        }
+        if self.cluster.topology.is_etcd_only() {
+            findings.report_with_help(
+                &path,
+                format!("`{key}` needs kubeadm, but this cluster has only etcd"),
+                "replace `etcd.members` with `controlPlanes`",
+            );
+        }
+        if self.load.preload.is_some() && !self.cluster.is_initialized() {
+            findings.report_with_help(
+                &path,
+                "`load.preload` is only written by `init`",
+                "remove it, or add a task with `init` before this one",
+            );
+        }
+        self.cluster.record_watched_command();
     }
 
     /// Checks a task's step against the cluster that the earlier tasks will have left, and applies the step to that
@@ -202,6 +247,9 @@ impl TaskChecker<'_> {
     /// Returns what happens during the task that can trigger a fault, such as the phases of kubeadm. Returns `None` if
     /// its step allows no faults.
     fn possible_triggers(&self, task: &Task) -> Option<StepActivity> {
+        if task.watches_kubeadm() {
+            return Some(StepActivity::ANY);
+        }
         let mut activity = task.step.kubeadm_activity(&self.cluster.topology)?;
         if task.watch_calls {
             activity.allow_any_etcd_call();
@@ -234,7 +282,7 @@ impl TaskChecker<'_> {
 
         for (key, expectation) in task.expect.by_key() {
             expectation.check(&mut CheckContext {
-                step: task.step.kind(),
+                step: task.step_kind(),
                 faults: &task.faults,
                 watches_calls: task.watches_calls(),
                 earlier_faults: &self.unhealed_faults,
@@ -266,6 +314,13 @@ fn check_keys_in_group(task: &Task, group: &Task, path: &KeyPath, findings: &mut
         findings.report(
             &path.key("force"),
             "`force` belongs to the group, not to a task in it",
+        );
+    }
+    if task.watch_kubeadm {
+        findings.report_with_help(
+            &path.key("watchKubeadm"),
+            "in a group, joinder cannot tell which task has started a kubeadm",
+            "make it a task of its own; `exec` has `parallel: true` for several nodes",
         );
     }
     if task.if_failed.is_some() {

@@ -94,9 +94,12 @@ impl Plan {
 
     /// Does any task create nodes?
     pub fn creates_nodes(&self) -> bool {
-        self.tasks
-            .iter()
-            .any(|task| matches!(task.step, Step::Create(_) | Step::Init(_) | Step::Capi(_)))
+        self.tasks.iter().any(|task| {
+            matches!(
+                task.step,
+                Step::Create(_) | Step::Init(_) | Step::Install(_) | Step::Capi(_)
+            )
+        })
     }
 
     /// The settings of this case that decide which invariants apply to it, and with which limits. Invariants are the

@@ -71,10 +71,22 @@ impl RunStep for Cmd {
         }
     }
 
-    /// Runs the program on this machine, and publishes each line of its output as an event, without secrets. Warns of processes
-    /// that the program has left running in the background.
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
-        let program = self.program_with_artifacts_dir(context);
+        self.run_with_env(context, task, &[]).await
+    }
+}
+
+impl Cmd {
+    /// Runs the program on this machine, and publishes each line of its output as an event, without secrets. Warns of processes
+    /// that the program has left running in the background. The workflow's `env` overrides `extra_env`.
+    pub(super) async fn run_with_env(
+        &self,
+        context: &CaseContext,
+        task: &TaskContext<'_>,
+        extra_env: &[(String, String)],
+    ) -> Result<()> {
+        let mut program = self.program_with_artifacts_dir(context);
+        program.env = [extra_env, &program.env].concat();
         let redactor = context.redactor();
         // The program runs on this machine, so its output belongs to no node.
         let node_name = "";
@@ -99,9 +111,7 @@ impl RunStep for Cmd {
         }
         check_exit(&program, result, &redactor)
     }
-}
 
-impl Cmd {
     /// The program to run. If the case has a folder for artifacts (its logs and reports), the program is told where that is.
     fn program_with_artifacts_dir(&self, context: &CaseContext) -> Program {
         let mut program = Program {

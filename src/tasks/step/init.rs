@@ -18,9 +18,9 @@ use joinder_agent::Call;
 use joinder_cluster::kubeadm::overrides::CopyCerts;
 use joinder_cluster::kubeadm::{KubeadmError, phases};
 use joinder_cluster::observe::LoadSettings;
-use joinder_cluster::{Cluster, FIRST_CONTROL_PLANE, PartialCluster, Topology};
+use joinder_cluster::{Cluster, FIRST_CONTROL_PLANE, NodeSetup, PartialCluster, Topology};
 use joinder_model::event::Operation;
-use joinder_model::workflow::{Findings, KeyPath, Size};
+use joinder_model::workflow::{Findings, KeyPath, Load, Size};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::stop::Stop;
 use joinder_system::wait::{FOREVER, WaitOptions};
@@ -58,7 +58,7 @@ impl RunStep for Init {
 
     /// Reports a second `init`, and records in the planned `cluster` that it is initialized, with the first control plane in it.
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        if cluster.is_initialized() {
+        if cluster.is_certainly_initialized() {
             findings.report_with_help(
                 path,
                 "the cluster is initialized already",
@@ -146,7 +146,11 @@ async fn init_first_control_plane(
         .events
         .publish_operation(Operation::Init, &first.name, began);
     kubeadm
-        .inspect_control_plane(cluster, first, Operation::Init, began)
+        .inspect_control_plane(
+            cluster,
+            first,
+            &NodeSetup::by_joinder(Operation::Init, began),
+        )
         .await;
     kubeadm.wait_for_pod_cidr(first).await;
     Ok(())
@@ -253,15 +257,21 @@ async fn start_client_load(
         write_preload(context, cluster, size, stop).await?;
     }
 
+    let settings = load_settings(context, load);
     if let Some(observer) = &mut context.observer {
-        observer.start_clients(LoadSettings {
-            writes_per_second: load.write_rate(),
-            reads_per_second: load.read_rate(),
-            value_size: usize::try_from(load.effective_value_size().bytes()).unwrap_or(usize::MAX),
-            run_id: context.run_id.clone(),
-        });
+        observer.start_clients(settings);
     }
     Ok(())
+}
+
+pub(super) fn load_settings(context: &CaseContext, load: Load) -> LoadSettings {
+    LoadSettings {
+        writes_per_second: load.write_rate(),
+        reads_per_second: load.read_rate(),
+        value_size: usize::try_from(load.effective_value_size().bytes()).unwrap_or(usize::MAX),
+        run_id: context.run_id.clone(),
+        waits_for_init: false,
+    }
 }
 
 /// Fills etcd with `size` bytes of data through the first node, so that later members have something to catch up with.

@@ -8,10 +8,8 @@ use joinder_cluster::kubeadm::config::{ClusterSettings, ConfigError};
 use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
 use joinder_cluster::kubeadm::version_rules::VersionRules;
 use joinder_cluster::kubeadm::{FailureInspector, Kubeadm, KubeadmError};
-use joinder_cluster::node::Node;
-use joinder_cluster::{Cluster, NewControlPlane};
-use joinder_model::event::Operation;
-use joinder_system::clock::Stamp;
+use joinder_cluster::node::{Node, Role};
+use joinder_cluster::{Cluster, NewControlPlane, NodeSetup};
 use joinder_system::stop::Stop;
 use joinder_system::wait::{WaitOptions, patience_factor};
 
@@ -63,14 +61,38 @@ impl KubeadmContext {
             .unwrap_or(&self.cluster_rules)
     }
 
+    /// Publishes a successful `init` or `join`. A control plane is then added to the load balancer, and inspected.
+    pub(super) async fn finish_setup(
+        &self,
+        cluster: &Cluster,
+        node: &Node,
+        setup: &NodeSetup,
+    ) -> Result<()> {
+        self.runner
+            .events
+            .publish_operation(setup.operation, &node.name, setup.began);
+        if node.role != Role::ControlPlane {
+            return Ok(());
+        }
+
+        cluster
+            .wait_for_api_server(node, &self.api_server_wait_options())
+            .await?;
+        // The inspection does not wait for the load balancer, because an installer goes on changing the node.
+        let (result, ()) = tokio::join!(
+            cluster.add_ready_backend(node),
+            self.inspect_control_plane(cluster, node, setup)
+        );
+        Ok(result?)
+    }
+
     /// Reads the files and processes of a control plane that kubeadm has set up, and publishes them for the invariants
-    /// to check. `operation` is the init or join, which started at `began`.
+    /// to check.
     pub(super) async fn inspect_control_plane(
         &self,
         cluster: &Cluster,
         node: &Node,
-        operation: Operation,
-        began: Stamp,
+        setup: &NodeSetup,
     ) {
         // No invariant of this workflow would read the result.
         if !self.inspects_nodes {
@@ -82,17 +104,18 @@ impl KubeadmContext {
             .settings
             .kubeadm_overrides
             .cluster_setting("/etcd/external");
-        let has_member = cluster.has_member(node) && external_etcd.is_none();
+        let events = &self.runner.events;
+        let has_installers_etcd =
+            events.read_state(|state| state.cluster.has_installers_external_etcd());
+        let has_member =
+            cluster.has_member(node) && external_etcd.is_none() && !has_installers_etcd;
         let control_plane = NewControlPlane {
             cluster,
             node,
-            operation,
-            began,
+            setup,
             has_member,
         };
-        control_plane
-            .inspect(&self.runner.events, &self.runner.stop)
-            .await;
+        control_plane.inspect(events, &self.runner.stop).await;
     }
 
     /// Waits until the node's Node object has its `podCIDR`. Assigning it is not kubeadm's work, so a failure is only a warning.

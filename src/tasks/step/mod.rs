@@ -20,6 +20,7 @@ mod exec;
 mod export;
 mod image_need;
 mod init;
+mod install;
 mod join;
 mod kubeadm_config;
 mod kubeadm_context;
@@ -37,6 +38,7 @@ mod step_trait;
 mod upgrade;
 mod versions;
 mod wait;
+mod watched_command;
 
 /// All steps: the key in workflows, and the type. The reference page uses this order. `$with` is a macro that is called with the list.
 macro_rules! all_steps {
@@ -46,6 +48,7 @@ macro_rules! all_steps {
             "create" Create,
             "init" Init,
             "join" Join,
+            "install" Install,
             "exec" Exec,
             "copy" Copy,
             "wait" Wait,
@@ -86,6 +89,7 @@ pub use exec::{Exec, ExecCommand, OutputRequirements};
 pub use export::Export;
 pub use image_need::{ImageNeed, UpgradeTarget, VersionGapError};
 pub use init::Init;
+pub use install::Install;
 pub use join::{Join, Order};
 pub(crate) use kubeadm_config::{kubeadm_init_config, prepare_kubeadm_config, run_kubeadm};
 pub(crate) use member::list_members;
@@ -103,6 +107,7 @@ pub use step_trait::TaskContext;
 pub(crate) use upgrade::{Upgrade, UpgradeProcedure};
 pub use versions::kubernetes_minor;
 pub use wait::{State, Wait, WaitFor};
+pub use watched_command::watch_command;
 
 use condition::NotYet;
 use describe::prefixed_or_empty;

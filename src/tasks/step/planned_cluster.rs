@@ -31,6 +31,8 @@ pub(super) enum Stage {
     #[default]
     NotCreated,
     Created,
+    /// A command with `watchKubeadm` may have run `kubeadm init`.
+    PossiblyInitialized,
     Initialized,
     ManagedByClusterApi,
 }
@@ -74,7 +76,18 @@ impl PlannedCluster {
     }
 
     pub(crate) fn is_initialized(&self) -> bool {
+        self.stage >= Stage::PossiblyInitialized
+    }
+
+    pub(super) fn is_certainly_initialized(&self) -> bool {
         self.stage >= Stage::Initialized
+    }
+
+    /// Records a command that may have initialized the cluster, and may have joined or reset any node.
+    pub(crate) fn record_watched_command(&mut self) {
+        self.advance_to(Stage::PossiblyInitialized);
+        self.tried_to_join = self.topology.numbered_nodes();
+        self.joined.clear();
     }
 
     pub(super) fn is_managed_by_cluster_api(&self) -> bool {

@@ -142,7 +142,7 @@ impl FinishedRun {
     pub(crate) fn reset_nodes(&self) -> Vec<&str> {
         let mut nodes = Vec::new();
         for event in &self.events {
-            if let Event::KubeadmStarted { node, argv } = event
+            if let Event::KubeadmStarted { node, argv, .. } = event
                 && argv[1] == "reset"
             {
                 nodes.push(node.as_str());

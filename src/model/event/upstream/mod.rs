@@ -4,5 +4,6 @@
 
 pub mod etcd;
 pub mod kubeadm;
+pub mod kubeadm_args;
 mod kubeadm_error;
 pub mod kubeadm_phases;

@@ -38,6 +38,8 @@ pub struct ActionOptions {
     pub only_node: Option<String>,
     /// Print what would be done, and do nothing.
     pub dry_run: bool,
+    /// Compare each control plane that joins with the first one.
+    pub inspects_nodes: bool,
     /// How long to wait for the effects of an action; 0: do not wait.
     pub wait: Duration,
     /// The order in which nodes join.
@@ -390,6 +392,7 @@ fn new_step_context(
         engine,
         events: events.clone(),
         seed: random::seed().unwrap_or_default(),
+        inspects_nodes: options.inspects_nodes && !options.dry_run,
 
         // Only a workflow has these.
         overrides: FileOverrides::default(),
@@ -399,7 +402,6 @@ fn new_step_context(
         load: None,
         management: None,
         observer: None,
-        inspects_nodes: false,
         faults: FaultManager::default(),
     }
 }

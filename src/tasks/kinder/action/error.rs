@@ -30,6 +30,8 @@ pub enum ActionError {
     Refused(#[from] Refusal),
     #[error(transparent)]
     SmokeTest(#[from] SmokeFailure),
+    #[error("a control-plane node has joined, but differs from the first one\n  {}\nhint: if that is intended, add --skip-inspection", .0.join("\n  "))]
+    NodesDiffer(Vec<String>),
     #[error("stopped")]
     Stopped,
     #[error("no control-plane node's API server is ready: {reason}")]

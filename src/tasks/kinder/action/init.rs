@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::node_comparison::store_first_inspection;
 use super::{ActionContext, Result, pod_subnet};
 use crate::step::{Init, RunStep, StepError, TaskContext};
 use joinder_cluster::node::{Node, path};
@@ -31,6 +32,7 @@ pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
     init_step
         .run_alone(&mut context.step_context, &task)
         .await?;
+    store_first_inspection(context).await?;
 
     // Without a worker, pods have to run on the control planes.
     if !context.has_workers() {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::node_comparison::NodeComparison;
 use super::{ActionContext, ActionError, Refusal, Result, copy_certs, secrets};
 use crate::step::{Join, Order, RunStep, TaskContext};
 use joinder_cluster::kubeadm::overrides::{CopyCerts, DiscoveryMode};
@@ -29,21 +30,27 @@ pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
     }
     provide_certificates(context, &nodes).await?;
 
+    let comparison = NodeComparison::start(context).await?;
+    Box::pin(join_in_order(context, &nodes)).await?;
+    comparison.finish(context)
+}
+
+async fn join_in_order(context: &mut ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
     match context.options.order {
         Order::Serial => {
             // As in kinder, each node is ready before the next one begins to join.
-            for node in &nodes {
+            for node in nodes {
                 join_and_wait(context, std::slice::from_ref(node)).await?;
             }
             Ok(())
         }
-        Order::Parallel => join_and_wait(context, &nodes).await,
+        Order::Parallel => join_and_wait(context, nodes).await,
         Order::Staged => {
             // `join_and_wait` follows `options.order`, and so starts each join once etcd has promoted the previous
             // join's learner. It needs the observer to detect the promotions.
             let cluster = context.cluster.clone();
             context.step_context.start_observer(&cluster);
-            join_and_wait(context, &nodes).await
+            join_and_wait(context, nodes).await
         }
     }
 }

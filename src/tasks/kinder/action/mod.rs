@@ -11,6 +11,7 @@ mod init;
 mod join;
 mod kubeadm_config;
 mod load_balancer;
+mod node_comparison;
 mod pod_subnet;
 mod reset;
 mod secrets;

@@ -7,10 +7,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
-use crate::step::{Result, StepError};
-use joinder_cluster::Cluster;
-use joinder_cluster::kubeadm::Kubeadm;
+use crate::step::{KubeadmContext, Result, StepError};
+use joinder_agent::kubeadm_watch::KubeadmCommand;
 use joinder_cluster::node::Node;
+use joinder_cluster::{Cluster, NodeSetup};
 use joinder_model::event::Operation;
 use joinder_system::clock::Stamp;
 use joinder_system::wait::{FOREVER, WaitOptions};
@@ -53,7 +53,7 @@ struct CloudConfigFile {
 pub(super) async fn bootstrap(
     node: &Node,
     cluster: &Arc<Cluster>,
-    kubeadm: Kubeadm,
+    kubeadm: KubeadmContext,
     bootstrap_data: &str,
 ) -> Result<()> {
     let config = parse_cloud_config(bootstrap_data, &node.name)?;
@@ -61,9 +61,9 @@ pub(super) async fn bootstrap(
         write_file(node, file).await?;
     }
 
-    let stop_waiting = kubeadm.stop.child().soft;
+    let stop_waiting = kubeadm.runner.stop.child().soft;
     let run_all_commands = async {
-        let result = run_commands(node, &kubeadm, &config.runcmd).await;
+        let result = run_commands(node, cluster, &kubeadm, &config.runcmd).await;
         if result.is_err() {
             // The API server will never be ready, so end the wait for it.
             stop_waiting.cancel();
@@ -117,10 +117,15 @@ async fn write_file(node: &Node, file: &CloudConfigFile) -> Result<()> {
 
 /// Runs the `runcmd` lines of a cloud-config in order. `kubeadm init` and `kubeadm join` go through joinder's runner for kubeadm,
 /// so that their output becomes events. Each other line is run by a shell.
-async fn run_commands(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Result<()> {
+async fn run_commands(
+    node: &Node,
+    cluster: &Cluster,
+    kubeadm: &KubeadmContext,
+    commands: &[String],
+) -> Result<()> {
     for command in commands {
         if let Some(call) = KubeadmCall::parse(command) {
-            call.run(node, kubeadm).await?;
+            call.run(node, cluster, kubeadm).await?;
         } else {
             node.run_script(command, &[], COMMAND_TIMEOUT).await?;
         }
@@ -156,15 +161,31 @@ impl<'a> KubeadmCall<'a> {
         })
     }
 
-    /// Runs kubeadm in the node, publishes how long it took, and then runs the shell command that followed its `&&`.
-    async fn run(self, node: &Node, kubeadm: &Kubeadm) -> Result<()> {
+    fn to_setup(&self, began: Stamp) -> NodeSetup {
+        let argv = [&["kubeadm", self.subcommand], self.args.as_slice()].concat();
+        let command = KubeadmCommand {
+            argv: argv.into_iter().map(str::to_owned).collect(),
+            dir: "/".into(),
+        };
+        let config = command.args().flag("config").unwrap_or_default().to_owned();
+        NodeSetup {
+            operation: self.operation,
+            began,
+            config,
+            command: Some(command),
+        }
+    }
+
+    /// Runs kubeadm in the node, inspects the node, and then runs the shell command that followed its `&&`.
+    async fn run(self, node: &Node, cluster: &Cluster, kubeadm: &KubeadmContext) -> Result<()> {
         let began = Stamp::now();
         kubeadm
+            .runner
             .run_without_config(node, self.subcommand, &self.args)
             .await?;
         kubeadm
-            .events
-            .publish_operation(self.operation, &node.name, began);
+            .finish_setup(cluster, node, &self.to_setup(began))
+            .await?;
 
         node.run_script(self.on_success, &[], COMMAND_TIMEOUT)
             .await?;

@@ -13,8 +13,7 @@ use super::management::{ListError, ManagementCluster, ObjectKind};
 use super::objects::provisioned_status;
 use crate::step::init::finish_init;
 use crate::step::scale::{add_nodes, delete_container};
-use crate::step::{CaseContext, Result, StepError};
-use joinder_cluster::kubeadm::{FailureInspector, Kubeadm};
+use crate::step::{CaseContext, KubeadmContext, Result, StepError};
 use joinder_cluster::node::{Node, Role};
 use joinder_system::stop::Stop;
 
@@ -361,13 +360,7 @@ impl<'a> Provider<'a> {
         let node_name = node.name.clone();
         events.note(format!("Machine {machine} has got the node {node_name}"));
 
-        let kubeadm = Kubeadm {
-            events: events.clone(),
-            redactor: cluster.redactor(),
-            stop: self.stop.clone(),
-            log_level: self.context.kubeadm_overrides.log_level(),
-            failure_inspector: FailureInspector::of_cluster(&cluster),
-        };
+        let kubeadm = KubeadmContext::new(self.context, &cluster, self.stop)?;
         let machine_name = machine.to_owned();
         let task = self.running_bootstraps.spawn(async move {
             let result = bootstrap(&node, &cluster, kubeadm, &bootstrap_data).await;

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::joiner::JoinChanges;
 use super::parallel::{self, Jitter};
-use super::{Joiner, serial, staged};
+use super::{Joiner, renew_secrets_if_unknown, serial, staged};
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::StepActivity;
 use crate::step::{
@@ -157,6 +157,11 @@ impl RunStep for Join {
         if self.order != Order::Parallel {
             self.report_keys_for_parallel_order(path, findings);
         }
+    }
+
+    async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
+        Box::pin(renew_secrets_if_unknown(context, task.stop)).await?;
+        Box::pin(self.run(context, task)).await
     }
 
     /// Joins the selected nodes, except for the first control plane, which `init` has set up.

@@ -10,11 +10,11 @@ use tokio_util::sync::CancellationToken;
 use super::kubelet_restart;
 use crate::step::kubeadm_context::config_error;
 use crate::step::{KubeadmContext, Result, StepError};
-use joinder_cluster::Cluster;
 use joinder_cluster::kubeadm::discovery::{Discovery, DiscoveryInput};
 use joinder_cluster::kubeadm::overrides::DiscoveryMode;
 use joinder_cluster::kubeadm::{config, phases};
 use joinder_cluster::node::{Node, NodeError, Role, path};
+use joinder_cluster::{Cluster, NodeSetup};
 use joinder_model::event::Operation;
 use joinder_model::workflow;
 use joinder_system::clock::Stamp;
@@ -185,19 +185,8 @@ impl Joiner {
     /// are recorded for later checks.
     pub(super) async fn finish_join(&self, node: &Node, began: Stamp) -> Result<()> {
         let kubeadm = &self.kubeadm;
-        kubeadm
-            .runner
-            .events
-            .publish_operation(Operation::Join, &node.name, began);
-
-        if node.role == Role::ControlPlane {
-            self.cluster
-                .add_backend_when_ready(node, &kubeadm.api_server_wait_options())
-                .await?;
-            kubeadm
-                .inspect_control_plane(&self.cluster, node, Operation::Join, began)
-                .await;
-        }
+        let setup = NodeSetup::by_joinder(Operation::Join, began);
+        Box::pin(kubeadm.finish_setup(&self.cluster, node, &setup)).await?;
         // The node gets its range of pod addresses in the background, and not from kubeadm.
         kubeadm.wait_for_pod_cidr(node).await;
         Ok(())

@@ -79,6 +79,7 @@ impl CallHandler {
             Call::CheckCri { .. }
             | Call::Cancel { .. }
             | Call::Preload { .. }
+| Call::SetProxyAuthority { .. }
             | Call::Fill { .. } => CallResult::Done,
             Call::ApiGet { path, .. } => self.get(&path),
             Call::SampleEtcd { interval, .. } => self.sample_etcd_until_stopped(interval).await,
@@ -106,6 +107,12 @@ impl CallHandler {
             // The fake kubeadm makes no requests to the API server, so this proxy only waits for its end.
             Call::Proxy { .. } => {
                 self.reply(CallResult::ProxyStarted { port: 4001 });
+                self.stop.cancelled().await;
+                CallResult::Done
+            }
+            // Only real nodes have a kubeadm that others can start.
+            Call::WatchKubeadm => {
+                self.reply(CallResult::WatchStarted);
                 self.stop.cancelled().await;
                 CallResult::Done
             }

@@ -109,6 +109,9 @@ pub(crate) struct DoArgs {
     /// Print the plan without running anything
     #[arg(long)]
     dry_run: bool,
+    /// Do not compare the control-plane nodes that join with the first one
+    #[arg(long)]
+    skip_inspection: bool,
     /// Run each kubeadm phase separately
     #[arg(long)]
     use_phases: bool,
@@ -189,6 +192,7 @@ impl DoArgs {
             cluster_name: self.cluster.name.clone(),
             only_node: non_empty(self.only_node.as_deref()),
             dry_run: self.dry_run,
+            inspects_nodes: !self.skip_inspection,
             wait: self.wait.unwrap_or(DEFAULT_WAIT),
             order: match self.order {
                 None | Some(NodeOrder::Serial) => Order::Serial,

@@ -40,7 +40,7 @@ impl ActionPrinter {
                 };
                 let _ = stdout::print_document(&text);
             }
-            Event::KubeadmStarted { node, argv } => {
+            Event::KubeadmStarted { node, argv, .. } => {
                 stderr::print(&format!("{node} $ {}", shell::command_line(argv)));
             }
             _ => {

@@ -1,0 +1,138 @@
+//! Passes the reports of all shims in the node on to the host.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::net::{UnixListener, UnixStream};
+use tokio::task::spawn_blocking;
+use tokio::time::{MissedTickBehavior, interval};
+use tokio_util::sync::CancellationToken;
+
+use super::report::{KubeadmCommand, RUNTIME_DIR, SOCKET, ShimReport, config_copy_path};
+use super::unseen::UnseenDetector;
+use super::wrapped_files::KubeadmFile;
+use crate::protocol::{CallResult, Responder};
+use joinder_system::lock;
+use joinder_system::wait::timeout;
+
+const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
+/// For the last reports of a kubeadm that has just ended.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Reports each kubeadm that starts in this node, until `stop` is cancelled.
+pub(crate) async fn watch_kubeadm(
+    responder: &Responder,
+    stop: &CancellationToken,
+) -> io::Result<()> {
+    let listener = listen()?;
+    // The first link to a file of the image copies it, which must not hold up the samplers.
+    spawn_blocking(|| for_each_kubeadm(KubeadmFile::wrap)).await??;
+    let watch = Watch {
+        responder,
+        detector: Mutex::new(UnseenDetector::new()),
+    };
+    responder.send(CallResult::WatchStarted);
+
+    let result = watch.serve(listener, stop).await;
+    for_each_kubeadm(KubeadmFile::restore)?;
+    result
+}
+
+fn for_each_kubeadm(action: fn(&KubeadmFile) -> io::Result<()>) -> io::Result<()> {
+    KubeadmFile::find_all(Path::new("/"))
+        .iter()
+        .try_for_each(action)
+}
+
+fn listen() -> io::Result<UnixListener> {
+    fs::create_dir_all(RUNTIME_DIR)?;
+    let _ = fs::remove_file(SOCKET);
+    let listener = UnixListener::bind(SOCKET)?;
+    // Running kubeadm without root is a mistake worth recording.
+    fs::set_permissions(SOCKET, Permissions::from_mode(0o666))?;
+    Ok(listener)
+}
+
+struct Watch<'a> {
+    responder: &'a Responder,
+    detector: Mutex<UnseenDetector>,
+}
+
+impl Watch<'_> {
+    async fn serve(&self, listener: UnixListener, stop: &CancellationToken) -> io::Result<()> {
+        let mut shims = FuturesUnordered::new();
+        let mut searches = interval(SEARCH_INTERVAL);
+        searches.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+        loop {
+            tokio::select! {
+                // Reports that have arrived come before a search or the end.
+                biased;
+                Some(()) = shims.next() => {}
+                accepted = listener.accept() => shims.push(self.follow_shim(accepted?.0)),
+                () = stop.cancelled() => break,
+                _ = searches.tick() => self.report_unseen(lock(&self.detector).find_running()),
+            }
+        }
+
+        drop(listener);
+        let _ = timeout(DRAIN_TIMEOUT, shims.count()).await;
+        self.report_unseen(lock(&self.detector).find_trace());
+        Ok(())
+    }
+
+    async fn follow_shim(&self, connection: UnixStream) {
+        let mut lines = BufReader::new(connection).lines();
+        let mut running_pid = None;
+
+        while let Ok(Some(line)) = lines.next_line().await
+            && let Ok(report) = serde_json::from_str::<ShimReport>(&line)
+        {
+            if let ShimReport::Started { pid, command, .. } = &report {
+                running_pid = Some(*pid);
+                lock(&self.detector).record_seen(*pid, command);
+                copy_config(*pid, command);
+            }
+            let Some(pid) = running_pid else { return };
+            if matches!(report, ShimReport::Exited { .. }) {
+                running_pid = None;
+            }
+            self.responder
+                .send(CallResult::WatchedKubeadm { pid, report });
+        }
+
+        // The shim has got a SIGKILL that was meant for kubeadm.
+        if let Some(pid) = running_pid {
+            let _ = kill(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
+            let report = ShimReport::Exited { code: None };
+            self.responder
+                .send(CallResult::WatchedKubeadm { pid, report });
+        }
+    }
+
+    fn report_unseen(&self, reason: Option<String>) {
+        if let Some(reason) = reason {
+            self.responder.send(CallResult::UnseenKubeadm { reason });
+        }
+    }
+}
+
+/// Reading a pipe would take the configuration away from kubeadm. Without a copy, the inspection is inconclusive.
+fn copy_config(pid: u32, command: &KubeadmCommand) {
+    if let Some(file) = command
+        .args()
+        .flag("config")
+        .map(|file| command.dir.join(file))
+        && file.is_file()
+    {
+        let _ = fs::copy(file, config_copy_path(pid));
+    }
+}

@@ -1,0 +1,18 @@
+//! Records a kubeadm that joinder has not started itself.
+//!
+//! While a node is watched, `wrapped_files` puts a script in the place of its kubeadm. The script starts `shim`, which runs the real
+//! kubeadm and reports to `listener` in the agent. `unseen` looks for a kubeadm that gets around the script.
+//!
+//! Only the file itself is on every path to kubeadm: installers call it by an absolute path, through sudo, or as a copy. kubeadm is
+//! linked statically, so no library can be preloaded, and ptrace would change its timing.
+
+mod listener;
+mod report;
+mod shim;
+mod unseen;
+mod wrapped_files;
+
+pub(crate) use listener::watch_kubeadm;
+pub(crate) use report::UNWATCHED_VARIABLE;
+pub use report::{KubeadmCommand, ShimReport, config_copy_path};
+pub use shim::{SHIM_SUBCOMMAND, run_shim};

@@ -1,0 +1,217 @@
+//! Stands between kubeadm and its caller, who gets kubeadm's streams, signals and exit status. It never waits for the host.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, PipeReader, Read, Write};
+use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::process::{Command, ExitStatus};
+use std::sync::Mutex;
+use std::thread;
+
+use nix::sys::signal::{SigSet, Signal, kill, raise};
+use nix::unistd::Pid;
+
+use super::report::{KubeadmCommand, SOCKET, ShimReport, UNWATCHED_VARIABLE};
+use crate::proxy::enter_kubeadm_cgroup_if_proxied;
+use joinder_model::event::upstream::kubeadm_args::REQUIRED_VERBOSITY;
+use joinder_system::clock::Stamp;
+use joinder_system::process::{LineSplitter, Pipe};
+use joinder_system::{env, lock};
+
+/// `joinder kubeadm-shim REAL_KUBEADM ARGUMENT...`
+pub const SHIM_SUBCOMMAND: &str = "kubeadm-shim";
+
+/// SIGKILL cannot be forwarded; the agent makes up for that.
+const FORWARDED_SIGNALS: [Signal; 6] = [
+    Signal::SIGHUP,
+    Signal::SIGINT,
+    Signal::SIGQUIT,
+    Signal::SIGTERM,
+    Signal::SIGUSR1,
+    Signal::SIGUSR2,
+];
+/// A shell reports a signal as this plus its number.
+const SIGNAL_EXIT_BASE: i32 = 128;
+const CHUNK_BYTES: usize = 16 << 10;
+
+/// Runs the `real` kubeadm, and returns its exit code. If the node is not being watched, this process becomes kubeadm.
+pub fn run_shim(real: &OsStr, args: &[OsString]) -> io::Result<u8> {
+    let Some(agent) = AgentConnection::open() else {
+        return Err(Command::new(real).args(args).exec());
+    };
+
+    enter_kubeadm_cgroup_if_proxied();
+    let status = run_and_report(real, &with_required_verbosity(args), &agent)?;
+    Ok(end_like(status))
+}
+
+fn run_and_report(
+    real: &OsStr,
+    args: &[OsString],
+    agent: &AgentConnection,
+) -> io::Result<ExitStatus> {
+    let time = Stamp::now();
+    let mut command = Command::new(real);
+    let streams = intercept_output(&mut command)?;
+    let mut kubeadm = command.args(args).spawn()?;
+    // It holds the pipes' other ends.
+    drop(command);
+
+    let pid = kubeadm.id();
+    forward_signals(Pid::from_raw(pid.cast_signed()))?;
+    agent.send(&ShimReport::Started {
+        pid,
+        time,
+        command: describe_command(args),
+    });
+    thread::scope(|scope| {
+        for stream in streams {
+            scope.spawn(|| stream.forward(agent));
+        }
+    });
+
+    let status = kubeadm.wait()?;
+    agent.send(&ShimReport::Exited {
+        code: status.code(),
+    });
+    Ok(status)
+}
+
+fn describe_command(args: &[OsString]) -> KubeadmCommand {
+    let mut argv = vec!["kubeadm".to_owned()];
+    argv.extend(args.iter().map(|arg| arg.to_string_lossy().into_owned()));
+    // JSON cannot hold a path that is not UTF-8.
+    let dir = std::env::current_dir()
+        .unwrap_or_default()
+        .display()
+        .to_string();
+    KubeadmCommand {
+        argv,
+        dir: dir.into(),
+    }
+}
+
+fn with_required_verbosity(args: &[OsString]) -> Vec<OsString> {
+    let mut args = args.to_vec();
+    if describe_command(&args).args().needs_more_verbosity() {
+        let end_of_flags = args
+            .iter()
+            .position(|arg| arg == "--")
+            .unwrap_or(args.len());
+        args.insert(end_of_flags, format!("--v={REQUIRED_VERBOSITY}").into());
+    }
+    args
+}
+
+/// Must be called after kubeadm has started, which would inherit the blocked signals, and before any other thread.
+fn forward_signals(kubeadm: Pid) -> io::Result<()> {
+    let signals = SigSet::from_iter(FORWARDED_SIGNALS);
+    signals.thread_block()?;
+    thread::spawn(move || {
+        while let Ok(signal) = signals.wait() {
+            let _ = kill(kubeadm, signal);
+        }
+    });
+    Ok(())
+}
+
+/// Ends this process by the signal that has ended kubeadm, or else returns the code to exit with.
+fn end_like(status: ExitStatus) -> u8 {
+    let signal_number = status.signal().unwrap_or(0);
+    if let Ok(signal) = Signal::try_from(signal_number) {
+        let _ = SigSet::from(signal).thread_unblock();
+        let _ = raise(signal);
+    }
+
+    let code = status.code().unwrap_or(SIGNAL_EXIT_BASE + signal_number);
+    u8::try_from(code).unwrap_or(u8::MAX)
+}
+
+struct AgentConnection(Mutex<UnixStream>);
+
+impl AgentConnection {
+    fn open() -> Option<Self> {
+        if env::is_enabled(UNWATCHED_VARIABLE) {
+            return None;
+        }
+        Some(Self(Mutex::new(UnixStream::connect(SOCKET).ok()?)))
+    }
+
+    /// kubeadm goes on if the agent has stopped listening.
+    fn send(&self, report: &ShimReport) {
+        if let Ok(line) = serde_json::to_string(report) {
+            let _ = lock(&self.0).write_all((line + "\n").as_bytes());
+        }
+    }
+}
+
+struct OutputStream {
+    pipe: Pipe,
+    from_kubeadm: PipeReader,
+    to_caller: File,
+}
+
+/// If the caller has one file for both streams, as with `2>&1`, kubeadm gets one pipe, so that its lines keep their order.
+fn intercept_output(command: &mut Command) -> io::Result<Vec<OutputStream>> {
+    let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let stderr = File::from(io::stderr().as_fd().try_clone_to_owned()?);
+    let is_one_file = identify_file(&stdout)? == identify_file(&stderr)?;
+
+    let (from_kubeadm, writer) = io::pipe()?;
+    command.stdout(writer.try_clone()?).stderr(writer);
+    let mut streams = vec![OutputStream {
+        pipe: Pipe::Err,
+        from_kubeadm,
+        to_caller: stderr,
+    }];
+
+    if !is_one_file {
+        let (from_kubeadm, writer) = io::pipe()?;
+        command.stdout(writer);
+        streams.push(OutputStream {
+            pipe: Pipe::Out,
+            from_kubeadm,
+            to_caller: stdout,
+        });
+    }
+    Ok(streams)
+}
+
+/// Its device and its inode.
+fn identify_file(file: &File) -> io::Result<(u64, u64)> {
+    let metadata = file.metadata()?;
+    Ok((metadata.dev(), metadata.ino()))
+}
+
+impl OutputStream {
+    /// Passes the bytes on at once, since a prompt has no newline. If the caller closes its end, kubeadm's pipe breaks too.
+    fn forward(mut self, agent: &AgentConnection) {
+        let pipe = self.pipe;
+        let report_line = |text, continues| {
+            agent.send(&ShimReport::Line {
+                pipe,
+                time: Stamp::now(),
+                text,
+                continues,
+            });
+        };
+        let mut lines = LineSplitter::default();
+        let mut buffer = vec![0; CHUNK_BYTES];
+
+        while let Ok(length @ 1..) = self.from_kubeadm.read(&mut buffer) {
+            let chunk = &buffer[..length];
+            lines.feed(chunk, report_line);
+            if self
+                .to_caller
+                .write_all(chunk)
+                .is_err_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
+            {
+                break;
+            }
+        }
+        lines.flush(report_line);
+    }
+}

@@ -1,0 +1,84 @@
+//! Notices a kubeadm that has not gone through the shim, such as a binary that the installer has downloaded.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use procfs::process::{Process, all_processes};
+
+use super::report::KubeadmCommand;
+use joinder_model::event::inspection::KUBELET_FLAGS;
+use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
+
+pub(super) struct UnseenDetector {
+    seen_pids: BTreeSet<u32>,
+    has_seen_change: bool,
+    /// Found by the last search. A shim's report may still be on its way.
+    suspect_pid: Option<u32>,
+    kubelet_flags_written: Option<SystemTime>,
+}
+
+impl UnseenDetector {
+    pub(super) fn new() -> Self {
+        Self {
+            seen_pids: BTreeSet::new(),
+            has_seen_change: false,
+            suspect_pid: None,
+            kubelet_flags_written: kubelet_flags_written(),
+        }
+    }
+
+    pub(super) fn record_seen(&mut self, pid: u32, command: &KubeadmCommand) {
+        self.seen_pids.insert(pid);
+        self.has_seen_change |= command.args().changes_cluster();
+    }
+
+    /// Describes a kubeadm that has been running since the last call without a report. Each one is described once.
+    pub(super) fn find_running(&mut self) -> Option<String> {
+        let (pid, binary) = all_processes()
+            .ok()?
+            .flatten()
+            .filter_map(|process| {
+                Some((
+                    process.pid.cast_unsigned(),
+                    binary_if_changing_kubeadm(&process)?,
+                ))
+            })
+            .find(|(pid, _)| !self.seen_pids.contains(pid))?;
+        if self.suspect_pid.replace(pid) != Some(pid) {
+            return None;
+        }
+
+        self.seen_pids.insert(pid);
+        self.has_seen_change = true;
+        Some(format!(
+            "{} is not watched; call the node's own kubeadm, or pass your binary with --kubeadm",
+            binary.display()
+        ))
+    }
+
+    /// Finds the trace of a kubeadm that was too quick for [`Self::find_running`], or has another name.
+    pub(super) fn find_trace(&self) -> Option<String> {
+        let is_unexplained =
+            !self.has_seen_change && kubelet_flags_written() > self.kubelet_flags_written;
+        is_unexplained.then(|| {
+            format!("something other than the node's own kubeadm has written {KUBELET_FLAGS}")
+        })
+    }
+}
+
+fn binary_if_changing_kubeadm(process: &Process) -> Option<PathBuf> {
+    let binary = process.exe().ok()?;
+    if !binary.file_name()?.to_str()?.starts_with("kubeadm") {
+        return None;
+    }
+    let argv = process.cmdline().ok()?;
+    KubeadmArgs::parse(&argv)
+        .changes_cluster()
+        .then_some(binary)
+}
+
+fn kubelet_flags_written() -> Option<SystemTime> {
+    fs::metadata(KUBELET_FLAGS).ok()?.modified().ok()
+}

@@ -1,0 +1,123 @@
+//! Replaces a node's kubeadm with a script that starts the shim, and puts it back.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use super::shim::SHIM_SUBCOMMAND;
+use crate::PROGRAM_PATH;
+
+/// Where packages and installers put kubeadm.
+const USUAL_PATHS: [&str; 3] = [
+    "usr/bin/kubeadm",
+    "usr/local/bin/kubeadm",
+    "opt/bin/kubeadm",
+];
+/// The real binaries stay here for good, because an installer may have copied a script.
+const REAL_DIR: &str = "kind/real";
+const MAX_SCRIPT_BYTES: u64 = 1024;
+
+pub(super) struct KubeadmFile {
+    path: PathBuf,
+    /// It keeps its name, by which faults find its process.
+    real: PathBuf,
+}
+
+impl KubeadmFile {
+    pub(super) fn find_all(root: &Path) -> Vec<Self> {
+        USUAL_PATHS
+            .into_iter()
+            .map(|path| Self {
+                path: root.join(path),
+                real: root.join(REAL_DIR).join(path),
+            })
+            .filter(|file| file.path.is_file())
+            .collect()
+    }
+
+    pub(super) fn wrap(&self) -> io::Result<()> {
+        if self
+            .read_script()
+            .is_some_and(|text| text.contains(SHIM_SUBCOMMAND))
+        {
+            return Ok(());
+        }
+
+        self.keep_real_binary()?;
+        let next = self.path.with_extension("joinder");
+        fs::write(&next, self.script())?;
+        fs::set_permissions(&next, Permissions::from_mode(0o755))?;
+        fs::rename(next, &self.path)
+    }
+
+    /// Leaves the file alone if the installer has replaced it.
+    pub(super) fn restore(&self) -> io::Result<()> {
+        if self.read_script() != Some(self.script()) {
+            return Ok(());
+        }
+
+        let next = self.path.with_extension("joinder");
+        fs::hard_link(&self.real, &next)?;
+        fs::rename(next, &self.path)
+    }
+
+    fn keep_real_binary(&self) -> io::Result<()> {
+        fs::create_dir_all(self.real.with_file_name(""))?;
+        let _ = fs::remove_file(&self.real);
+        if self.path.is_symlink() {
+            symlink(self.path.canonicalize()?, &self.real)
+        } else {
+            fs::hard_link(&self.path, &self.real)
+        }
+    }
+
+    fn script(&self) -> String {
+        format!(
+            "#!/bin/sh\nexec {PROGRAM_PATH} {SHIM_SUBCOMMAND} {} \"$@\"\n",
+            self.real.display()
+        )
+    }
+
+    fn read_script(&self) -> Option<String> {
+        if self.path.metadata().ok()?.len() > MAX_SCRIPT_BYTES {
+            return None;
+        }
+        fs::read_to_string(&self.path).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node_with_kubeadm() -> (tempfile::TempDir, KubeadmFile) {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir_all(root.path().join("usr/bin")).unwrap();
+        fs::write(root.path().join("usr/bin/kubeadm"), "real").unwrap();
+        let file = KubeadmFile::find_all(root.path()).remove(0);
+        (root, file)
+    }
+
+    #[test]
+    fn wrapping_again_after_a_power_failure_keeps_the_real_binary() {
+        let (_root, file) = node_with_kubeadm();
+        file.wrap().unwrap();
+        file.wrap().unwrap();
+        assert_eq!(file.read_script(), Some(file.script()));
+
+        file.restore().unwrap();
+        assert_eq!(file.read_script().unwrap(), "real");
+        assert_eq!(fs::read_to_string(&file.real).unwrap(), "real");
+    }
+
+    #[test]
+    fn a_binary_that_the_installer_has_brought_stays() {
+        let (_root, file) = node_with_kubeadm();
+        file.wrap().unwrap();
+        fs::write(&file.path, "newer").unwrap();
+
+        file.restore().unwrap();
+        assert_eq!(file.read_script().unwrap(), "newer");
+    }
+}

@@ -1,0 +1,190 @@
+//! Follows the kubeadm commands that others start in a node.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+
+use super::execution::{Kubeadm, KubeadmError, check_exit};
+use super::recording::Recording;
+use super::transcript::{Exit, Transcript};
+use crate::agent_client::{AgentError, Replies};
+use crate::node::Node;
+use joinder_agent::kubeadm_watch::{KubeadmCommand, ShimReport};
+use joinder_agent::{Call, CallResult};
+use joinder_model::event::Event;
+use joinder_system::clock::Stamp;
+use joinder_system::secret;
+use joinder_system::wait::timeout;
+
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// A paused node never answers.
+const END_TIMEOUT: Duration = Duration::from_secs(4);
+
+#[derive(Clone, Debug)]
+pub struct WatchedRun {
+    pub pid: u32,
+    pub command: KubeadmCommand,
+    pub began: Stamp,
+}
+
+pub struct EndedRun {
+    pub run: WatchedRun,
+    exit: Exit,
+    transcript: Transcript,
+}
+
+impl EndedRun {
+    pub fn result(&self, node: &Node) -> Result<(), KubeadmError> {
+        let subcommand = self.run.command.args().subcommand().unwrap_or_default();
+        check_exit(self.exit, &self.transcript, subcommand, node)
+    }
+
+    /// If kubeadm has failed or timed out, publishes the facts that may explain why.
+    pub async fn inspect_if_failed(self, kubeadm: &Kubeadm, node: &Node) {
+        kubeadm
+            .inspect_if_failed(node, self.run.began, self.exit, &self.transcript)
+            .await;
+    }
+}
+
+pub enum WatchEvent {
+    Started(WatchedRun),
+    Ended(EndedRun),
+}
+
+pub struct KubeadmWatch<'a> {
+    kubeadm: &'a Kubeadm,
+    node: &'a Node,
+    replies: Replies,
+    running: BTreeMap<u32, (WatchedRun, Recording<'a>)>,
+}
+
+impl<'a> KubeadmWatch<'a> {
+    /// Returns when no kubeadm can start unnoticed any more.
+    pub async fn start(kubeadm: &'a Kubeadm, node: &'a Node) -> Result<Self, AgentError> {
+        Ok(Self {
+            kubeadm,
+            node,
+            replies: start_in_agent(node).await?,
+            running: BTreeMap::new(),
+        })
+    }
+
+    /// Publishes the events of each kubeadm until `end` is cancelled, even across restarts of the node.
+    pub async fn follow(mut self, end: &CancellationToken, on_event: impl Fn(WatchEvent)) {
+        let mut agents = self.node.watch_agent();
+        while let Some(result) = end.run_until_cancelled(self.read_replies(&on_event)).await {
+            self.finish_running(&on_event);
+            let has_restarted = matches!(
+                end.run_until_cancelled(agents.changed()).await,
+                Some(Ok(()))
+            );
+            if has_restarted && let Ok(replies) = start_in_agent(self.node).await {
+                self.replies = replies;
+            } else {
+                return self.report_if_lost(result).await;
+            }
+        }
+
+        self.replies.cancel();
+        if let Ok(result) = timeout(END_TIMEOUT, self.read_replies(&on_event)).await {
+            self.report_if_lost(result).await;
+        }
+        self.finish_running(&on_event);
+    }
+
+    async fn read_replies(&mut self, on_event: &impl Fn(WatchEvent)) -> Result<(), AgentError> {
+        loop {
+            match self.replies.next().await? {
+                CallResult::WatchedKubeadm { pid, report } => {
+                    if let Some(event) = self.record(pid, report) {
+                        on_event(event);
+                    }
+                }
+                CallResult::UnseenKubeadm { reason } => self.report_unseen(reason),
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    fn record(&mut self, pid: u32, report: ShimReport) -> Option<WatchEvent> {
+        match report {
+            ShimReport::Started { time, command, .. } => {
+                secret::remember_from(&command.argv);
+                let Kubeadm {
+                    events, redactor, ..
+                } = self.kubeadm;
+                let recording =
+                    Recording::start(events, redactor, self.node, Some(pid), command.argv.clone());
+                let run = WatchedRun {
+                    pid,
+                    command,
+                    began: time,
+                };
+                self.running.insert(pid, (run.clone(), recording));
+                Some(WatchEvent::Started(run))
+            }
+            ShimReport::Line {
+                pipe,
+                time,
+                text,
+                continues,
+            } => {
+                let (_, recording) = self.running.get_mut(&pid)?;
+                recording.add_line(pipe, time, &text, continues);
+                None
+            }
+            ShimReport::Exited { code } => {
+                let exit = match code {
+                    Some(code) => Exit::Code(code),
+                    None if self.kubeadm.stop.soft.is_cancelled() => Exit::Stopped,
+                    None => Exit::Killed,
+                };
+                let (run, recording) = self.running.remove(&pid)?;
+                Some(finish(run, recording, exit))
+            }
+        }
+    }
+
+    /// Ends the recordings of the commands whose exit will not be seen.
+    fn finish_running(&mut self, on_event: &impl Fn(WatchEvent)) {
+        for (run, recording) in std::mem::take(&mut self.running).into_values() {
+            on_event(finish(run, recording, Exit::Stopped));
+        }
+    }
+
+    /// No kubeadm can be missed in a node that is down.
+    async fn report_if_lost(&self, result: Result<(), AgentError>) {
+        if let Err(error) = result
+            && !matches!(self.node.container_problem().await, Ok(Some(_)))
+        {
+            self.report_unseen(error.to_string());
+        }
+    }
+
+    fn report_unseen(&self, reason: String) {
+        let node = self.node.name.clone();
+        self.kubeadm
+            .events
+            .warn(format!("a kubeadm on {node} cannot be judged: {reason}"));
+        self.kubeadm
+            .events
+            .publish(Event::KubeadmUnseen { node, reason });
+    }
+}
+
+fn finish(run: WatchedRun, recording: Recording<'_>, exit: Exit) -> WatchEvent {
+    let transcript = recording.finish(Some(exit));
+    WatchEvent::Ended(EndedRun {
+        run,
+        exit,
+        transcript,
+    })
+}
+
+async fn start_in_agent(node: &Node) -> Result<Replies, AgentError> {
+    node.agent()
+        .start_call(Call::WatchKubeadm, START_TIMEOUT)
+        .await
+}
