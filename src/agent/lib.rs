@@ -14,6 +14,7 @@ mod etcd_calls;
 mod etcd_log;
 mod etcd_manifest;
 mod etcd_sampler;
+mod etcd_settings;
 mod file_error;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;

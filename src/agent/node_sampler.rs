@@ -12,6 +12,7 @@ use super::cgroup::CgroupFs;
 use super::etcd::parse_metrics;
 use super::etcd_log::EtcdLog;
 use super::etcd_manifest::ManifestWatcher;
+use super::etcd_settings::EtcdSettings;
 use super::http_client::{self, HttpError, HttpResponse};
 use super::kubelet_log::follow_certificate_request;
 use super::node_layout::NodeLayout;
@@ -43,7 +44,13 @@ pub(super) async fn sample_node(
 }
 
 pub(super) async fn fetch_etcd_metrics() -> Result<HttpResponse, HttpError> {
-    let address = NodeLayout::of_this_node().etcd_metrics_address();
+    let layout = NodeLayout::of_this_node();
+    let mut address = layout.etcd_metrics_address();
+    if layout.etcd_manifest.is_empty()
+        && let Some(member) = EtcdSettings::of_running_member()
+    {
+        address = member.metrics_address().unwrap_or(address);
+    }
     http_client::get_without_tls(&address.to_string(), "/metrics").await
 }
 

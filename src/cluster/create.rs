@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::addresses::ClusterNetwork;
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
+use super::external_etcd::ExternalEtcd;
 use super::host_port::free_ports;
 use super::load_balancer::LoadBalancer;
 use super::name_clash::check_names_are_free;
@@ -108,6 +109,10 @@ fn assemble_cluster(
 ) -> Cluster {
     let topology = options.topology;
     let first_control_plane = &containers.nodes[0];
+    let external_etcd = match containers.external_etcd_url {
+        Some(url) => Some(ExternalEtcd::Container { url }),
+        None => ExternalEtcd::from_topology(topology, &network),
+    };
     Cluster {
         name: topology.name.clone(),
         endpoint: network.endpoint(first_control_plane.index),
@@ -123,7 +128,7 @@ fn assemble_cluster(
         secrets,
         pod_ranges,
         load_balancer: containers.load_balancer,
-        external_etcd: containers.external_etcd_url,
+        external_etcd,
         // no etcd has been started yet, and all containers run
         etcd_starts: Arc::default(),
         absent: Vec::new(),
@@ -160,9 +165,9 @@ async fn create_network(options: &CreateOptions<'_>) -> Result<ClusterNetwork, E
     network::create(options.engine.as_ref(), options.topology, labels).await
 }
 
-/// Creates the CA for a cluster of etcd without Kubernetes. Returns `None` for other clusters, where kubeadm makes etcd's certificates.
+/// Creates the CA for an external etcd, or for etcd without Kubernetes. Returns `None` for other clusters, where kubeadm makes etcd's certificates.
 fn create_etcd_authority(topology: &Topology) -> Result<Option<Authority>, PkiError> {
-    if topology.etcd_only.is_none() {
+    if topology.etcd_only.is_none() && topology.spec.etcd.external.is_none() {
         return Ok(None);
     }
     let authority = etcd_only::create_authority(&topology.name)?;

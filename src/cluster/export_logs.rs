@@ -120,7 +120,7 @@ async fn export_node(node: &Node, dir: PathBuf, redactor: &Redactor) -> Vec<Stri
     match node.role {
         // such a node has neither systemd nor containerd to ask
         Role::Etcd => export_folders(node, ETCD_ONLY_FOLDERS, &dir, redactor).await,
-        Role::ControlPlane | Role::Worker => {
+        Role::ControlPlane | Role::Worker | Role::EtcdHost => {
             let mut failures = export_command_outputs(node, &dir, redactor).await;
             failures.extend(export_folders(node, FOLDERS, &dir, redactor).await);
             failures

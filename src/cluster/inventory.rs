@@ -8,10 +8,11 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::addresses::{ClusterNetwork, Host, NetworkOptions};
+use super::external_etcd::ExternalEtcd;
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodeIdentity, Role, path};
 use super::running_cluster::{AbsentNode, Cluster, NodesByState, Secrets, etcd_tag};
-use super::topology::KubeadmSettings;
+use super::topology::{KubeadmSettings, Topology};
 use joinder_containers::engine::api::Subnet;
 use joinder_containers::engine::label::{self, Labels};
 use joinder_containers::engine::{Container, ContainerEngine, EngineError};
@@ -266,7 +267,10 @@ pub async fn attach(
     let NodesByState { running, absent } =
         attach_nodes(engine, &existing.nodes, timeout_per_node).await?;
     // workers are sorted last, so the first running node is only a worker if no other kind of node runs
-    let Some(first_node) = running.first().filter(|node| node.role != Role::Worker) else {
+    let Some(first_node) = running
+        .first()
+        .filter(|node| matches!(node.role, Role::ControlPlane | Role::Etcd))
+    else {
         return Err(InventoryError::Down {
             name: name.to_owned(),
             states: existing.describe_node_states(),
@@ -280,9 +284,12 @@ pub async fn attach(
     let kubernetes = read_kubernetes_version_or_empty(first_node).await;
     let etcd_tag = existing.find_etcd_tag(engine.as_ref()).await?;
     let external_etcd = if existing.external_etcd.is_some() {
-        Some(external_etcd_url(&network))
+        Some(ExternalEtcd::Container {
+            url: external_etcd_url(&network),
+        })
     } else {
-        None
+        let planned = Topology::from_spec(&spec, Some(name)).ok();
+        planned.and_then(|topology| ExternalEtcd::from_topology(&topology, &network))
     };
     let load_balancer = existing
         .load_balancer

@@ -76,7 +76,7 @@ impl<'a> Provisioner<'a> {
         }
     }
 
-    /// Sets the CA that issues the nodes' certificates for etcd. Only a cluster without Kubernetes has one.
+    /// Sets the CA that issues the nodes' certificates for an etcd that kubeadm does not manage.
     pub(super) fn with_etcd_authority(self, etcd_authority: Option<Authority>) -> Self {
         Self {
             etcd_authority,
@@ -182,8 +182,9 @@ impl<'a> Provisioner<'a> {
             files.extend(disk_files());
         }
 
-        // In a cluster without Kubernetes there is no kubeadm, so joinder issues etcd's certificates itself.
-        if let Some(authority) = &self.etcd_authority {
+        if let Some(authority) = &self.etcd_authority
+            && node.role != Role::Worker
+        {
             let address = self.network.address(node.host());
             let certificates = etcd_only::issue_certificates(authority, &node.name, address)?;
             files.extend(certificates);

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
 use super::addresses::ClusterNetwork;
+use super::external_etcd::ExternalEtcd;
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, Role};
 use super::node_settings::MergedNodeSettings;
@@ -44,8 +45,7 @@ pub struct Cluster {
     /// Empty if joinder has only connected to the cluster.
     pub(super) pod_ranges: PodRanges,
     pub(super) load_balancer: Option<Arc<LoadBalancer>>,
-    /// URL of an external etcd.
-    pub external_etcd: Option<String>,
+    pub external_etcd: Option<ExternalEtcd>,
 }
 
 /// A cluster's secrets; each cluster gets new ones.
@@ -163,7 +163,10 @@ impl Cluster {
 
     /// The nodes that can have an etcd member, in the order of their indexes.
     pub fn member_nodes(&self) -> impl Iterator<Item = &Arc<Node>> {
-        self.nodes.iter().filter(|node| node.role.has_member())
+        self.nodes.iter().filter(|node| match self.external_etcd {
+            Some(ExternalEtcd::Services { role, .. }) => node.role == role,
+            _ => node.role.has_member(),
+        })
     }
 
     /// Asks the engine which nodes still run, and lists the others as absent.

@@ -16,6 +16,12 @@ pub(super) enum TermMatch {
 /// that is the node on which the cluster begins.
 pub(super) fn match_term(term: &SelectorTerm, name: &str, role: Role, is_first: bool) -> TermMatch {
     let is_selected = match term {
+        // These name nodes of Kubernetes, so that `join` or `upgrade` do not reach for an external etcd.
+        SelectorTerm::All | SelectorTerm::First | SelectorTerm::Secondaries
+            if role == Role::EtcdHost =>
+        {
+            false
+        }
         SelectorTerm::All => true,
         SelectorTerm::First => is_first,
         SelectorTerm::ControlPlanes => role == Role::ControlPlane,
@@ -26,7 +32,9 @@ pub(super) fn match_term(term: &SelectorTerm, name: &str, role: Role, is_first: 
             role == Role::ControlPlane && has_number(name, role, *number)
         }
         SelectorTerm::Worker(number) => role == Role::Worker && has_number(name, role, *number),
-        SelectorTerm::Etcd(number) => role == Role::Etcd && has_number(name, role, *number),
+        SelectorTerm::Etcd(number) => {
+            matches!(role, Role::Etcd | Role::EtcdHost) && has_number(name, role, *number)
+        }
         SelectorTerm::Name(selected_name) => name == selected_name,
         SelectorTerm::Leader | SelectorTerm::Followers | SelectorTerm::Learner => {
             return TermMatch::DependsOnEtcd;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::addresses::{ClusterNetwork, Host, NetworkOptions};
 use super::etcd_flags::{self, Flag};
+use super::external_etcd::ETCD_HOST_COUNT;
 use super::node::{Node, Role};
 use super::node_settings::to_text_map;
 use super::pod_subnet::{PodRanges, PodSubnetError, PodSubnets};
@@ -14,7 +15,9 @@ use super::selector_term::{TermMatch, match_term};
 use super::topology_error::{NameFlaw, NodeVersionProblem, TopologyError, TopologyProblem};
 use joinder_containers::engine::api::Subnet;
 use joinder_containers::image::version::VersionRequest;
-use joinder_model::workflow::{ClusterSpec, Discovery, DurationSpec, NodeVersion, Selector};
+use joinder_model::workflow::{
+    ClusterSpec, Discovery, DurationSpec, EtcdPlacement, NodeVersion, Selector,
+};
 use joinder_system::wait::patience_factor;
 
 pub const DEFAULT_CLUSTER_NAME: &str = "joinder";
@@ -123,7 +126,7 @@ impl fmt::Display for NumberedNode {
         let prefix = match self.role {
             Role::ControlPlane => "cp",
             Role::Worker => "worker",
-            Role::Etcd => "etcd",
+            Role::Etcd | Role::EtcdHost => "etcd",
         };
         write!(f, "{prefix}{}", self.number)
     }
@@ -185,7 +188,7 @@ impl PlannedNode {
     /// If it runs no Kubernetes, already has its own version, or is the first node, whose `kubeadm init` sets the cluster's version.
     fn set_version(&mut self, version: &str, is_first: bool) -> Result<(), NodeVersionProblem> {
         let node = self.name.clone();
-        if self.role == Role::Etcd {
+        if matches!(self.role, Role::Etcd | Role::EtcdHost) {
             return Err(NodeVersionProblem::EtcdNode { node });
         }
         if is_first {
@@ -293,7 +296,7 @@ impl Topology {
         let counts = NodeCounts {
             control_planes,
             workers,
-            etcd_nodes: 0,
+            etcd_nodes: self.count_nodes(Role::EtcdHost),
             is_etcd_only: false,
         };
         counts.check_has_control_plane()?;
@@ -301,6 +304,7 @@ impl Topology {
 
         let mut nodes = self.lowest_numbered(Role::ControlPlane, control_planes);
         nodes.extend(self.lowest_numbered(Role::Worker, workers));
+        nodes.extend(self.lowest_numbered(Role::EtcdHost, counts.etcd_nodes));
 
         let new_nodes = self.plan_missing_nodes(&nodes, counts);
         check_name_length(&self.name, &new_nodes)?;
@@ -483,7 +487,10 @@ impl NodeCounts {
             None => Self {
                 control_planes: spec.control_planes.unwrap_or(1),
                 workers: spec.workers,
-                etcd_nodes: 0,
+                etcd_nodes: match spec.etcd.external {
+                    Some(EtcdPlacement::OwnNodes) => ETCD_HOST_COUNT,
+                    _ => 0,
+                },
                 is_etcd_only: false,
             },
         }
@@ -491,10 +498,15 @@ impl NodeCounts {
 
     /// Returns each role with its number of nodes, in the order in which the nodes get their indexes.
     fn by_role(self) -> [(Role, u8); 3] {
+        let etcd_role = if self.is_etcd_only {
+            Role::Etcd
+        } else {
+            Role::EtcdHost
+        };
         [
             (Role::ControlPlane, self.control_planes),
             (Role::Worker, self.workers),
-            (Role::Etcd, self.etcd_nodes),
+            (etcd_role, self.etcd_nodes),
         ]
     }
 

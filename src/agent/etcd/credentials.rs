@@ -1,8 +1,11 @@
 //! The address of a member, and the certificates with which to call it.
 
+use std::path::Path;
+
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::etcd_settings::EtcdSettings;
 use crate::file_error::{FileError, read_file};
 use crate::node_layout::NodeLayout;
 use crate::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
@@ -43,7 +46,17 @@ impl EtcdAccess {
     /// Returns a copy that is adjusted to the layout of the node on which this process runs. The manifests are read
     /// each time, because a call may have begun before kubeadm wrote them.
     pub(crate) fn on_this_node(&self) -> Self {
-        self.with_layout(&NodeLayout::of_this_node())
+        let layout = NodeLayout::of_this_node();
+        let access = self.with_layout(&layout);
+        if !layout.etcd_manifest.is_empty() || Path::new(&access.key).exists() {
+            return access;
+        }
+
+        // kubeadm has not set up a member here, but an installer may have.
+        let external = EtcdSettings::of_running_member();
+        external
+            .and_then(|member| member.client_access())
+            .unwrap_or(access)
     }
 }
 

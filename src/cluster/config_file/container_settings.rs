@@ -12,6 +12,7 @@ use crate::kubeadm::api_versions::remove_value;
 use crate::kubeadm::config::IGNORED_PREFLIGHT_ERRORS;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
 use crate::node::path;
+use joinder_model::workflow::EtcdPlacement;
 use joinder_system::secret::mask;
 
 // The report's words for what the test cluster has in place of a setting.
@@ -139,7 +140,7 @@ fn adapt_kube_proxy(document: &mut Document, report: &mut ConfigReport) {
     }
 }
 
-/// Removes from a `ClusterConfiguration` its version, and what needs other machines: a registry or an external etcd.
+/// Removes from a `ClusterConfiguration` its version, and what needs other machines, such as a registry.
 fn adapt_cluster(document: &mut Document, report: &mut ConfigReport) {
     // The node image decides the version.
     remove_value(&mut document.value, "/kubernetesVersion");
@@ -149,12 +150,32 @@ fn adapt_cluster(document: &mut Document, report: &mut ConfigReport) {
     {
         report.warn("the admission plugin AlwaysPullImages is left out, because test nodes get their images without a registry");
     }
+}
 
-    let had_external_etcd = remove_value(&mut document.value, "/etcd/external").is_some();
-    if had_external_etcd {
-        report.add_replacement("etcd", "external", "on the control planes");
-        report.warn("the test cluster has no external etcd, so its joins also add etcd members");
+/// Removes the user's external etcd from a `ClusterConfiguration`, and their stacked one if the test cluster's is `external`.
+pub(super) fn adapt_etcd(
+    document: &mut Document,
+    external: Option<EtcdPlacement>,
+    report: &mut ConfigReport,
+) {
+    let was_external = remove_value(&mut document.value, "/etcd/external").is_some();
+    if was_external {
         document.remove_flags(API_SERVER_FLAGS, &EXTERNAL_ETCD_FLAGS);
+    }
+
+    if let Some(placement) = external {
+        let was_stacked = remove_value(&mut document.value, "/etcd/local").is_some();
+        if was_external || was_stacked {
+            let original = if was_external { "external" } else { "stacked" };
+            report.add_replacement(
+                "etcd",
+                original,
+                format!("external, on {}", placement.as_str()),
+            );
+        }
+    } else if was_external {
+        report.add_replacement("etcd", "external", "on the control planes");
+        report.warn("the test cluster has no external etcd, so its joins also add etcd members; to keep etcd external, add `--etcd-on own-nodes`");
     }
 }
 

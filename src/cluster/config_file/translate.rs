@@ -2,7 +2,7 @@
 
 use super::address_translator::{AddressTranslator, find_node};
 use super::change_report::ConfigReport;
-use super::container_settings::adapt_to_containers;
+use super::container_settings::{adapt_etcd, adapt_to_containers};
 use super::document::Document;
 use super::needed_files::ProvidedFiles;
 use super::read::{ConfigFile, Format};
@@ -63,6 +63,7 @@ impl ConfigFile {
         };
 
         for document in documents {
+            adapt_etcd(document, spec.etcd.external, report);
             adapt_to_containers(document, report);
             provided_files.remove_settings_without_files(document, report);
             remove_settings_of_workflow(document, spec);

@@ -14,7 +14,7 @@ use super::discovery::DiscoveryError;
 use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides, PatchError};
 use super::version_rules::{VersionError, VersionRules};
 use crate::node::{Node, path};
-use crate::{Cluster, Host, KubeadmSettings, NetworkOptions, PodSubnets, Secrets};
+use crate::{Cluster, ExternalEtcd, Host, KubeadmSettings, NetworkOptions, PodSubnets, Secrets};
 use joinder_model::event::JoinTimeouts;
 use joinder_model::workflow::Endpoint;
 
@@ -63,8 +63,7 @@ pub struct ClusterSettings {
     pub endpoint: String,
     pub network: NetworkOptions,
     pub secrets: Secrets,
-    /// URL of an etcd outside of the control planes.
-    pub external_etcd: Option<String>,
+    pub external_etcd: Option<ExternalEtcd>,
     /// What kubeadm's timeouts are multiplied with; more than 1 on a slow machine.
     pub timeout_factor: u32,
     /// The workflow's changes to the documents.
@@ -181,10 +180,10 @@ fn set_controller_manager_and_scheduler_flags(
     }
 }
 
-/// Writes `etcd` into a `ClusterConfiguration`: the URL of an external etcd, or the image and flags of the local one.
+/// Writes `etcd` into a `ClusterConfiguration`: how to reach an external etcd, or the image and flags of the local one.
 fn set_etcd(cluster: &mut Value, cluster_settings: &ClusterSettings, rules: &VersionRules) {
-    if let Some(url) = &cluster_settings.external_etcd {
-        cluster["etcd"] = json!({"external": {"endpoints": [url]}});
+    if let Some(etcd) = &cluster_settings.external_etcd {
+        cluster["etcd"] = etcd.kubeadm_setting();
         return;
     }
 

@@ -71,7 +71,7 @@ impl NodePlan {
     async fn container_spec(&self, engine: &dyn ContainerEngine) -> Result<ContainerSpec> {
         let mut spec = self.container.clone();
         match self.role {
-            Role::ControlPlane | Role::Worker => {
+            Role::ControlPlane | Role::Worker | Role::EtcdHost => {
                 let engine_info = engine.info().await?;
                 permissions::configure_kubernetes_node(&mut spec, &engine_info.host);
                 spec.entrypoint = vec!["/bin/bash".into(), path::START_SCRIPT.into()];
@@ -84,13 +84,15 @@ impl NodePlan {
     /// The files that are written into the container before it starts.
     fn archive(&self) -> io::Result<Tar> {
         match self.role {
-            Role::ControlPlane | Role::Worker => initial_files::kubernetes_node_archive(
-                self.index,
-                self.gateway,
-                &self.pods,
-                &self.overrides,
-                &self.files,
-            ),
+            Role::ControlPlane | Role::Worker | Role::EtcdHost => {
+                initial_files::kubernetes_node_archive(
+                    self.index,
+                    self.gateway,
+                    &self.pods,
+                    &self.overrides,
+                    &self.files,
+                )
+            }
             Role::Etcd => initial_files::etcd_node_archive(&self.overrides, &self.files),
         }
     }
@@ -142,7 +144,10 @@ impl Node {
             }
         };
 
-        if matches!(node.role, Role::ControlPlane | Role::Worker) {
+        if matches!(
+            node.role,
+            Role::ControlPlane | Role::Worker | Role::EtcdHost
+        ) {
             node.wait_for_containerd(stop).await?;
             node.run(&["bash", path::PREPARE_SCRIPT], BOOT_TIMEOUT)
                 .await?;

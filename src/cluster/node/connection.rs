@@ -148,7 +148,7 @@ impl Node {
     pub fn etcd_access(&self) -> EtcdAccess {
         let files = match self.role {
             Role::ControlPlane | Role::Worker => path::ETCD_HEALTHCHECK_CLIENT,
-            Role::Etcd => path::ETCD_ONLY_CLIENT,
+            Role::Etcd | Role::EtcdHost => path::ETCD_ONLY_CLIENT,
         };
 
         EtcdAccess {
@@ -163,7 +163,7 @@ impl Node {
     pub fn etcd_log(&self) -> Option<&'static str> {
         match self.role {
             Role::Etcd => Some(path::ETCD_LOG),
-            Role::ControlPlane | Role::Worker => None,
+            Role::ControlPlane | Role::Worker | Role::EtcdHost => None,
         }
     }
 

@@ -79,7 +79,7 @@ impl Node {
             // an etcd node has no shell, and no mounts that the engine cannot read
             Role::Etcd => path.to_owned(),
             // prints the readable path, followed by a newline
-            Role::ControlPlane | Role::Worker => {
+            Role::ControlPlane | Role::Worker | Role::EtcdHost => {
                 self.run_script(STAGE_IF_MOUNTED_SCRIPT, &[path, staging_dir], MOVE_TIMEOUT)
                     .await?
             }

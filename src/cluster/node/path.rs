@@ -87,7 +87,7 @@ pub const ETCD_ADDRESS: &str = "127.0.0.1:2379";
 /// Where etcd serves its metrics, also while it serves no clients.
 pub(crate) const ETCD_METRICS_ADDRESS: &str = "127.0.0.1:2381";
 
-// Paths on nodes with etcd alone
+// Paths of an etcd that kubeadm does not manage
 
 const ETCD_ONLY_CA: &str = "/etc/etcd/pki/ca.crt";
 pub(crate) const ETCD_ONLY_CLIENT: TlsFiles = TlsFiles {

@@ -25,7 +25,7 @@ impl Node {
     pub fn env(&self) -> BTreeMap<String, String> {
         match self.role {
             Role::ControlPlane => BTreeMap::from([("KUBECONFIG".into(), path::ADMIN_CONF.into())]),
-            Role::Etcd => BTreeMap::from([
+            Role::Etcd | Role::EtcdHost => BTreeMap::from([
                 (
                     "ETCDCTL_ENDPOINTS".into(),
                     format!("https://{}", path::ETCD_ADDRESS),

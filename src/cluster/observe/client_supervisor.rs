@@ -35,6 +35,8 @@ pub struct LoadSettings {
     pub run_id: String,
     /// Whether they only start once `kubeadm init` has ended.
     pub waits_for_init: bool,
+    /// The control plane that runs the clients of the API server, if etcd has nodes of its own.
+    pub api_node: Option<String>,
 }
 
 impl LoadSettings {
@@ -46,7 +48,7 @@ impl LoadSettings {
     /// How the clients that joinder runs in a node, to put load on etcd, connect to the node's own member.
     pub fn etcd_access(node: &Node) -> EtcdAccess {
         // a node without Kubernetes already has a client certificate for joinder
-        if node.role == Role::Etcd {
+        if matches!(node.role, Role::Etcd | Role::EtcdHost) {
             return node.etcd_access();
         }
 
@@ -125,6 +127,8 @@ enum ClientSet {
     Etcd,
     /// The same, and the cluster's only writer and reader that use the API server.
     EtcdAndApi,
+    /// Only the latter two.
+    Api,
 }
 
 impl ClientSet {
@@ -201,11 +205,11 @@ async fn pause_before_restart(
 /// member has become a voter. Also ends when the voters are no longer tracked.
 async fn wait_for_other_client_set(
     voter_updates: &mut watch::Receiver<Voters>,
-    node: &str,
+    select: impl Fn(&Voters) -> ClientSet,
     current: ClientSet,
 ) -> ClientsEnd {
     let changed = voter_updates
-        .wait_for(|voters| ClientSet::for_node(voters, node) != current)
+        .wait_for(|voters| select(voters) != current)
         .await;
     match changed {
         Ok(_) => ClientsEnd::OtherClientsNeeded,
@@ -246,11 +250,19 @@ impl ClientContext {
         voter_updates: &mut watch::Receiver<Voters>,
         stop: &CancellationToken,
     ) -> ClientsEnd {
-        let client_set = ClientSet::for_node(&voter_updates.borrow_and_update(), &node.name);
+        let is_api_node = self.settings.api_node.as_ref() == Some(&node.name);
+        let select = |voters: &Voters| {
+            if is_api_node && !voters.is_empty() {
+                ClientSet::Api
+            } else {
+                ClientSet::for_node(voters, &node.name)
+            }
+        };
+        let client_set = select(&voter_updates.borrow_and_update());
 
         tokio::select! {
             () = stop.cancelled() => ClientsEnd::Stopped,
-            end = wait_for_other_client_set(voter_updates, &node.name, client_set) => end,
+            end = wait_for_other_client_set(voter_updates, select, client_set) => end,
             result = self.run_clients(&agent, node, client_set) => ClientsEnd::OneEnded(result),
         }
     }
@@ -270,9 +282,12 @@ impl ClientContext {
             return std::future::pending().await;
         }
 
-        let mut specs = vec![self.etcd_writer_spec(node), self.etcd_reader_spec(node)];
+        let mut specs = Vec::new();
+        if client_set != ClientSet::Api {
+            specs.extend([self.etcd_writer_spec(node), self.etcd_reader_spec(node)]);
+        }
         let has_api_server = node.role == Role::ControlPlane;
-        if client_set == ClientSet::EtcdAndApi && has_api_server {
+        if client_set != ClientSet::Etcd && has_api_server {
             specs.extend(self.api_client_specs());
         }
 

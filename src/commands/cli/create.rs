@@ -26,7 +26,7 @@ use joinder_containers::image::ImageProvider;
 use joinder_containers::image::version::{Version, VersionRequest};
 use joinder_model::state::Bus;
 use joinder_model::text::make_printable;
-use joinder_model::workflow::{ClusterSpec, DurationSpec, EtcdSpec, NodeVersion};
+use joinder_model::workflow::{ClusterSpec, DurationSpec, EtcdSpec, NodeVersion, Selector};
 use joinder_system::clock::Stamp;
 use joinder_system::random;
 use joinder_system::shell::quoted;
@@ -79,7 +79,7 @@ pub(super) struct CreateArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_duration, conflicts_with = "nodes_only")]
     wait: Option<DurationSpec>,
     /// Run etcd in a separate container (one member, no TLS) instead of on each control-plane node
-    #[arg(long)]
+    #[arg(long, conflicts_with = "etcd_on")]
     external_etcd: bool,
     /// Label the containers as kind and kinder do, so that their commands find them
     #[arg(long)]
@@ -230,7 +230,8 @@ fn plan_creation(args: &CreateArgs, options: &PlanOptions) -> Result<Plan, Failu
     args.check_nodes_only()?;
 
     plan.topology.kinder.add_kind_labels = args.compat;
-    plan.tasks = plan_tasks(args, plan.topology.nodes.len());
+    let kubernetes_nodes = plan.topology.select(&Selector::all()).nodes;
+    plan.tasks = plan_tasks(args, kubernetes_nodes.len());
     Ok(plan)
 }
 

@@ -32,6 +32,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "config",
             "endpoint",
             "ip-family",
+            "etcd-on",
             "volume",
             "patience",
             "offline",

@@ -64,6 +64,7 @@ fn warn_of_flags_ignored_by_kinder_workflow(args: &RunArgs, file: &str) {
         "--config",
         "--endpoint",
         "--ip-family",
+        "--etcd-on",
         "--image",
         "--upgrade-image",
         "--kubeadm",

@@ -17,6 +17,7 @@ use crate::runner::{self, CasePaths, ClusterOptions, RunFolder, ScheduledCase};
 use joinder_cluster::node::Role;
 use joinder_cluster::{Cluster, ExistingCluster, Topology};
 use joinder_model::state::Bus;
+use joinder_model::workflow::{EtcdPlacement, Selector};
 use joinder_system::clock::Stamp;
 use joinder_system::random;
 use joinder_system::wait::set_patience_factor;
@@ -153,10 +154,16 @@ fn plan_scaling(args: &ScaleArgs, topology: Topology) -> Result<Option<Plan>, Fa
     let resized = scale
         .resized(&topology)
         .map_err(|error| Exit::BadCommandLine.because(anyhow!(error)))?;
-    let nodes_after = resized.topology.nodes;
-    if nodes_after == topology.nodes {
+    if resized.topology.nodes == topology.nodes {
         return Ok(None);
     }
+    if topology.spec.etcd.external == Some(EtcdPlacement::ControlPlanes) {
+        let error = anyhow!(
+            "this cluster cannot be scaled, because its control-plane nodes run an external etcd; create one with `--etcd-on own-nodes`"
+        );
+        return Err(Exit::BadCommandLine.because(error));
+    }
+    let nodes_after = resized.topology.select(&Selector::all()).nodes;
 
     Ok(Some(Plan {
         tasks: number_tasks(vec![

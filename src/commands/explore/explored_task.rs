@@ -8,7 +8,7 @@ use super::error::ExploreError;
 use super::fault_trials::FaultKind;
 use crate::runner::suggest_name;
 use joinder_cluster::{FIRST_CONTROL_PLANE, Topology};
-use joinder_model::workflow::Selector;
+use joinder_model::workflow::{EtcdPlacement, Selector};
 use joinder_tasks::plan::{Language, Plan, Step, Task};
 
 /// A task that runs kubeadm. The parts of its workflow are kept as they are written, to make other workflows from them.
@@ -117,6 +117,13 @@ impl Subject {
 
     /// Whether joinder or the installer knows how to go on after kubeadm was killed in the task.
     pub(super) fn can_recover_from_kill(&self) -> bool {
+        // `repair` would remove the node's external member.
+        let shares_nodes_with_etcd =
+            self.settings["cluster"]["etcd"]["external"] == EtcdPlacement::ControlPlanes.as_str();
+        if shares_nodes_with_etcd && matches!(self.step, Step::Join(_)) {
+            return false;
+        }
+
         self.is_installer
             || matches!(
                 self.step,

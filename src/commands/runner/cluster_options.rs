@@ -17,7 +17,7 @@ use super::load_workflows::{LoadError, base_plan_options};
 use joinder_cluster::config_file::ConfigFile;
 use joinder_model::event::CasePlan;
 use joinder_model::ledger::file::LedgerEntry;
-use joinder_model::workflow::{Endpoint, IpFamily, value_name};
+use joinder_model::workflow::{Endpoint, EtcdPlacement, IpFamily, value_name};
 use joinder_tasks::plan::{ClusterFlags, PlanOptions, is_valid_mount};
 
 /// etcd's election timeout has a maximum of 50 s.
@@ -46,6 +46,9 @@ pub struct ClusterOptions {
     /// The IP family of nodes, pods and Services [default: ipv4]
     #[arg(long, value_name = "FAMILY")]
     pub(crate) ip_family: Option<IpFamily>,
+    /// Run an external etcd with TLS there [default: stacked etcd]
+    #[arg(long, value_name = "WHERE")]
+    pub(crate) etcd_on: Option<EtcdPlacement>,
     /// Mount a directory of the engine's host into the nodes; can be repeated or separated by commas
     #[arg(long, value_name = "FROM:TO[:ro]", value_delimiter = ',', value_parser = parse_volume)]
     pub(crate) volume: Vec<String>,
@@ -94,6 +97,7 @@ impl ClusterOptions {
             config,
             endpoint,
             ip_family,
+            etcd_on,
             volume,
             patience,
             offline: _,
@@ -113,6 +117,7 @@ impl ClusterOptions {
             Flag::with_values("--config", config.as_deref().map(Path::display)),
             Flag::with_values("--endpoint", endpoint.as_ref().map(value_name)),
             Flag::with_values("--ip-family", ip_family.as_ref().map(value_name)),
+            Flag::with_values("--etcd-on", etcd_on.as_ref().map(value_name)),
             Flag::with_values("--volume", volume),
             Flag::with_values("--patience", patience),
             Flag::switch("--fast", *fast),
@@ -132,6 +137,7 @@ impl ClusterOptions {
                 config: config.map(Arc::new),
                 endpoint: self.endpoint,
                 ip_family: self.ip_family,
+                external_etcd: self.etcd_on,
                 offline: self.is_offline(),
             },
             ..base_plan_options(vars)
@@ -147,6 +153,7 @@ impl ClusterOptions {
             config: None,
             endpoint: None,
             ip_family: None,
+            etcd_on: None,
             offline: false,
             ..self.clone()
         }
@@ -236,6 +243,9 @@ impl ClusterOptions {
         }
         if let Some(family) = &self.ip_family {
             changes.push(format!("ipFamily {}", value_name(family)));
+        }
+        if let Some(placement) = &self.etcd_on {
+            changes.push(format!("etcd on {}", value_name(placement)));
         }
         for volume in &self.volume {
             changes.push(format!("volume {volume}"));

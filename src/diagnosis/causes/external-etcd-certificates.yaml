@@ -9,4 +9,4 @@ signs:
 repair:
 - "on a working control-plane node: `kubeadm init phase upload-certs --upload-certs --config FILE`; use the key that it prints"
 then: reset
-reproduce: {impossible: joinder's external etcd has no TLS}
+reproduce: {impossible: joinder gives each control-plane node these certificates}

@@ -15,6 +15,8 @@ string_enum! {
         Worker = "worker",
         /// Runs only an etcd member.
         Etcd = "etcd",
+        /// Runs a member of the cluster's external etcd as a service. It has the node image, but is not part of Kubernetes.
+        EtcdHost = "etcd-host",
     }
 }
 
@@ -26,7 +28,7 @@ impl Role {
 
     /// The role for a label's value or a part of a name.
     pub fn from_name(name: &str) -> Option<Self> {
-        [Self::ControlPlane, Self::Worker, Self::Etcd]
+        [Self::ControlPlane, Self::Worker, Self::Etcd, Self::EtcdHost]
             .into_iter()
             .find(|role| role.as_str() == name)
     }

@@ -13,8 +13,8 @@ pub use expand::{ARTIFACTS_PLACEHOLDER, AxisValue, CaseFilter, ReleaseLabels};
 pub use file::{Findings, KeyPath, Problems, closest_name};
 pub use value::{Bounds, DurationSpec, OrderedMap, Selector, When};
 pub use value::{
-    ClusterSpec, Comparable, Discovery, Endpoint, ErrorWithHelp, EtcdSpec, IpFamily, IpVersion,
-    Load, NodeSettings, NodeVersion, Percent, Residue, Scalar, SecondInterface, SelectorError,
-    SelectorTerm, Size, Timeouts, VersionConstraint,
+    ClusterSpec, Comparable, Discovery, Endpoint, ErrorWithHelp, EtcdPlacement, EtcdSpec, IpFamily,
+    IpVersion, Load, NodeSettings, NodeVersion, Percent, Residue, Scalar, SecondInterface,
+    SelectorError, SelectorTerm, Size, Timeouts, VersionConstraint,
 };
 pub use value::{as_text, value_name};

@@ -374,6 +374,11 @@ impl ArmedFaults {
         server: Server,
         nodes: &[Arc<Node>],
     ) -> Result<Vec<Arc<Proxy>>, ArmError> {
+        // kubeadm makes no gRPC call to an external etcd, and a proxy would only catch those of the API server.
+        if server == Server::Etcd && !self.context.cluster.etcd_service_nodes().is_empty() {
+            return Ok(Vec::new());
+        }
+
         let mut callers = nodes.to_vec();
         callers.retain(|node| may_call(node.role, server));
         self.start_missing_proxies(server, &callers).await?;
@@ -554,7 +559,10 @@ impl ArmedFaults {
     /// Publishes which control planes have an etcd member with a quorum, so that earlier problems are not blamed on the
     /// faults. `before_or_after` is the first word of the note.
     async fn report_health(&self, before_or_after: &str) {
-        let nodes = self.control_planes();
+        let (nodes, kind) = match self.context.cluster.etcd_service_nodes().as_slice() {
+            [] => (self.control_planes(), "control-plane"),
+            nodes => (nodes.iter().copied().cloned().collect(), "etcd"),
+        };
         let healthy = names_of_nodes_with_quorum(&nodes).await;
 
         let name_list = if healthy.is_empty() {
@@ -563,7 +571,7 @@ impl ArmedFaults {
             format!(": {}", healthy.join(", "))
         };
         self.context.events.note(format!(
-            "{before_or_after} the faults: {} of {} control-plane nodes have a member that answers with quorum{name_list}",
+            "{before_or_after} the faults: {} of {} {kind} nodes have a member that answers with quorum{name_list}",
             healthy.len(), nodes.len()
         ));
     }
@@ -589,7 +597,7 @@ fn may_call(role: Role, server: Server) -> bool {
     match role {
         Role::ControlPlane => true,
         Role::Worker => server == Server::ApiServer,
-        Role::Etcd => false,
+        Role::Etcd | Role::EtcdHost => false,
     }
 }
 

@@ -36,7 +36,13 @@ pub async fn probe_cluster_at_end(
         .case
         .kubeadm_overrides
         .cluster_setting("/etcd/external");
-    let has_own_etcd = external_etcd.is_none() && cluster.external_etcd.is_none();
+    let has_installers_etcd = prober
+        .case
+        .events
+        .read_state(|state| state.cluster.has_installers_external_etcd());
+    let has_stacked_etcd =
+        external_etcd.is_none() && cluster.external_etcd.is_none() && !has_installers_etcd;
+    let has_own_etcd = has_stacked_etcd || !cluster.etcd_service_nodes().is_empty();
 
     let probe = async {
         match exemption {

@@ -121,7 +121,7 @@ fn invert_where_violation_is_expected(
 /// returned unchanged.
 fn require_all_samples(result: RuleResult, context: &RuleContext) -> RuleResult {
     if matches!(result, RuleResult::Held { .. })
-        && !context.setup.has_external_etcd
+        && context.setup.requires_etcd_samples()
         && let Some(UnwatchedMember { node, reason }) = context.state.unwatched_member()
     {
         return RuleResult::Inconclusive(format!("{node} was not watched until the end: {reason}"));

@@ -18,13 +18,16 @@ const TIME_TO_FIRST_EVIDENCE: Duration = Duration::from_secs(3);
 
 /// What the invariants need to know about a case, in addition to its events.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct CaseSetup {
     /// etcd's `--max-learners`.
     pub max_learners: usize,
     /// Whether joinder's test clients run.
     pub has_load: bool,
-    /// Whether etcd runs outside of the control planes, where joinder does not sample it.
+    /// Whether the workflow has an etcd that kubeadm does not manage.
     pub has_external_etcd: bool,
+    /// Whether joinder runs that etcd itself, so that its samples are required.
+    pub has_etcd_services: bool,
     /// Whether kubeadm is to add members as learners. Up to 1.31, a feature gate turns that off.
     pub adds_learners: bool,
     /// The nodes on which the workflow expects a join to fail. Its `joins` then judges the error, and what is left in etcd.
@@ -37,9 +40,16 @@ impl Default for CaseSetup {
             max_learners: DEFAULT_MAX_LEARNERS,
             has_load: true,
             has_external_etcd: false,
+            has_etcd_services: false,
             adds_learners: true,
             nodes_expected_to_fail: BTreeSet::new(),
         }
+    }
+}
+
+impl CaseSetup {
+    pub(super) fn requires_etcd_samples(&self) -> bool {
+        !self.has_external_etcd || self.has_etcd_services
     }
 }
 
@@ -72,7 +82,7 @@ impl RuleContext<'_> {
     /// inconclusive, with `reason` as its text, unless no answer could be expected: etcd is
     /// external, `init` never ran, or the case ended right after it.
     pub(super) fn result_if_etcd_gave_no_evidence(&self, reason: &str) -> RuleResult {
-        if self.setup.has_external_etcd {
+        if !self.setup.requires_etcd_samples() {
             return RuleResult::NotApplicable(EXTERNAL_ETCD.into());
         }
         let Some(watched_after_init) = self.state.watched_for() else {

@@ -144,6 +144,7 @@ fn apply_flags(spec: &mut ClusterSpec, inputs: &ClusterInputs<'_>) {
     if spec.is_etcd_only() {
         return;
     }
+    spec.etcd.external = flags.external_etcd.or(spec.etcd.external);
     if options.fast {
         spec.fast = true;
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use joinder_cluster::config_file::ConfigFile;
 use joinder_containers::engine::Network;
 use joinder_containers::image::default_versions::kubernetes_minor;
-use joinder_model::workflow::{CaseFilter, Endpoint, IpFamily, ReleaseLabels};
+use joinder_model::workflow::{CaseFilter, Endpoint, EtcdPlacement, IpFamily, ReleaseLabels};
 use joinder_system::env;
 
 /// Stands for `--offline` in each command that plans a cluster.
@@ -57,6 +57,7 @@ pub struct ClusterFlags {
     pub config: Option<Arc<ConfigFile>>,
     pub endpoint: Option<Endpoint>,
     pub ip_family: Option<IpFamily>,
+    pub external_etcd: Option<EtcdPlacement>,
     pub offline: bool,
 }
 

@@ -6,7 +6,7 @@ use crate::expect::{CheckContext, Joins};
 use crate::fault::{Fault, FaultChecker, StepActivity};
 use crate::step::{PlannedCluster, Prerequisite};
 use joinder_cluster::Topology;
-use joinder_model::workflow::{ClusterSpec, DurationSpec, Findings, KeyPath, Load};
+use joinder_model::workflow::{ClusterSpec, DurationSpec, EtcdPlacement, Findings, KeyPath, Load};
 
 /// Checks each task, in order, against the cluster that the earlier ones will have left.
 pub(super) fn check_tasks(
@@ -159,6 +159,20 @@ impl TaskChecker<'_> {
             return;
         }
 
+        if let Some(placement) = self.cluster.topology.spec.etcd.external
+            && needs_stacked_etcd(step, placement)
+        {
+            let message = format!(
+                "`{}` needs stacked etcd, but this cluster's is external",
+                step.key()
+            );
+            findings.report_with_help(
+                step_path,
+                message,
+                "remove `etcd.external` or `--etcd-on`, or do this with `exec`",
+            );
+        }
+
         let joined_before = self.cluster.joined.clone();
         // This also applies the step, for example by adding nodes to `joined`.
         step.check(step_path, &mut self.cluster, findings);
@@ -292,6 +306,21 @@ impl TaskChecker<'_> {
                 findings,
             });
         }
+    }
+}
+
+fn needs_stacked_etcd(step: &Step, placement: EtcdPlacement) -> bool {
+    match step {
+        Step::Advise(_)
+        | Step::Backup(_)
+        | Step::Restore(_)
+        | Step::Downgrade(_)
+        | Step::Capi(_) => true,
+        // These would take a control plane's member with it.
+        Step::Repair(_) | Step::Replace(_) | Step::Scale(_) => {
+            placement == EtcdPlacement::ControlPlanes
+        }
+        _ => false,
     }
 }
 

@@ -115,10 +115,13 @@ impl Plan {
             .and_then(serde_json::Value::as_bool)
             .unwrap_or(true);
 
+        let has_etcd_services = self.topology.spec.etcd.external.is_some();
         CaseSetup {
             max_learners: self.topology.max_learners(),
             has_load: !self.load.off,
-            has_external_etcd: patches.cluster_setting("/etcd/external").is_some(),
+            has_etcd_services,
+            has_external_etcd: has_etcd_services
+                || patches.cluster_setting("/etcd/external").is_some(),
             adds_learners,
             nodes_expected_to_fail: self.nodes_expected_to_fail(),
         }

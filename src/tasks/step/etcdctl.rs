@@ -43,7 +43,7 @@ async fn find_and_run_etcdctl(node: &Node, args: &[&str]) -> Result<String, Agen
             node.run_with_error_prefix(&argv, error_prefix, COMMAND_TIMEOUT)
                 .await
         }
-        Role::ControlPlane | Role::Worker => {
+        Role::ControlPlane | Role::Worker | Role::EtcdHost => {
             node.run_script(FIND_AND_RUN_ETCDCTL, args, COMMAND_TIMEOUT)
                 .await
         }

@@ -18,15 +18,19 @@ use joinder_agent::Call;
 use joinder_cluster::kubeadm::overrides::CopyCerts;
 use joinder_cluster::kubeadm::{KubeadmError, phases};
 use joinder_cluster::observe::LoadSettings;
-use joinder_cluster::{Cluster, FIRST_CONTROL_PLANE, NodeSetup, PartialCluster, Topology};
+use joinder_cluster::{
+    Cluster, FIRST_CONTROL_PLANE, NodeSetup, PartialCluster, Topology, member_list,
+};
 use joinder_model::event::Operation;
-use joinder_model::workflow::{Findings, KeyPath, Load, Size};
+use joinder_model::workflow::{EtcdPlacement, Findings, KeyPath, Load, Size};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::stop::Stop;
 use joinder_system::wait::{FOREVER, WaitOptions};
 
 /// On a slow disk, the largest preload takes two minutes.
 const PRELOAD_TIMEOUT: Duration = Duration::from_mins(5);
+const ETCD_START_TIMEOUT: Duration = Duration::from_mins(1);
+const MEMBER_LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs `kubeadm init --upload-certs` on the first control-plane node. Creates the nodes if no earlier task did.
 ///
@@ -74,7 +78,8 @@ impl RunStep for Init {
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         // A fast cluster saves time by creating its other nodes while kubeadm runs on the first.
         let needs_nodes = context.cluster.is_none();
-        if needs_nodes && context.topology.kubeadm_settings.is_fast {
+        let has_stacked_etcd = context.topology.spec.etcd.external.is_none();
+        if needs_nodes && has_stacked_etcd && context.topology.kubeadm_settings.is_fast {
             let cluster = create_nodes_during_init(context, task.stop).await?;
             return finish_init(context, &cluster, task.stop).await;
         }
@@ -87,10 +92,31 @@ impl RunStep for Init {
             start_founding_members(context, &cluster, task.stop).await?;
             start_client_load(context, &cluster, task.stop).await
         } else {
+            Box::pin(start_external_etcd(context, &cluster, task.stop)).await?;
             init_first_control_plane(context, &cluster, task.stop).await?;
             finish_init(context, &cluster, task.stop).await
         }
     }
+}
+
+/// Starts the services of `etcd.external`, if the cluster has any, and waits until each member is part of a quorum.
+pub(super) async fn start_external_etcd(
+    context: &CaseContext,
+    cluster: &Cluster,
+    stop: &Stop,
+) -> Result<()> {
+    cluster.start_etcd_services().await?;
+    for node in cluster.etcd_service_nodes() {
+        let condition = format!("the service etcd on {} has a quorum", node.name);
+        let has_quorum = async || {
+            member_list(node, MEMBER_LIST_TIMEOUT).await?;
+            Ok(())
+        };
+        context
+            .wait_until(&condition, ETCD_START_TIMEOUT, stop, has_quorum)
+            .await?;
+    }
+    Ok(())
 }
 
 /// Creates the first control plane, and runs `kubeadm init` on it while the other nodes are created. That saves time,
@@ -265,12 +291,15 @@ async fn start_client_load(
 }
 
 pub(super) fn load_settings(context: &CaseContext, load: Load) -> LoadSettings {
+    let topology = &context.topology;
+    let etcd_has_own_nodes = topology.spec.etcd.external == Some(EtcdPlacement::OwnNodes);
     LoadSettings {
         writes_per_second: load.write_rate(),
         reads_per_second: load.read_rate(),
         value_size: usize::try_from(load.effective_value_size().bytes()).unwrap_or(usize::MAX),
         run_id: context.run_id.clone(),
         waits_for_init: false,
+        api_node: etcd_has_own_nodes.then(|| topology.nodes[0].name.clone()),
     }
 }
 
@@ -282,7 +311,10 @@ async fn write_preload(
     stop: &Stop,
 ) -> Result<()> {
     let began = Stamp::now();
-    let first = cluster.first_node();
+    let first = cluster
+        .member_nodes()
+        .next()
+        .unwrap_or(cluster.first_node());
     let agent = first.agent();
     let request = Call::Preload {
         etcd: LoadSettings::etcd_access(first),

@@ -16,7 +16,7 @@ use super::{
     StepError, TaskContext, for_each_node,
 };
 use crate::fault::{EtcdMethod, StepActivity};
-use joinder_cluster::node::{Node, Role, path};
+use joinder_cluster::node::{Node, path};
 use joinder_cluster::{
     Cluster, EmptySelection, Topology, check_selector, member_list, select_nodes,
 };
@@ -135,7 +135,10 @@ pub(super) async fn remove_from_cluster(
     stop: &Stop,
 ) -> Result<()> {
     leave_load_balancer_and_reset(context, cluster, node, stop).await?;
-    if node.role == Role::ControlPlane && cluster.external_etcd.is_none() {
+    let has_installers_etcd = context
+        .events
+        .read_state(|state| state.cluster.has_installers_external_etcd());
+    if cluster.has_member(node) && !has_installers_etcd {
         // `kubeadm reset` removes the etcd member, but only warns if it cannot.
         check_member_removed(context, cluster, node).await?;
     }

@@ -270,7 +270,9 @@ async fn check_running(node: &Node) -> Result<(), NotYet> {
 /// enough.
 async fn ping(node: &Node) -> Result<(), AgentError> {
     match node.role {
-        Role::ControlPlane | Role::Worker => node.check_containerd(QUERY_TIMEOUT).await,
+        Role::ControlPlane | Role::Worker | Role::EtcdHost => {
+            node.check_containerd(QUERY_TIMEOUT).await
+        }
         Role::Etcd => {
             node.agent().request(Call::Hello, QUERY_TIMEOUT).await?;
             Ok(())

@@ -7,7 +7,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::init::load_settings;
+use super::init::{load_settings, start_external_etcd};
 use super::{CaseContext, KubeadmContext, Result};
 use joinder_agent::kubeadm_watch::config_copy_path;
 use joinder_cluster::kubeadm::KubeadmError;
@@ -43,6 +43,9 @@ pub async fn watch_command(
     let began = Stamp::now();
     let was_initialized = is_initialized(&cluster).await?;
     start_observing(context, &cluster);
+    if !was_initialized {
+        start_external_etcd(context, &cluster, stop).await?;
+    }
     cluster.add_all_backends().await?;
 
     let kubeadm = KubeadmContext::new(context, &cluster, stop)?;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     DurationSpec, Endpoint, IpFamily, OrderedMap, Ports, Scalar, SecondInterface, Selector,
 };
+use joinder_system::string_enum;
 
 /// The cluster to create.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -143,6 +144,9 @@ pub struct EtcdSpec {
     /// The version, such as `3.6.16`. It selects the image. Default, even if it is empty: that of the node image, or joinder's default.
     #[serde(default, deserialize_with = "none_if_empty")]
     pub version: Option<String>,
+    /// Run an [external etcd](../guides/external-etcd.md) with TLS, as a systemd service. Default: kubeadm's stacked etcd.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub external: Option<EtcdPlacement>,
     /// The number of founding members, for a cluster of etcd without Kubernetes.
     pub members: Option<u8>,
     /// For etcd without Kubernetes: the number of nodes, some of which may become members later. Default: as many as `members`.
@@ -153,6 +157,17 @@ pub struct EtcdSpec {
     /// For etcd without Kubernetes: environment variables of every member.
     #[serde(default, skip_serializing_if = "OrderedMap::is_empty")]
     pub env: OrderedMap<Scalar>,
+}
+
+string_enum! {
+    /// Where the members of an external etcd run.
+    #[derive(clap::ValueEnum)]
+    EtcdPlacement {
+        /// On three nodes of their own: `etcd1`, `etcd2` and `etcd3`.
+        OwnNodes = "own-nodes",
+        /// One on each control-plane node.
+        ControlPlanes = "control-planes",
+    }
 }
 
 /// Reads an empty text as `None`. A value that comes from a template cannot be left out, so an empty one asks for the default.

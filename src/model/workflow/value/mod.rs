@@ -17,7 +17,9 @@ mod version;
 pub use bounds::Bounds;
 pub use bounds::Comparable;
 pub use client_load::Load;
-pub use cluster::{ClusterSpec, Discovery, EtcdSpec, NodeSettings, NodeVersion, Timeouts};
+pub use cluster::{
+    ClusterSpec, Discovery, EtcdPlacement, EtcdSpec, NodeSettings, NodeVersion, Timeouts,
+};
 pub use duration::DurationSpec;
 pub use error_help::ErrorWithHelp;
 pub(crate) use network::Ports;

@@ -18,8 +18,11 @@ pub(super) async fn show_cluster(context: &ActionContext) -> Result<()> {
         context.run_kubectl(&node, args).await?;
     }
 
-    if let Some(url) = &context.cluster.external_etcd {
-        context.print(&node, &format!("using external etcd at {url}"));
+    if let Some(etcd) = &context.cluster.external_etcd {
+        context.print(
+            &node,
+            &format!("using external etcd at {}", etcd.urls().join(", ")),
+        );
         return Ok(());
     }
 

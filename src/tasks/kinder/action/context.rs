@@ -138,6 +138,7 @@ impl ActionContext {
         }
 
         let mut nodes = self.cluster.nodes.clone();
+        nodes.retain(|node| node.role != Role::EtcdHost);
         nodes.sort_by_key(|node| (node.role, node.index));
         Ok(nodes)
     }

@@ -62,11 +62,15 @@ fn write_file(path: &Path, text: &str) -> Result<String> {
 fn describe_cluster(context: &CaseContext, cluster: &Cluster) -> Vec<(&'static str, String)> {
     let list = |role, describe: fn(&Node) -> String| {
         let words: Vec<String> = nodes_with_role(cluster, role).map(describe).collect();
-words.join(" ")
+        words.join(" ")
     };
     let name = |node: &Node| node.name.clone();
     let address = |node: &Node| node.address.to_string();
     let subnets = &context.topology.pod_subnets;
+    let etcd = match &cluster.external_etcd {
+        Some(external) => external.kubeadm_setting(),
+        None => json!({"local": {"imageTag": cluster.etcd_tag}}),
+    };
 
     vec![
         ("CLUSTER_NAME", cluster.name.clone()),
@@ -83,6 +87,7 @@ words.join(" ")
             "CLUSTER_ETCD_IMAGE_TAG",
             cluster.etcd_tag.clone().unwrap_or_default(),
         ),
+        ("CLUSTER_ETCD", etcd.to_string()),
         ("CLUSTER_POD_SUBNET", subnets.list_pods()),
         ("CLUSTER_SERVICE_SUBNET", subnets.list_services()),
         (

@@ -36,7 +36,7 @@ pub(super) async fn join_nodes(
     let learner_slot = Semaphore::new(1);
     let joins = nodes.iter().map(async |node| match node.role {
         Role::ControlPlane => join_control_plane(joiner, node, &learner_slot, observer).await,
-        Role::Worker | Role::Etcd => joiner.join(node).await,
+        Role::Worker | Role::Etcd | Role::EtcdHost => joiner.join(node).await,
     });
 
     let results = join_all(joins).await;

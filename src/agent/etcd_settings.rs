@@ -1,0 +1,203 @@
+//! Finds out from its process how to reach an etcd that kubeadm has not set up.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use serde_json::Value;
+
+use super::etcd::EtcdAccess;
+use super::procfs_reader::ProcFs;
+
+/// The sections of etcd's configuration file, each with the prefix that its keys have as flags.
+const FILE_SECTIONS: [(&str, &str); 3] = [
+    ("", ""),
+    ("/client-transport-security", ""),
+    ("/peer-transport-security", "peer-"),
+];
+
+pub(super) struct EtcdSettings {
+    /// Such as `/proc/12`. Its files are read through this, because it may run in a container.
+    process_dir: String,
+    /// By the names of their flags.
+    values: BTreeMap<String, String>,
+}
+
+impl EtcdSettings {
+    pub(super) fn of_running_member() -> Option<Self> {
+        let process = ProcFs::of_node().find_oldest(&["etcd"]).pop()?;
+        Self::read(format!("/proc/{}", process.pid))
+    }
+
+    fn read(process_dir: String) -> Option<Self> {
+        let mut values =
+            parse_environment(&fs::read_to_string(format!("{process_dir}/environ")).ok()?);
+        values.extend(parse_flags(
+            &fs::read_to_string(format!("{process_dir}/cmdline")).ok()?,
+        ));
+
+        let mut settings = Self {
+            process_dir,
+            values,
+        };
+        // With a file, etcd ignores all flags and variables.
+        if let Some(file) = settings.path("config-file") {
+            settings.values = parse_config_file(&fs::read_to_string(file).ok()?)?;
+        }
+        Some(settings)
+    }
+
+    /// Borrows one of the member's own certificates. Only that for its peers is certain to be valid for a client, but it may come
+    /// from another CA. Returns `None` if the member has no TLS.
+    pub(super) fn client_access(&self) -> Option<EtcdAccess> {
+        let peer_ca = self.path("peer-trusted-ca-file");
+        let ca = self.path("trusted-ca-file").or(peer_ca.clone())?;
+        let prefix = if peer_ca.as_ref() == Some(&ca) {
+            "peer-"
+        } else {
+            ""
+        };
+
+        Some(EtcdAccess {
+            address: self.listener("listen-client-urls", "https://")?.to_string(),
+            ca,
+            cert: Some(self.path(&format!("{prefix}cert-file"))?),
+            key: self.path(&format!("{prefix}key-file"))?,
+        })
+    }
+
+    pub(super) fn metrics_address(&self) -> Option<SocketAddr> {
+        self.listener("listen-metrics-urls", "http://")
+    }
+
+    /// Prefers a loopback address, because no fault affects it. In place of `0.0.0.0`, a certificate has the advertised address.
+    fn listener(&self, name: &str, scheme: &str) -> Option<SocketAddr> {
+        let mut address = self
+            .addresses(name, scheme)
+            .max_by_key(|address| address.ip().is_loopback())?;
+        if address.ip().is_unspecified() {
+            let advertised = self.addresses("advertise-client-urls", scheme).next();
+            address.set_ip(
+                advertised.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |advertised| {
+                    advertised.ip()
+                }),
+            );
+        }
+        Some(address)
+    }
+
+    fn addresses(&self, name: &str, scheme: &str) -> impl Iterator<Item = SocketAddr> {
+        let urls = self.values.get(name).map_or("", String::as_str).split(',');
+        urls.filter_map(move |url| url.trim().strip_prefix(scheme))
+            .filter_map(|address| {
+                address
+                    .trim_end_matches('/')
+                    .replace("localhost", "127.0.0.1")
+                    .parse()
+                    .ok()
+            })
+    }
+
+    fn path(&self, name: &str) -> Option<String> {
+        let path = self.values.get(name).filter(|path| !path.is_empty())?;
+        let base = if path.starts_with('/') {
+            "root"
+        } else {
+            "cwd/"
+        };
+        Some(format!("{}/{base}{path}", self.process_dir))
+    }
+}
+
+fn parse_environment(environ: &str) -> BTreeMap<String, String> {
+    environ
+        .split('\0')
+        .filter_map(|variable| variable.strip_prefix("ETCD_")?.split_once('='))
+        .map(|(name, value)| (name.to_lowercase().replace('_', "-"), value.to_owned()))
+        .collect()
+}
+
+fn parse_flags(cmdline: &str) -> BTreeMap<String, String> {
+    let mut flags = BTreeMap::new();
+    let mut words = cmdline.split('\0').skip(1).peekable();
+    while let Some(word) = words.next() {
+        let (name, value) = match word.split_once('=') {
+            Some(name_and_value) => name_and_value,
+            None => (
+                word,
+                words
+                    .next_if(|next| !next.starts_with('-'))
+                    .unwrap_or_default(),
+            ),
+        };
+        flags.insert(name.trim_start_matches('-').to_owned(), value.to_owned());
+    }
+    flags
+}
+
+fn parse_config_file(text: &str) -> Option<BTreeMap<String, String>> {
+    let document: Value = serde_saphyr::from_str(text).ok()?;
+    let mut values = BTreeMap::new();
+    for (pointer, prefix) in FILE_SECTIONS {
+        let section = document.pointer(pointer).and_then(Value::as_object);
+        for (key, value) in section.into_iter().flatten() {
+            if let Some(text) = value.as_str() {
+                values.insert(format!("{prefix}{key}"), text.to_owned());
+            }
+        }
+    }
+    Some(values)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The address, the CA and the certificate, relative to the process's directory.
+    fn access(environ: &str, cmdline: &str, config: &str) -> Option<String> {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("root")).unwrap();
+        fs::write(dir.path().join("root/etcd.yaml"), config).unwrap();
+        fs::write(dir.path().join("environ"), environ.replace(' ', "\0")).unwrap();
+        fs::write(dir.path().join("cmdline"), cmdline.replace(' ', "\0")).unwrap();
+
+        let process_dir = dir.path().display().to_string();
+        let access = EtcdSettings::read(process_dir.clone())?.client_access()?;
+        Some(format!("{} {} {}", access.address, access.ca, access.cert?).replace(&process_dir, ""))
+    }
+
+    #[test]
+    fn variables_and_flags_are_read_together() {
+        let environ = "ETCD_LISTEN_CLIENT_URLS=https://localhost:12379,https://10.0.0.1:2379 ETCD_TRUSTED_CA_FILE=/ca";
+        let flags = "etcd --client-cert-auth --peer-trusted-ca-file /ca -peer-cert-file=peer --peer-key-file=/key";
+        assert_eq!(
+            access(environ, flags, "").unwrap(),
+            "127.0.0.1:12379 /root/ca /cwd/peer"
+        );
+    }
+
+    #[test]
+    fn a_file_replaces_them_and_a_peer_certificate_of_another_ca_is_not_used() {
+        let config = "listen-client-urls: https://0.0.0.0:2379
+advertise-client-urls: https://10.0.0.1:2379
+client-transport-security: {trusted-ca-file: /ca, cert-file: /server, key-file: /key}
+peer-transport-security: {trusted-ca-file: /peer-ca, cert-file: /peer, key-file: /key}";
+        assert_eq!(
+            access(
+                "ETCD_CERT_FILE=/old",
+                "etcd --config-file /etcd.yaml",
+                config
+            )
+            .unwrap(),
+            "10.0.0.1:2379 /root/ca /root/server"
+        );
+    }
+
+    #[test]
+    fn a_member_without_tls_is_not_sampled() {
+        assert_eq!(
+            access("", "etcd --listen-client-urls=http://127.0.0.1:2379", ""),
+            None
+        );
+    }
+}
