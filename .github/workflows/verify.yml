@@ -27,6 +27,7 @@ jobs:
         - examples etcd
         - examples explore
         - examples faults
+        - examples install
         - examples join
         - examples kinder
         - examples lifecycle
@@ -38,6 +39,7 @@ jobs:
         - kind
         - kinder
         - kindest
+        - kubespray
         - machines
         - release
         - setups
@@ -56,6 +58,11 @@ jobs:
       run: |
         git clone https://github.com/kubernetes/kubeadm target/kubeadm
         git -C target/kubeadm checkout 1ee96035
+    - name: Get Kubespray
+      if: matrix.check == 'kubespray'
+      run: |
+        git clone https://github.com/kubernetes-sigs/kubespray target/kubespray
+        git -C target/kubespray checkout 46dbdd39
     - uses: actions/setup-go@v6
       with:
         go-version: stable
@@ -73,6 +80,7 @@ jobs:
       run: |
         # The scripts need root on Debian, and start an engine there. Engines and image builds cannot mount on the container's overlay.
         docker run --rm --init --privileged --cgroupns host --env CHECK --env ROUNDS=1 --env KUBEADM_CHECKOUT=target/kubeadm \
+          --env KUBESPRAY_CHECKOUT=target/kubespray \
           --volume "$PWD:/joinder" --workdir /joinder --volume "$(go env GOROOT):/usr/local/go:ro" --volume /lib/modules:/lib/modules:ro \
           --volume /var/lib/docker --volume /tmp --volume /root/.cache rust:1.95-bookworm sh -ec '
             git config --global --add safe.directory "*"

@@ -1,4 +1,6 @@
 //! `task-NN-NAME-log.txt`: the output of a task's commands, below kinder's header, and how the task ended.
+//!
+//! A kubeadm that a user's command has started is logged in `kubeadm.log` instead, because that command may print the same lines.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -22,6 +24,7 @@ pub(super) struct TaskLogs {
     logs_by_task: BTreeMap<usize, OpenLog>,
     /// For each node, the index of the task that runs kubeadm on it.
     kubeadm_tasks: BTreeMap<String, usize>,
+    watched_kubeadm_log: Option<File>,
 }
 
 struct OpenLog {
@@ -42,6 +45,7 @@ impl TaskLogs {
             run_dir: run_dir.to_owned(),
             logs_by_task: BTreeMap::new(),
             kubeadm_tasks: BTreeMap::new(),
+            watched_kubeadm_log: None,
         }
     }
 
@@ -52,6 +56,7 @@ impl TaskLogs {
             Event::CaseStarted { .. } => {
                 self.logs_by_task.clear();
                 self.kubeadm_tasks.clear();
+                self.watched_kubeadm_log = None;
             }
             Event::TaskStarted { index, .. } => {
                 if let Some(task) = find_task(case, *index) {
@@ -64,6 +69,19 @@ impl TaskLogs {
                 line,
                 ..
             } => self.write_line(*task_index, node, line)?,
+            Event::KubeadmStarted {
+                node,
+                pid: Some(_),
+                argv,
+            } => {
+                self.write_watched_line(case, node, &format!("$ {}", argv.join(" ")))?;
+            }
+            Event::KubeadmLine {
+                node,
+                pid: Some(_),
+                line,
+                ..
+            } => self.write_watched_line(case, node, line)?,
             Event::KubeadmStarted { node, argv, .. } => {
                 self.write_kubeadm_start(case, node, argv)?;
             }
@@ -87,6 +105,16 @@ impl TaskLogs {
 
         self.kubeadm_tasks.insert(node.to_owned(), task_index);
         self.write_line(task_index, node, &format!("$ {}", argv.join(" ")))
+    }
+
+    fn write_watched_line(&mut self, case: &Case, node: &str, line: &str) -> io::Result<()> {
+        let file = match self.watched_kubeadm_log.take() {
+            Some(file) => file,
+            None => create_file_in(&self.run_dir.join(&case.folder), "kubeadm.log")?,
+        };
+        self.watched_kubeadm_log
+            .insert(file)
+            .write_all(render_output_line(node, line).as_bytes())
     }
 
     fn write_kubeadm_line(&mut self, node: &str, line: &str) -> io::Result<()> {

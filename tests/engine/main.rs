@@ -18,6 +18,7 @@ mod fake_engine;
 mod fast;
 mod faults;
 mod growth;
+mod installer;
 mod invariants;
 mod inventory;
 mod known_bugs;

@@ -17,6 +17,7 @@ mod engines;
 mod etcd;
 mod explore;
 mod faults;
+mod installer;
 mod isolation;
 mod kinder;
 mod own_config;

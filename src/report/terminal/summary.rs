@@ -320,14 +320,23 @@ impl Summary<'_> {
     }
 
     /// Adds a line for each invariant with this verdict, followed by the samples that the verdict
-    /// is based on.
+    /// is based on. Those that are inconclusive for one reason share a line.
     fn add_invariants(&mut self, case: &Case, verdict: Verdict) {
-        for check in case.invariants_with(verdict) {
-            self.add_line(
-                Tone::for_verdict(verdict),
-                verdict_label(verdict),
-                &describe_check(check),
-            );
+        let checks: Vec<&ExplainedVerdict> = case.invariants_with(verdict).collect();
+        let lack_same_evidence = |left: &&ExplainedVerdict, right: &&ExplainedVerdict| {
+            verdict == Verdict::Inconclusive && left.judgement.actual == right.judgement.actual
+        };
+
+        for group in checks.chunk_by(lack_same_evidence) {
+            let check = group[0];
+            let text = match group.len() - 1 {
+                0 => describe_check(check),
+                others => format!(
+                    "{} and {others} more: {}",
+                    check.judgement.name, check.judgement.actual
+                ),
+            };
+            self.add_line(Tone::for_verdict(verdict), verdict_label(verdict), &text);
             self.add_evidence(check);
         }
     }

@@ -27,6 +27,8 @@ pub(super) struct EventCounter {
     last_leader: Option<MemberId>,
     /// kubeadm's phases on any node, in order.
     entered_phases: Vec<String>,
+    /// Whether the current task's kubeadm is recorded, so that its command's output would only repeat the lines.
+    is_kubeadm_watched: bool,
 }
 
 /// An event of the kind that a fault waits for.
@@ -44,6 +46,7 @@ impl EventCounter {
             count_by_node: BTreeMap::new(),
             last_leader: None,
             entered_phases: Vec::new(),
+            is_kubeadm_watched: false,
         }
     }
 
@@ -92,6 +95,12 @@ impl EventCounter {
         cluster: &ClusterState,
     ) -> Option<Occurrence> {
         self.remember_phase_for_explanation(event);
+        match event {
+            Event::TaskStarted { .. } => self.is_kubeadm_watched = false,
+            Event::KubeadmStarted { pid: Some(_), .. } => self.is_kubeadm_watched = true,
+            Event::Output { .. } if self.is_kubeadm_watched => return None,
+            _ => {}
+        }
 
         let MatchingEvent { node, description } = self.match_event(event, cluster)?;
         if !self.counts_on(&node) {

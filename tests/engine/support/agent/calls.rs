@@ -79,7 +79,7 @@ impl CallHandler {
             Call::CheckCri { .. }
             | Call::Cancel { .. }
             | Call::Preload { .. }
-| Call::SetProxyAuthority { .. }
+            | Call::SetProxyAuthority { .. }
             | Call::Fill { .. } => CallResult::Done,
             Call::ApiGet { path, .. } => self.get(&path),
             Call::SampleEtcd { interval, .. } => self.sample_etcd_until_stopped(interval).await,

@@ -1,0 +1,16 @@
+# yaml-language-server: $schema=../../schema/workflow.v2.json
+version: 2
+summary: A join fails early, and Kubespray's retry must keep the data of the etcd on that node
+cluster: {image: "joinder/node:installer", controlPlanes: 3, endpoint: first-node, offline: true}
+tasks:
+- name: install
+  timeout: 30m
+  install: {cmd: examples/kubespray/install.sh, args: [host]}
+  faults:
+  - {on: {phase: download-certs, node: cp2}, do: {kill: {what: kubeadm, nodes: cp2}}}
+  expect:
+    state:
+      has: {cp2: ["has etcd's data"]}
+    members: {voters: 3, learners: 0}
+    nodes: {ready: 3}
+    lostWrites: {max: 0}

@@ -1,0 +1,13 @@
+# yaml-language-server: $schema=../../schema/workflow.v2.json
+version: 2
+summary: Kubespray installs three control-plane nodes with etcd as a service on them
+cluster: {image: "joinder/node:installer", controlPlanes: 3, endpoint: first-node, offline: true}
+tasks:
+- name: install
+  timeout: 30m
+  install: {cmd: examples/kubespray/install.sh, args: [host]}
+  expect:
+    joins: ok
+    members: {voters: 3, learners: 0}
+    nodes: {ready: 3}
+    lostWrites: {max: 0}

@@ -1,0 +1,63 @@
+//! kubeadm is judged whoever starts it. `scripts/verify kubespray` and `scripts/verify examples install` have the long cases.
+
+use std::fs;
+use std::path::Path;
+
+use crate::assertions::assert_contains;
+use crate::{assert_exit_code, capacity, combined_output, joinder, leftovers, run_workflow};
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn the_joins_of_the_example_installer_are_judged_and_its_secrets_are_masked() {
+    let _room = capacity::reserve(2);
+    let artifacts = tempfile::tempdir().expect("a folder");
+
+    let output = joinder(&[
+        "run",
+        "-v",
+        "--name",
+        "real-install",
+        "workflows/install/shell.yaml",
+        "--artifacts",
+    ])
+    .arg(artifacts.path())
+    .env("DOCKER", "/usr/bin/docker")
+    .output()
+    .expect("joinder starts");
+
+    assert_exit_code(&output, 0);
+    let events = fs::read_to_string(artifacts.path().join("events.jsonl")).expect("a record");
+    assert_contains(
+        &events,
+        "real-install-control-plane-2 joined, and is a voter that serves",
+    );
+    assert_contains(&events, "true of real-install-control-plane-2");
+    assert_contains(&events, r#""--certificate-key","[redacted]""#);
+    assert_eq!(leftovers("real-install"), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn the_shim_is_transparent_and_a_kubeadm_that_avoids_it_is_inconclusive() {
+    let _room = capacity::reserve(1);
+    let artifacts = tempfile::tempdir().expect("a folder");
+    let workflow = Path::new("tests/data/installer/shim.yaml");
+
+    let output = run_workflow(workflow, "real-shim", artifacts.path(), &[]);
+
+    assert_exit_code(&output, 102);
+    assert_contains(&combined_output(&output), "/root/kubeadm is not watched");
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn the_guards_succeed_without_changing_the_kernel() {
+    let _room = capacity::reserve(1);
+    let artifacts = tempfile::tempdir().expect("a folder");
+    let workflow = Path::new("tests/data/installer/guards.yaml");
+
+    assert_exit_code(
+        &run_workflow(workflow, "real-guards", artifacts.path(), &[]),
+        0,
+    );
+}
