@@ -143,8 +143,10 @@ impl Comparison {
 
     /// What `kubeadm_diff` adds to the exit code.
     pub(super) fn conclude_kubeadm_diff(&self) -> Option<Conclusion> {
-        let conclusion = self.kubeadm_diff.as_ref()?.conclusion();
-        (self.is_quick || conclusion == Conclusion::Failed).then_some(conclusion)
+        let report = self.kubeadm_diff.as_ref()?;
+        let conclusion = report.conclusion();
+        (self.is_quick || report.lacks_steps() || conclusion == Conclusion::Failed)
+            .then_some(conclusion)
     }
 
     pub(super) fn record_attempt_without_result(&mut self, test_index: usize, side: Side) {

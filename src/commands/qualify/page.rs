@@ -447,7 +447,9 @@ fn describe_failure(version: &str, failure: RoundFailure<'_>) -> String {
         "  - Error with {version}: {}\n",
         escape_markdown(&failure.reason.actual)
     );
-    if let Some(issue) = failure.reason.known_bad_issue() {
+    if let Some(issue) = failure.reason.known_bad_issue()
+        && issue.contains('#')
+    {
         let _ = writeln!(
             text,
             "    - This is a known bug. Its report, cause or fix: <{}>",

@@ -18,7 +18,7 @@ const MAX_SHOWN_SUBJECTS: usize = 4;
 const MAX_MESSAGE_CHARS: usize = 400;
 
 /// How one field differs.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Edit {
     /// Empty for the subject as a whole.
     pub(super) field: String,
@@ -31,8 +31,8 @@ pub(super) struct Change {
     /// A hash of all its edits and their subjects, also of those that `diff` has no room for.
     pub(super) id: String,
     pub(super) diff: String,
-    /// The field that it is about; empty for a whole file or command.
-    pub(super) field: String,
+    #[serde(default)]
+    pub(super) edits: Vec<Edit>,
 }
 
 /// One edit, with the smallest scenario that shows it.
@@ -270,7 +270,11 @@ impl<'a> Group<'a> {
         Change {
             id,
             diff: make_printable(&diff),
-            field: self.variants[0].edit.field.clone(),
+            edits: self
+                .variants
+                .iter()
+                .map(|variant| variant.edit.clone())
+                .collect(),
         }
     }
 }

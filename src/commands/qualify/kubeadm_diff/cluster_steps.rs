@@ -239,12 +239,19 @@ mod tests {
 
         assert!(report.add_steps("first", &old, &new).contains("--port=2"));
         assert_eq!(report.add_steps("second", &old, &new), "");
+        store::save(&new, &observe("--port=3")).unwrap();
+        assert!(
+            report
+                .add_steps("other value", &old, &new)
+                .contains("--port=3")
+        );
         assert_eq!(report.conclusion(), Conclusion::Failed);
 
         report.require_acceptance(&report.to_accepted_file());
         assert_eq!(report.conclusion(), Conclusion::Passed);
 
         report.add_steps("third", &old, &lost);
+        assert!(report.lacks_steps());
         assert_eq!(report.conclusion(), Conclusion::Inconclusive);
     }
 }

@@ -7,12 +7,14 @@ use std::path::Path;
 use joinder_model::text::markdown::{code_block, code_span};
 use serde::{Deserialize, Serialize};
 
-use super::changes::{Change, find_changes};
+use super::changes::{Change, Edit, find_changes};
 use super::observation::{BuildResults, Observations, Outcome};
 use super::problems::{Affected, Problem, find_problems};
 use super::store;
 use crate::runner::Conclusion;
 
+const MISSING_STEPS: &str =
+    "a file kubeadm-steps-*.json.gz next to the ledger is missing or damaged";
 const ACCEPTED_FILE_HEADER: &str = "# Intended changes of kubeadm, written by `joinder qualify --quick --accept`. Only the IDs between @@ are read.\n";
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -66,9 +68,8 @@ impl DiffReport {
             store::load::<Observations>(old),
             store::load::<Observations>(new),
         ) else {
-            let reason = "a file kubeadm-steps-*.json.gz next to the ledger is missing or damaged";
             self.undecided
-                .entry(reason.to_owned())
+                .entry(MISSING_STEPS.to_owned())
                 .or_default()
                 .push(test.to_owned());
             return String::new();
@@ -76,14 +77,23 @@ impl DiffReport {
         self.step_count += new.keys().filter(|step| old.contains_key(*step)).count();
 
         let mut changes = find_changes(&old, &new);
-        changes.retain(|change| !self.lists_change_of(&change.field));
+        changes.retain(|change| !change.edits.iter().all(|edit| self.lists_edit(edit)));
         let diff = diff_block(changes.iter().filter(|change| !self.is_accepted(change)));
         self.changes.extend(changes);
         section(&format!("Changes of kubeadm in {test}"), &diff)
     }
 
-    fn lists_change_of(&self, field: &str) -> bool {
-        !field.is_empty() && self.changes.iter().any(|change| change.field == field)
+    /// An edit of a whole file or command says too little to be taken for an earlier one.
+    fn lists_edit(&self, edit: &Edit) -> bool {
+        !edit.field.is_empty()
+            && self
+                .changes
+                .iter()
+                .any(|change| change.edits.contains(edit))
+    }
+
+    pub(in crate::qualify) fn lacks_steps(&self) -> bool {
+        self.undecided.contains_key(MISSING_STEPS)
     }
 
     /// From now on, each change fails unless this text of a file of accepted changes has it.
