@@ -60,6 +60,7 @@ fn guessed_command_lines_work() {
 fn a_wrong_guess_gets_the_right_command() {
     for (line, code, advice) in [
         ("run join", 3, "did you mean join/,"),
+        ("run joim/", 3, "did you mean join/,"),
         ("run join/first --retries 2", 2, "--repeat N"),
         (
             "run join/first --kubeadm . --dry-run",

@@ -52,6 +52,14 @@ pub fn find_example(path: &Path) -> Result<String, UnknownExample> {
     }
 
     let names = examples.iter().map(|example| example.name.as_str());
+    if requested.ends_with('/') {
+        let groups = names.filter_map(|name| name.split_inclusive('/').next());
+        return match closest_name(&requested, groups) {
+            Some(similar) if similar != requested => Err(UnknownExample::Group(similar.to_owned())),
+            _ => Err(UnknownExample::NoneSimilar),
+        };
+    }
+
     match closest_name(&requested, names) {
         Some(name) => Err(UnknownExample::DidYouMean(name.to_owned())),
         None => Err(UnknownExample::NoneSimilar),
