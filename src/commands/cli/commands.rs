@@ -49,12 +49,12 @@ pub(super) enum Command {
     /// Run kinder's tests
     #[command(subcommand, hide = true)]
     Test(Test),
-    /// Check workflows for errors without running them
+    /// Check workflows and kubeadm configurations for errors without running them
     #[command(
-        after_help = "Examples:\n  joinder lint workflows/\n  joinder lint my.yaml --var kubernetes=v1.36.3"
+        after_help = "Examples:\n  joinder lint workflows/\n  joinder lint my.yaml --var kubernetes=v1.36.3\n  joinder lint kubeadm.yaml"
     )]
     Lint {
-        /// Workflow files, or directories that are searched for *.yaml and *.yml files
+        /// Workflows, configuration files of kubeadm or kind, or directories that are searched for workflows in *.yaml and *.yml files
         #[arg(required = true, value_name = "FILE|DIR")]
         files: Vec<PathBuf>,
         #[command(flatten)]
