@@ -47,6 +47,8 @@ fn guessed_command_lines_work() {
             "create cluster --control-plane-nodes 3 --order staged --dry-run",
             "staged",
         ),
+        ("explore join --deep --dry-run", "explore/parallel-join"),
+        ("explore join --against v1.35.4 --dry-run", "with v1.35.4"),
         ("create cluster --wait 7m -q --dry-run", "within 7m"),
         ("schema faults.kill", ".tasks.faults.do.kill\n\nKills"),
         ("schema join.order", "serial, parallel, staged"),

@@ -1,5 +1,6 @@
 //! `joinder explore`: its flags, and the order of its work.
 
+use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -140,10 +141,28 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
         return explore_on_pods(args, &preview, &cluster).await;
     }
     if args.dry_run {
-        return stdout::print_text(&describe_plan(&preview.explored.plan, &cluster));
+        return stdout::print_text(&describe_search(args, &preview.explored.plan, &cluster));
     }
     print_config_changes(&[&preview.explored.plan]);
     explore_here(args, &preview, cluster, placement).await
+}
+
+/// The text of `--dry-run`: the explored workflow, and what `--deep` and `--against` add to the search.
+fn describe_search(args: &ExploreArgs, plan: &Plan, cluster: &ClusterOptions) -> String {
+    let mut text = describe_plan(plan, cluster);
+    if args.deep {
+        text.push_str("--deep: also tries short outages, a killed leader, power failures, and calls that only follow a fault\n");
+    }
+    if let Some(example) = args.deep_example() {
+        let _ = writeln!(text, "--deep: also explores the example {example}");
+    }
+    if let Some(version) = &args.against {
+        let _ = writeln!(
+            text,
+            "--against: repeats each finding that is not a known bug with {version}"
+        );
+    }
+    text
 }
 
 /// Runs the search with the container engine of this machine, with `--jobs` in several clusters at a time.
@@ -389,6 +408,14 @@ impl ExploreArgs {
         self.task.as_ref().unwrap_or(&self.target)
     }
 
+    /// The example that `--deep` explores in addition to the command's own.
+    fn deep_example(&self) -> Option<&'static str> {
+        let (_command, example) = DEEP_EXAMPLES
+            .into_iter()
+            .find(|(command, _example)| self.target == *command)?;
+        self.deep.then_some(example)
+    }
+
     /// Refuses a version of Kubernetes that is set both as an argument and as a variable, and an `--against` that would
     /// compare a release with itself.
     fn check_versions(&self) -> Result<(), UsageError> {
@@ -546,11 +573,9 @@ impl ExploreArgs {
         }
 
         let mut tasks = vec![Subject::new(&plan, self.task_name())?];
-        for (command, example) in DEEP_EXAMPLES {
-            if self.deep && self.target == command {
-                let variant = self.load_plan(Path::new(example), &options)?;
-                tasks.push(Subject::new(&variant, self.task_name())?);
-            }
+        if let Some(example) = self.deep_example() {
+            let variant = self.load_plan(Path::new(example), &options)?;
+            tasks.push(Subject::new(&variant, self.task_name())?);
         }
         Ok(ExploredWorkflow { plan, tasks })
     }
