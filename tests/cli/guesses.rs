@@ -80,6 +80,22 @@ fn a_wrong_guess_gets_the_right_command() {
 }
 
 #[test]
+fn a_report_of_a_comparison_or_a_search_points_to_its_page() {
+    for page in ["qualify.md", "explore.html"] {
+        let dir = tempfile::tempdir().expect("a directory");
+        std::fs::write(dir.path().join(page), "").expect("written");
+
+        let output = command(&["report", "."])
+            .current_dir(&dir)
+            .output()
+            .expect("joinder starts");
+
+        assert_exit_code(&output, 4);
+        assert_contains(&stderr_of(&output), &format!("read ./{page}"));
+    }
+}
+
+#[test]
 fn the_short_help_has_only_common_flags() {
     for name in ["run", "explore", "qualify", "create cluster"] {
         let short = printed_by(&format!("{name} -h"));

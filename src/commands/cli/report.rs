@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::{CommandResult, EnvironmentError, Exit, stderr, stdout};
+use crate::explore;
+use crate::qualify::ComparisonFolder;
 use crate::runner::Replay;
 use joinder_model::ledger;
 use joinder_model::record::{self, RecordError, events_file};
@@ -74,6 +76,7 @@ fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
     let is_stdin = path == Path::new("-");
     let may_be_folder = !is_stdin && !path.is_file();
     if may_be_folder {
+        refuse_folder_of_many_runs(path)?;
         return Ok(path);
     }
 
@@ -91,4 +94,24 @@ fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
         "{} is not the directory of a run, into which the report is written; for a ledger, use --rounds",
         path.display()
     )))
+}
+
+/// Refuses a directory of `qualify` or `explore`, which has a page of its own and keeps its runs in subdirectories.
+fn refuse_folder_of_many_runs(folder: &Path) -> Result<(), EnvironmentError> {
+    if events_file(folder).exists() {
+        return Ok(());
+    }
+
+    let qualify_page = ComparisonFolder::new(folder.to_owned()).page_path();
+    let explore_page = folder.join(explore::PAGE_FILE);
+    for (command, page) in [("qualify", qualify_page), ("explore", explore_page)] {
+        if page.is_file() {
+            return Err(EnvironmentError(format!(
+                "{} has the results of `joinder {command}`, not of a single run; read {}, or name the directory of one of its runs",
+                folder.display(),
+                page.display()
+            )));
+        }
+    }
+    Ok(())
 }

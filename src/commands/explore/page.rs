@@ -8,7 +8,7 @@ use super::finding::Finding;
 use super::progress::{Novelty, Progress, RecordedSubject, Status};
 use joinder_report::{GridCell, GridRow, PageFinding, SearchPage};
 
-pub(super) const PAGE_FILE: &str = "explore.html";
+pub(crate) const PAGE_FILE: &str = "explore.html";
 
 impl Progress<'_> {
     /// Writes `explore.html`: the bugs that were found, and a grid of all trials. The grid has a row for each call or
