@@ -386,8 +386,8 @@ impl Failure<'_> {
         if let Some(command) = self.repeat_command() {
             let _ = write!(
                 text,
-                "\n[joinder]({}) repeats it:\n\n{}",
-                env!("CARGO_PKG_REPOSITORY"),
+                "\n{} repeats it:\n\n{}",
+                link_to_joinder(),
                 code_block(command)
             );
         }
@@ -530,6 +530,16 @@ fn shorten_names_in_markdown(case: &Case, markdown: &str) -> String {
 
 fn without_name_characters(text: &str) -> String {
     text.replace(|c: char| c.is_ascii_alphanumeric() || "-.".contains(c), "")
+}
+
+/// joinder's name in Markdown. It is not a link while the repository in `Cargo.toml` is a placeholder.
+fn link_to_joinder() -> String {
+    let repository = env!("CARGO_PKG_REPOSITORY");
+    if repository.contains("/OWNER/") {
+        "joinder".to_owned()
+    } else {
+        format!("[joinder]({repository})")
+    }
 }
 
 #[cfg(test)]

@@ -17,9 +17,8 @@ const TOLERANCE: Duration = Duration::from_millis(10);
 #[error(
     "the container engine has another clock than joinder: that of {node} differs by {}, so every measured time would be wrong\n\
      hint: the engine runs on another machine or in a virtual machine, as with Docker Desktop or a forwarded socket. \
-     Run joinder on the engine's machine, or in its container image ({}/blob/main/docs/install.md#as-a-container)",
-    human_duration(*offset),
-    env!("CARGO_PKG_REPOSITORY")
+     Run joinder on the engine's machine, or in its container image (docs/install.md#as-a-container)",
+    human_duration(*offset)
 )]
 pub struct ClockMismatch {
     node: String,

@@ -30,10 +30,7 @@ pub(super) const REQUIRED_CAPABILITIES: &[(&str, u8)] = &[
     ("SYSLOG", 34),
 ];
 
-const LAUNCHER_DOCS: &str = concat!(
-    env!("CARGO_PKG_REPOSITORY"),
-    "/blob/main/docs/install.md#as-a-container"
-);
+const LAUNCHER_DOCS: &str = "docs/install.md#as-a-container";
 
 /// Checks that the engine answers, and warns if it is rootless or uses nftables.
 pub(super) fn check_engine(facts: &Facts) -> Diagnosis {
