@@ -17,7 +17,11 @@ kube_proxy_remove: true
 kube_resolv_conf: /kind/resolv.conf
 kubelet_fail_cgroup_v1: false
 kubelet_fail_swap_on: false
+kubelet_swap_behavior: NoSwap
 kubelet_protect_kernel_defaults: false
 kubelet_image_gc_high_threshold: 100
 eviction_hard: {memory.available: "0%", nodefs.available: "0%", imagefs.available: "0%"}
 kubeadm_ignore_preflight_errors: "{{ cluster_ignored_preflight_errors.split(',') }}"
+
+# After a lost quorum, each of its three retries would wait for five minutes.
+discovery_timeout: 30s

@@ -52,11 +52,16 @@ impl Cluster {
 
     /// Adds all control planes to the backends, for an installer that may set up any of them. Health checks skip the others.
     pub async fn add_all_backends(&self) -> Result<(), NodeError> {
-        for node in self.control_planes() {
-            self.add_backend(node, self.network.options.api_port)
-                .await?;
-        }
-        Ok(())
+        let Some(load_balancer) = &self.load_balancer else {
+            return Ok(());
+        };
+        let add_missing = |backends: &mut Backends| {
+            for node in self.control_planes() {
+                let address = SocketAddr::new(node.address, self.network.options.api_port);
+                backends.entry(node.name.clone()).or_insert(address);
+            }
+        };
+        Ok(load_balancer.update_backends(add_missing).await?)
     }
 
     async fn add_backend(&self, node: &Node, port: u16) -> Result<(), NodeError> {

@@ -176,8 +176,8 @@ impl<'a> Provisioner<'a> {
         if node.role != Role::Etcd {
             files.extend(self.firewall_files());
         }
-        let has_separate_disks =
-            self.options.topology.spec.disks && node.role == Role::ControlPlane;
+        let has_separate_disks = self.options.topology.spec.disks
+            && matches!(node.role, Role::ControlPlane | Role::EtcdHost);
         if has_separate_disks {
             files.extend(disk_files());
         }

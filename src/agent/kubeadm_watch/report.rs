@@ -10,7 +10,7 @@ use joinder_system::process::Pipe;
 
 pub(super) const RUNTIME_DIR: &str = "/run/joinder";
 pub(super) const SOCKET: &str = "/run/joinder/kubeadm.sock";
-/// The agent sets this for its own questions to kubeadm.
+/// With this, a shim reports nothing, as for the agent's own questions to kubeadm.
 pub(crate) const UNWATCHED_VARIABLE: &str = "JOINDER_UNWATCHED";
 
 /// How someone other than joinder has called kubeadm.

@@ -56,7 +56,8 @@ fn run_and_report(
     let time = Stamp::now();
     let mut command = Command::new(real);
     let streams = intercept_output(&mut command)?;
-    let mut kubeadm = command.args(args).spawn()?;
+    // `real` may be a link or a script that leads to another wrapped kubeadm.
+    let mut kubeadm = command.args(args).env(UNWATCHED_VARIABLE, "1").spawn()?;
     // It holds the pipes' other ends.
     drop(command);
 

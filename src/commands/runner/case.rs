@@ -54,6 +54,7 @@ pub async fn run_case(
         tasks_stop: &tasks_stop,
         retain,
         first_failure: None,
+        has_installer_failed: false,
         outage: DeclaredOutage::new(plan),
         has_judged_end: false,
     };
@@ -92,6 +93,8 @@ struct TaskSequence<'a> {
     retain: bool,
     /// Why only tasks with `force: true` still run.
     first_failure: Option<String>,
+    /// Whether a user's command has failed the case. Its error does not show whether it has also destroyed the cluster.
+    has_installer_failed: bool,
     outage: DeclaredOutage<'a>,
     /// Whether `alive-at-end` was judged, and no task has worked on a cluster since. With `--retain`, a cluster outlives its `delete`.
     has_judged_end: bool,
@@ -118,6 +121,7 @@ impl TaskSequence<'_> {
                 self.has_judged_end &= matches!(task.step, Step::Cmd(_) | Step::Export(_));
             }
 
+            self.has_installer_failed |= result.fails_case && task.watches_kubeadm();
             if result.fails_case || result.has_known_failure {
                 self.skip_later_tasks(format!("task {:?} failed", task.name), context)
                     .await;
@@ -150,14 +154,18 @@ impl TaskSequence<'_> {
         }
     }
 
-    /// Tries whether the cluster is alive. A case that has failed, even by a known bug, is exempt.
+    /// Tries whether the cluster is alive. A case that has failed, even by a known bug, is exempt, unless an installer has failed it.
     async fn judge_end_of_cluster(&mut self, context: &CaseContext) {
         let Some(cluster) = context.cluster.as_ref().filter(|_| !self.has_judged_end) else {
             return;
         };
         self.has_judged_end = true;
 
-        let exemption = self.first_failure.clone().or_else(|| {
+        let failure = self
+            .first_failure
+            .clone()
+            .filter(|_| !self.has_installer_failed);
+        let exemption = failure.or_else(|| {
             context
                 .events
                 .read_state(|state| self.outage.find_exemption(cluster, &state.cluster))

@@ -43,4 +43,4 @@ pub(crate) use call_selector::EtcdMethod;
 pub(crate) use checker::{FaultChecker, StepActivity};
 pub(crate) use fault_errors::ArmError;
 pub(crate) use phase_name::explain_unknown_phase;
-pub use workflow_keys::{Fault, TriggerCause};
+pub use workflow_keys::{Fault, TriggerCause, TriggerEvent};

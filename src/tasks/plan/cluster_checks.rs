@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::Task;
+use super::{Task, external_etcd};
 use joinder_cluster::config_file;
 use joinder_cluster::kubeadm::overrides::{
     INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides,
@@ -24,7 +24,7 @@ pub(super) fn check_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     check_versions(spec, &path, findings);
     check_cluster_documents(spec, &path, findings);
     check_endpoint(spec, &path, findings);
-    check_external_etcd(spec, &path.key("etcd").key("external"), findings);
+    external_etcd::check_settings(spec, &path.key("etcd").key("external"), findings);
 
     for (index, settings) in spec.nodes.iter().enumerate() {
         let path = path.key("nodes").index(index);
@@ -125,27 +125,6 @@ fn check_cluster_documents(spec: &ClusterSpec, path: &KeyPath, findings: &mut Fi
         .filter(|value| !config_file::is_path(value));
     if let Err(error) = KubeadmOverrides::from_documents(documents) {
         findings.report(&path.key("kubeadm"), error.to_string());
-    }
-}
-
-fn check_external_etcd(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_>) {
-    if spec.etcd.external.is_none() {
-        return;
-    }
-
-    let patches = KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).unwrap_or_default();
-    if spec.is_etcd_only() {
-        findings.report_with_help(
-            path,
-            "an external etcd serves Kubernetes, but `members` makes the cluster etcd alone",
-            "remove this or `members`",
-        );
-    } else if patches.cluster_setting("/etcd/local").is_some() {
-        findings.report_with_help(
-            path,
-            "`kubeadm` also configures a stacked etcd, with `etcd.local`",
-            "remove one of them; `etcd.args` sets flags of both kinds",
-        );
     }
 }
 

@@ -5,6 +5,7 @@ mod client_load;
 mod cluster_checks;
 mod cluster_planner;
 mod cluster_values;
+mod external_etcd;
 mod faults;
 mod file_planner;
 mod ignored_settings;

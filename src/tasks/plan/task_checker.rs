@@ -1,12 +1,12 @@
 //! Checks the tasks of a case against each other, and what they expect.
 
 use super::suggest::suggest_name;
-use super::{Step, Task};
+use super::{Step, Task, external_etcd};
 use crate::expect::{CheckContext, Joins};
 use crate::fault::{Fault, FaultChecker, StepActivity};
 use crate::step::{PlannedCluster, Prerequisite};
 use joinder_cluster::Topology;
-use joinder_model::workflow::{ClusterSpec, DurationSpec, EtcdPlacement, Findings, KeyPath, Load};
+use joinder_model::workflow::{ClusterSpec, DurationSpec, Findings, KeyPath, Load};
 
 /// Checks each task, in order, against the cluster that the earlier ones will have left.
 pub(super) fn check_tasks(
@@ -59,6 +59,7 @@ impl TaskChecker<'_> {
             self.check_watched_command(task, path, findings);
         }
         self.check_step(task, &step_path, findings);
+        external_etcd::check_task(task, &self.cluster.topology, path, findings);
         self.track_unhealed_faults(&task.step, &step_path, findings);
         self.check_faults(task, path, findings);
         self.check_expectations(task, &path.key("expect"), findings);
@@ -157,20 +158,6 @@ impl TaskChecker<'_> {
                 .check_prerequisite(step.prerequisite(), step.key(), step_path, findings);
         if !can_run {
             return;
-        }
-
-        if let Some(placement) = self.cluster.topology.spec.etcd.external
-            && needs_stacked_etcd(step, placement)
-        {
-            let message = format!(
-                "`{}` needs stacked etcd, but this cluster's is external",
-                step.key()
-            );
-            findings.report_with_help(
-                step_path,
-                message,
-                "remove `etcd.external` or `--etcd-on`, or do this with `exec`",
-            );
         }
 
         let joined_before = self.cluster.joined.clone();
@@ -306,21 +293,6 @@ impl TaskChecker<'_> {
                 findings,
             });
         }
-    }
-}
-
-fn needs_stacked_etcd(step: &Step, placement: EtcdPlacement) -> bool {
-    match step {
-        Step::Advise(_)
-        | Step::Backup(_)
-        | Step::Restore(_)
-        | Step::Downgrade(_)
-        | Step::Capi(_) => true,
-        // These would take a control plane's member with it.
-        Step::Repair(_) | Step::Replace(_) | Step::Scale(_) => {
-            placement == EtcdPlacement::ControlPlanes
-        }
-        _ => false,
     }
 }
 

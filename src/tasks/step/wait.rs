@@ -192,6 +192,10 @@ fn default_nodes_for(state: State, cluster: &Cluster) -> Selector {
     match state {
         State::Running | State::Ready => Selector::all(),
         State::Voter if cluster.is_etcd_only() => Selector::all(),
+        State::Voter if !cluster.etcd_service_nodes().is_empty() => {
+            let names = cluster.member_nodes().map(|node| node.name.clone());
+            Selector(names.map(SelectorTerm::Name).collect())
+        }
         State::ApiServer | State::Voter => Selector(vec![SelectorTerm::ControlPlanes]),
     }
 }

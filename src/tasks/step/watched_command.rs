@@ -30,6 +30,8 @@ pub struct WatchedCommand {
 
 pub(super) struct SetupAttempt {
     pub(super) operation: Operation,
+    /// Whether it was more than some phases.
+    is_whole: bool,
     pub(super) result: Result<(), KubeadmError>,
 }
 
@@ -205,7 +207,6 @@ impl<'a> NodeFollower<'a> {
                 match event {
                     WatchEvent::Started(run) if run.command.args().is_reset() => {
                         after_success.clear();
-                        history.progress = Progress::Untouched;
                     }
                     WatchEvent::Ended(ended) if ended.run.command.args().changes_cluster() => {
                         match history.record(&ended) {
@@ -253,14 +254,29 @@ impl NodeHistory<'_> {
     fn record(&mut self, ended: &EndedRun) -> Option<NodeSetup> {
         let run = &ended.run;
         let args = run.command.args();
+        if args.is_reset() && ended.result(self.node).is_ok() {
+            self.progress = Progress::Untouched;
+        }
         let operation = args.setup()?;
         // Such as `init phase upload-certs`, or a second `init` that the preflight checks refuse.
         if matches!(self.progress, Progress::SetUp) {
             return None;
         }
 
+        // A single phase does not make up for a failed command.
+        let is_whole = args.runs_all_essential_phases();
+        if !is_whole
+            && self
+                .last_attempt
+                .as_ref()
+                .is_some_and(|last| last.is_whole && last.result.is_err())
+        {
+            return None;
+        }
+
         let attempt = self.last_attempt.insert(SetupAttempt {
             operation,
+            is_whole,
             result: ended.result(self.node),
         });
         if attempt.result.is_err() {
@@ -277,7 +293,7 @@ impl NodeHistory<'_> {
             config: config_copy_path(run.pid),
             command: Some(run.command.clone()),
         };
-        if args.runs_all_essential_phases() {
+        if is_whole {
             self.progress = Progress::SetUp;
             return Some(setup);
         }

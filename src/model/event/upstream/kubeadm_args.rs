@@ -99,8 +99,13 @@ impl<'a> KubeadmArgs<'a> {
         is_change && self.flag_without_effect().is_none()
     }
 
+    /// Whether it takes the node apart, which not every phase of a reset does.
     pub fn is_reset(&self) -> bool {
-        self.changes_cluster() && self.subcommand() == Some("reset")
+        self.changes_cluster()
+            && matches!(
+                self.words[..],
+                ["reset"] | ["reset", "phase", "cleanup-node"]
+            )
     }
 
     /// The `init` or `join` that it carries out, wholly or in part.
@@ -135,7 +140,7 @@ impl<'a> KubeadmArgs<'a> {
     }
 
     /// `certs` in `kubeadm init phase certs all`.
-    pub fn single_phase(&self) -> Option<&'a str> {
+    fn single_phase(&self) -> Option<&'a str> {
         match self.words[..] {
             [_, "phase"] => Some(""),
             [_, "phase", name, ..] => Some(name),

@@ -65,9 +65,13 @@ impl FaultAction for PowerOff {
 
     /// Discards what the selected control planes have not synced to their disks, and then kills all selected nodes.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        let nodes = context.select_nodes(&self.selector()).await?;
+        let nodes = match &self.nodes {
+            Some(selector) => context.select_nodes(selector).await?,
+            // Unlike the selector `all`, this includes the nodes of an external etcd.
+            None => context.shared.cluster.nodes.clone(),
+        };
         let mut control_planes = nodes.clone();
-        control_planes.retain(|node| node.role == Role::ControlPlane);
+        control_planes.retain(|node| matches!(node.role, Role::ControlPlane | Role::EtcdHost));
 
         // Writes can only be discarded on a separate disk, so fail before any change if a node has no such disk for
         // etcd.

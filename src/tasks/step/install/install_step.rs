@@ -59,6 +59,16 @@ impl RunStep for Install {
 
     fn check(&self, path: &KeyPath, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         self.command().check(&path.key("cmd"), cluster, findings);
+        if self.program.is_empty() {
+            findings.report_with_help(
+                &path.key("cmd"),
+                "`cmd` is empty",
+                "name your installer, such as ansible-playbook",
+            );
+        }
+        if self.replaces_inventory() {
+            findings.report_with_help(&path.key("args"), "with its own inventory, Ansible would run on the machines in that inventory, not on the test nodes", "remove that flag; joinder sets ANSIBLE_INVENTORY. To use your own nevertheless, call Ansible from a script");
+        }
         cluster.advance_to(Stage::Initialized);
     }
 
@@ -94,6 +104,12 @@ impl Install {
             args: self.args.clone(),
             dir: self.dir.clone(),
         }
+    }
+
+    fn replaces_inventory(&self) -> bool {
+        let is_inventory_flag =
+            |arg: &String| arg.starts_with("-i") || arg.starts_with("--inventory");
+        self.program.ends_with("ansible-playbook") && self.args.iter().any(is_inventory_flag)
     }
 
     /// kubeadm's errors take precedence over the installer's exit code, because expectations and known bugs refer to them.
