@@ -10,7 +10,7 @@ use crate::kubeadm::api_versions::{
     V1BETA3, V1BETA4, remove_value, set_value, write_flags_as_lists, write_flags_as_maps,
 };
 use crate::kubeadm::overrides::{
-    CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, flag_value,
+    CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides, flag_value,
 };
 use joinder_model::workflow::file::{Position, YamlNode};
 use joinder_model::workflow::{SelectorTerm, closest_name};
@@ -218,6 +218,14 @@ impl Document {
             write_flags_as_maps(&mut patch);
         }
         patch
+    }
+}
+
+pub(super) fn to_kubeadm_overrides(documents: &[Document]) -> KubeadmOverrides {
+    let merges: Vec<Value> = documents.iter().map(Document::to_patch).collect();
+    KubeadmOverrides {
+        merges,
+        ..KubeadmOverrides::default()
     }
 }
 

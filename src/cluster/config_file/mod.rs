@@ -28,6 +28,7 @@ mod pod_ranges;
 mod read;
 mod removed_settings;
 mod shape;
+mod subnet_checks;
 #[cfg(test)]
 mod tests;
 mod topology_settings;

@@ -72,13 +72,8 @@ fn prefix_for_ranges(subnet: &PodSubnet, count: usize) -> Option<u8> {
 }
 
 fn describe_shortage(subnet: &PodSubnet, test_prefix: u8) -> String {
-    let consequence = if subnet.pods.prefix_len() > subnet.node_prefix {
-        "kubeadm refuses that unless `allocate-node-cidrs` is false"
-    } else {
-        "that only works if your CNI plugin assigns the addresses itself"
-    };
     format!(
-        "podSubnet {} is too small to give each node a /{}, and {consequence}; each test node gets a /{test_prefix}",
+        "podSubnet {} is too small to give each node a /{}, and that only works if your CNI plugin assigns the addresses itself; each test node gets a /{test_prefix}",
         subnet.pods, subnet.node_prefix
     )
 }

@@ -13,6 +13,7 @@ use super::hidden_mistakes::{
 };
 use super::kind_cluster::{has_api_version_of_kind, is_kind_cluster, read_kind_cluster};
 use super::needed_files::warn_of_unmounted_files;
+use super::subnet_checks::warn_of_invalid_subnets;
 use super::yaml_to_json::{Reader, has_template, objects_in, position_at, text_of};
 use crate::kubeadm::overrides::CLUSTER_CONFIGURATION;
 use joinder_model::workflow::file::{Problem, SkippedChecksNote, Sources, YamlNode};
@@ -219,6 +220,7 @@ fn check_documents(documents: &[Document], format: Format, reader: &mut Reader) 
     for document in documents {
         warn_of_mistakes_in_replaced_values(document, reader);
     }
+    warn_of_invalid_subnets(documents, reader);
     warn_of_conflicts(documents, reader);
     warn_of_unmounted_files(documents, reader);
 }

@@ -581,3 +581,34 @@ fn unusual_files_are_recognized() {
 
     assert!(error_of(&KIND.replace("Cluster", "cluster")).contains("needs `kind: Cluster`"));
 }
+
+#[test]
+fn reading_finds_the_subnets_that_kubeadm_refuses() {
+    let is_refused = |settings: &str| {
+        let file = ConfigFile::parse(Path::new("mine.yaml"), &format!("{CLUSTER}{settings}"));
+        file.expect("a readable file").is_refused_by_kubeadm()
+    };
+
+    for (setting, expected) in [
+        ("podSubnet: 10.1.0.0/33", true),
+        ("podSubnet: '10.1.0.0/16,10.2.0.0/16'", true),
+        ("podSubnet: '10.1.0.0/16,fd00::/56'", false),
+        ("podSubnet: 10.1.0.0/25", true),
+        ("podSubnet: 10.1.0.0/24", false),
+        ("podSubnet: 'fd00::/47'", true),
+        ("podSubnet: 'fd00::/48'", false),
+        ("podSubnet: 10.x.x.x/16", false),
+        ("serviceSubnet: 10.96.0.0", true),
+        ("serviceSubnet: 10.96.0.0/29", true),
+        ("serviceSubnet: 10.96.0.0/28", false),
+        ("serviceSubnet: 10.96.0.0/11", true),
+        ("serviceSubnet: 10.96.0.0/12", false),
+    ] {
+        let networking = format!("networking: {{{setting}}}");
+        assert_eq!(is_refused(&networking), expected, "{setting}");
+    }
+    assert!(!is_refused(
+        "networking: {podSubnet: 10.1.0.0/25}
+controllerManager: {extraArgs: [{name: allocate-node-cidrs, value: 'false'}]}"
+    ));
+}

@@ -2,13 +2,11 @@
 
 use std::num::NonZeroU16;
 
-use serde_json::Value;
-
 use super::address_flags::hosts_of_one_node;
 use super::change_report::ConfigReport;
 use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT,
-    KUBERNETES_VERSION,
+    KUBERNETES_VERSION, to_kubeadm_overrides,
 };
 use super::host_scanner::{WrittenHost, split_endpoint};
 use super::read::{ConfigFile, Format};
@@ -384,11 +382,7 @@ impl ConfigFile {
 
     /// The documents as they are, to read settings from.
     pub(super) fn to_kubeadm_overrides(&self) -> KubeadmOverrides {
-        let merges: Vec<Value> = self.documents.iter().map(Document::to_patch).collect();
-        KubeadmOverrides {
-            merges,
-            ..KubeadmOverrides::default()
-        }
+        to_kubeadm_overrides(&self.documents)
     }
 }
 

@@ -53,6 +53,12 @@
   has: 'kubeadm will refuse'
   exitCode: 100
 
+- files: [invalid-subnet.yaml]
+  command: explain
+  answer: It names the subnet, as `lint` does.
+  has: '(?s)kubeadm will refuse.*is not a subnet'
+  exitCode: 100
+
 - files: [join-other-token.yaml]
   answer: The token and the key differ from those of init.
   has: '(?s)token differs.*key differs'

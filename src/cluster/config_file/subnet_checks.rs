@@ -1,0 +1,99 @@
+//! The subnets of pods and Services that kubeadm refuses.
+//!
+//! These are warnings, so that `explain` still finds the other mistakes in the file. Planning a cluster fails if joinder
+//! cannot use a subnet either.
+
+use ipnet::IpNet;
+
+use super::document::{Document, to_kubeadm_overrides};
+use super::hidden_mistakes::is_placeholder;
+use super::yaml_to_json::Reader;
+use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, KubeadmOverrides};
+
+const POD_SUBNET: &str = "podSubnet";
+const SERVICE_SUBNET: &str = "serviceSubnet";
+
+/// kubeadm requires 14 addresses for pods, and 10 for Services.
+const MIN_HOST_BITS: u8 = 4;
+const MAX_SERVICE_HOST_BITS: u8 = 20;
+/// The prefix of a node's range can be this much longer than that of the pod subnet.
+const MAX_NODE_BITS: u8 = 16;
+
+pub(super) fn warn_of_invalid_subnets(documents: &[Document], reader: &mut Reader) {
+    let overrides = to_kubeadm_overrides(documents);
+
+    for key in [POD_SUBNET, SERVICE_SUBNET] {
+        let pointer = format!("/networking/{key}");
+        let Some(cluster) = documents.iter().rfind(|document| {
+            document.kind == CLUSTER_CONFIGURATION && document.text(&pointer).is_some()
+        }) else {
+            continue;
+        };
+
+        let position = cluster.position(&pointer);
+        if cluster.text(&pointer).is_some_and(is_placeholder) {
+            reader.warn(
+                position,
+                "kubeadm refuses this placeholder unless it is filled in",
+            );
+        } else if let Some(mistake) = describe_mistake(&overrides, key) {
+            reader.warn_of_refusal(position, mistake);
+        }
+    }
+}
+
+fn describe_mistake(overrides: &KubeadmOverrides, key: &'static str) -> Option<String> {
+    let subnets = match overrides.subnet_list(key) {
+        Ok(list) => list.subnets,
+        Err(error) => return Some(error.to_string()),
+    };
+
+    for subnet in &subnets {
+        let max_prefix = subnet.max_prefix_len() - MIN_HOST_BITS;
+        if subnet.prefix_len() > max_prefix {
+            return Some(format!(
+                "kubeadm refuses {subnet} as too small; use a /{max_prefix} or a larger subnet"
+            ));
+        }
+
+        let min_prefix = subnet.max_prefix_len() - MAX_SERVICE_HOST_BITS;
+        if key == SERVICE_SUBNET && subnet.prefix_len() < min_prefix {
+            return Some(format!(
+                "kubeadm refuses {subnet} as too large for Services; use a /{min_prefix} or a smaller subnet"
+            ));
+        }
+    }
+
+    if key == POD_SUBNET {
+        subnets
+            .iter()
+            .find_map(|pods| describe_wrong_node_prefix(overrides, pods))
+    } else {
+        None
+    }
+}
+
+fn describe_wrong_node_prefix(overrides: &KubeadmOverrides, pods: &IpNet) -> Option<String> {
+    if overrides.component_flag("controllerManager", "allocate-node-cidrs") == Some("false") {
+        return None;
+    }
+
+    // kubeadm does not read `node-cidr-mask-size` without a suffix.
+    let (flag, default_prefix) = match pods {
+        IpNet::V4(_) => ("node-cidr-mask-size-ipv4", 24),
+        IpNet::V6(_) => ("node-cidr-mask-size-ipv6", 64),
+    };
+    let node_prefix: u8 = match overrides.component_flag("controllerManager", flag) {
+        Some(text) => text.parse().ok()?,
+        None => default_prefix,
+    };
+
+    let size = match node_prefix.checked_sub(pods.prefix_len()) {
+        None => "small",
+        Some(node_bits) if node_bits > MAX_NODE_BITS => "large",
+        Some(_) => return None,
+    };
+    Some(format!(
+        "{pods} is too {size} for node ranges of /{node_prefix}, and kubeadm refuses that; change the controller manager's `{flag}`, or set `allocate-node-cidrs` to false"
+    ))
+}
