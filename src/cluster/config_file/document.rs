@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::host_scanner::WrittenHost;
 use super::kubeadm_shapes;
+use super::kubelet_shape::KUBELET;
 use super::shape::Shape;
 use super::yaml_to_json::{Reader, position_at, text_of};
 use crate::kubeadm::api_versions::{
@@ -36,12 +37,12 @@ pub(super) const NODE_NAME_POINTER: &str = "/nodeRegistration/name";
 pub(super) const NODE_NAME_FLAG: &str = "hostname-override";
 pub(super) const NODE_ADDRESS_FLAG: &str = "node-ip";
 
-/// The kubelet and kube-proxy have hundreds of settings, which kubeadm checks itself.
+/// kube-proxy's settings are left for kubeadm to check.
 const SHAPES: [(&str, Shape); 5] = [
     (CLUSTER_CONFIGURATION, kubeadm_shapes::CLUSTER),
     (INIT_CONFIGURATION, kubeadm_shapes::INIT),
     (JOIN_CONFIGURATION, kubeadm_shapes::JOIN),
-    (KUBELET_CONFIGURATION, Shape::Any),
+    (KUBELET_CONFIGURATION, KUBELET),
     (KUBE_PROXY_CONFIGURATION, Shape::Any),
 ];
 

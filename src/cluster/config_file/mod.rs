@@ -23,6 +23,7 @@ mod join_hazards;
 mod kind_cluster;
 mod kind_json_patch;
 mod kubeadm_shapes;
+mod kubelet_shape;
 mod needed_files;
 mod pod_ranges;
 mod read;

@@ -12,6 +12,8 @@ pub(super) enum Shape {
     /// With any keys.
     Map(&'static Shape),
     Fields(&'static [(&'static str, Shape)]),
+    /// Like `Fields`, but an unknown key is kept, because a newer version may have it.
+    OpenFields(&'static [(&'static str, Shape)]),
     /// kubeadm's flags: a map in v1beta3, and a list of names and values in v1beta4.
     Flags,
     /// A field that only this version of kubeadm's configuration has.
@@ -28,7 +30,7 @@ impl Shape {
             Self::Number => "a whole number",
             Self::Boolean => "true or false",
             Self::List(_) => "a list",
-            Self::Map(_) | Self::Fields(_) => "a map",
+            Self::Map(_) | Self::Fields(_) | Self::OpenFields(_) => "a map",
             Self::Any | Self::Flags | Self::OnlyIn(..) => "something else",
         }
     }

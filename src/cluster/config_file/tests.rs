@@ -612,3 +612,28 @@ fn reading_finds_the_subnets_that_kubeadm_refuses() {
 controllerManager: {extraArgs: [{name: allocate-node-cidrs, value: 'false'}]}"
     ));
 }
+
+#[test]
+fn a_wrong_type_for_the_kubelet_is_an_error() {
+    for (setting, expected) in [
+        ("maxPods: '110'", "a whole number"),
+        ("maxPods: 1.5", "a whole number"),
+        ("failSwapOn: 'false'", "true or false"),
+        ("clusterDNS: 10.96.0.10", "a list"),
+        ("kubeReserved: {cpu: 1}", "a text"),
+        ("authorization: Webhook", "a map"),
+    ] {
+        let error = error_of(&format!("kind: KubeletConfiguration\n{setting}\n"));
+        assert!(error.contains(expected), "{error}");
+    }
+    translate("kind: KubeletConfiguration\nmaxPods: 110.0").assert_has(&["maxPods: 110"]);
+}
+
+#[test]
+fn an_unknown_key_of_the_kubelet_is_named_and_kept() {
+    let result = translate("kind: KubeletConfiguration\nmaxPod: 7");
+
+    result.assert_has(&["maxPod: 7"]);
+    let warnings = result.warnings();
+    assert!(warnings.contains("did you mean `maxPods`"), "{warnings}");
+}

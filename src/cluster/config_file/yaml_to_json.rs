@@ -122,7 +122,7 @@ impl Reader {
                 _ => self.report_wrong_type(node.position, shape),
             },
             YamlValue::Map(entries) => match shape {
-                Shape::Any | Shape::Map(_) | Shape::Fields(_) => {
+                Shape::Any | Shape::Map(_) | Shape::Fields(_) | Shape::OpenFields(_) => {
                     self.read_map(entries, shape, api_version).into()
                 }
                 _ => self.report_wrong_type(node.position, shape),
@@ -151,6 +151,10 @@ impl Reader {
             Shape::Text if value.is_string() => value,
             Shape::Boolean if value.is_boolean() => value,
             Shape::Number if value.is_i64() => value,
+            Shape::Number => match whole_float(&value) {
+                Some(number) => number.into(),
+                None => self.report_wrong_type(position, shape),
+            },
             Shape::Text => {
                 let help = format!("put it into quotes: \"{}\"", scalar.text);
                 self.error_with_help(position, "this must be a text", help);
@@ -250,7 +254,7 @@ impl Reader {
     }
 
     /// Returns the shape that the value of `entry` must have, given the shape of its map. Warns and returns `None` if
-    /// the key is unknown, or belongs to another `api_version`.
+    /// the key is unknown, or belongs to another `api_version`. An unknown key of `OpenFields` only gets the warning.
     fn shape_of_entry(
         &mut self,
         entry: &MapEntry,
@@ -258,7 +262,7 @@ impl Reader {
         api_version: Option<&str>,
     ) -> Option<Shape> {
         let fields = match map_shape {
-            Shape::Fields(fields) => fields,
+            Shape::Fields(fields) | Shape::OpenFields(fields) => fields,
             Shape::Map(value_shape) => return Some(*value_shape),
             _ => return Some(Shape::Any),
         };
@@ -269,7 +273,13 @@ impl Reader {
             if let (Some(name), Some(value)) = (meant, entry.node.as_scalar()) {
                 remember_from(&json!({name: value.text}));
             }
-            self.warn_of_unknown_key(entry, meant.map(|name| format!("did you mean `{name}`?")));
+
+            let help = meant.map(|name| format!("did you mean `{name}`?"));
+            if matches!(map_shape, Shape::OpenFields(_)) {
+                self.warn_of_possibly_newer_key(entry, help);
+                return Some(Shape::Any);
+            }
+            self.warn_of_unknown_key(entry, help);
             return None;
         };
 
@@ -282,6 +292,17 @@ impl Reader {
         Some(shape)
     }
 
+    fn warn_of_possibly_newer_key(&mut self, entry: &MapEntry, help: Option<String>) {
+        let message = format!(
+            "`{}` is not a known key; kubeadm ignores it unless its version has it",
+            entry.key
+        );
+        self.warnings.push(Problem {
+            help,
+            ..Problem::at(entry.key_position, message)
+        });
+    }
+
     fn warn_of_unknown_key(&mut self, entry: &MapEntry, help: Option<String>) {
         let message = format!("`{}` is no key here, and is ignored", entry.key);
         self.warnings.push(Problem {
@@ -289,6 +310,11 @@ impl Reader {
             ..Problem::at(entry.key_position, message)
         });
     }
+}
+
+/// kubeadm accepts `110.0` as a whole number.
+fn whole_float(value: &Value) -> Option<i64> {
+    value.as_f64()?.to_string().parse().ok()
 }
 
 /// By the rules of YAML 1.1, in which `yes` is a boolean.
