@@ -14,7 +14,7 @@ use crate::kubeadm::overrides::{
 };
 use crate::url_host;
 use joinder_model::workflow::file::{MapEntry, YamlNode, YamlValue};
-use joinder_model::workflow::{ClusterSpec, SelectorTerm};
+use joinder_model::workflow::{ClusterSpec, SelectorTerm, closest_name};
 
 /// The keys of `kubeadmConfigSpec` that hold kubeadm's documents.
 const SECTIONS: [(&str, &str, Shape); 3] = [
@@ -33,6 +33,22 @@ const SECTIONS: [(&str, &str, Shape); 3] = [
         JOIN_CONFIGURATION,
         kubeadm_shapes::JOIN,
     ),
+];
+
+/// The other keys of `kubeadmConfigSpec`.
+const MACHINE_KEYS: [&str; 12] = [
+    "bootCommands",
+    "diskSetup",
+    "files",
+    "format",
+    "ignition",
+    "mounts",
+    "ntp",
+    "postKubeadmCommands",
+    "preKubeadmCommands",
+    "useExperimentalRetryJoin",
+    "users",
+    "verbosity",
 ];
 
 pub(super) fn has_control_plane(roots: &[YamlNode]) -> bool {
@@ -165,6 +181,8 @@ fn read_sections(config: &YamlNode, reader: &mut Reader) -> Vec<Document> {
         let key = &entry.key;
         if let Some((_, kind, shape)) = SECTIONS.into_iter().find(|(name, ..)| name == key) {
             documents.push(read_section(kind, shape, entry.node.clone(), reader));
+        } else if let Some(meant) = correct_misspelled_key(key) {
+            reader.warn_of_unknown_key(entry, Some(format!("did you mean `{meant}`?")));
         } else if !entry.node.entries().is_empty() || !items_of(config, key).is_empty() {
             reader.warn(
                 entry.key_position,
@@ -173,6 +191,11 @@ fn read_sections(config: &YamlNode, reader: &mut Reader) -> Vec<Document> {
         }
     }
     documents
+}
+
+fn correct_misspelled_key(key: &str) -> Option<&'static str> {
+    let section_keys = SECTIONS.into_iter().map(|(name, ..)| name);
+    closest_name(key, section_keys.chain(MACHINE_KEYS)).filter(|closest| *closest != key)
 }
 
 fn read_section(

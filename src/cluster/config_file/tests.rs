@@ -11,6 +11,7 @@ use joinder_model::workflow::{ClusterSpec, Endpoint, IpFamily, Problems};
 pub(super) const CLUSTER: &str = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n";
 pub(super) const INIT: &str = "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n";
 pub(super) const JOIN: &str = "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: JoinConfiguration\n";
+const KUBEADM_CONFIG_SPEC: &str = "kind: KubeadmControlPlane\nspec:\n  kubeadmConfigSpec:\n    ";
 const KIND: &str = "apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\n";
 
 pub(super) struct Translated {
@@ -636,4 +637,16 @@ fn an_unknown_key_of_the_kubelet_is_named_and_kept() {
     result.assert_has(&["maxPod: 7"]);
     let warnings = result.warnings();
     assert!(warnings.contains("did you mean `maxPods`"), "{warnings}");
+}
+
+#[test]
+fn a_misspelled_key_of_cluster_api_gets_a_suggestion() {
+    for (setting, expected) in [
+        ("clusterConfigration: {}", "mean `clusterConfiguration`"),
+        ("preKubeadmCommand: [date]", "mean `preKubeadmCommands`"),
+        ("ignition: {a: b}", "`ignition` is ignored"),
+    ] {
+        let warnings = translate(&format!("{KUBEADM_CONFIG_SPEC}{setting}")).warnings();
+        assert!(warnings.contains(expected), "{warnings}");
+    }
 }

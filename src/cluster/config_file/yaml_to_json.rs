@@ -303,7 +303,7 @@ impl Reader {
         });
     }
 
-    fn warn_of_unknown_key(&mut self, entry: &MapEntry, help: Option<String>) {
+    pub(super) fn warn_of_unknown_key(&mut self, entry: &MapEntry, help: Option<String>) {
         let message = format!("`{}` is no key here, and is ignored", entry.key);
         self.warnings.push(Problem {
             help,
