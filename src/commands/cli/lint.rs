@@ -9,7 +9,7 @@ use super::{CommandResult, stderr, stdout};
 use crate::runner::{ClusterOptions, WorkflowFile, base_plan_options, load_workflows};
 use joinder_cluster::config_file::Format;
 use joinder_model::text::make_printable;
-use joinder_model::workflow::ClusterSpec;
+use joinder_model::workflow::{ClusterSpec, Endpoint};
 use joinder_system::shell::quoted;
 
 /// Runs `joinder lint`: plans all cases of the workflows, and fails with their mistakes if there are any. Otherwise
@@ -63,9 +63,15 @@ fn lint_config_file(path: &Path) -> CommandResult {
         Some(file) => file.format.describe(),
         None => "",
     };
+    // Without an endpoint, kubeadm refuses a second control-plane node.
+    let example = if plan.topology.network.endpoint == Endpoint::None {
+        "join/single"
+    } else {
+        "join/serial"
+    };
     let file = quoted(&path.display().to_string());
     stdout::print_text(&format!(
-        "{}: {format}, which joinder can use:\n  joinder run join/serial --config {file} --offline\n  joinder create cluster --config {file} --offline\n",
+        "{}: {format}, which joinder can use:\n  joinder run {example} --config {file} --offline\n  joinder create cluster --config {file} --offline\n",
         path.display()
     ))
 }

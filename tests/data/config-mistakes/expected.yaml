@@ -59,6 +59,13 @@
   has: '(?s)kubeadm will refuse.*is not a subnet'
   exitCode: 100
 
+- files: [no-endpoint.yaml]
+  command: lint
+  answer: It suggests a workflow with one control-plane node.
+  has: 'joinder run join/single --config'
+  lacks: 'join/serial'
+  exitCode: 0
+
 - files: [join-other-token.yaml]
   answer: The token and the key differ from those of init.
   has: '(?s)token differs.*key differs'
