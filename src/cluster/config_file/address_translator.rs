@@ -91,7 +91,7 @@ impl<'a> AddressTranslator<'a> {
             if let Some(node) = self.node_of(document) {
                 node_documents.push((node, document));
             } else if let Some(host) = document.node_addresses_and_names().first() {
-                report.warn(&format!("all joining nodes are told to be {host}, which only one can be; the test cluster may not show this"));
+                report.warn(&format!("all joining nodes have the name or address {host}, which must be unique; the test cluster may not show this"));
             }
         }
         // If two nodes claim the same address or name, the one with the lower index gets it.

@@ -650,3 +650,12 @@ fn a_misspelled_key_of_cluster_api_gets_a_suggestion() {
         assert!(warnings.contains(expected), "{warnings}");
     }
 }
+
+#[test]
+fn one_name_for_all_joining_nodes_gets_a_warning() {
+    let join = "joinConfiguration: {nodeRegistration: {name: oak}}";
+
+    let warnings = translate(&format!("{KUBEADM_CONFIG_SPEC}{join}")).warnings();
+
+    assert!(warnings.contains("oak, which must be unique"), "{warnings}");
+}
