@@ -6,7 +6,6 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use serde_json::Value;
 
-use super::etcd::EtcdAccess;
 use super::procfs_reader::ProcFs;
 
 /// The sections of etcd's configuration file, each with the prefix that its keys have as flags.
@@ -21,6 +20,14 @@ pub(super) struct EtcdSettings {
     process_dir: String,
     /// By the names of their flags.
     values: BTreeMap<String, String>,
+}
+
+/// `IP:PORT`, and the paths of a client's files.
+pub(super) struct ClientAccess {
+    pub(super) address: String,
+    pub(super) ca: String,
+    pub(super) cert: String,
+    pub(super) key: String,
 }
 
 impl EtcdSettings {
@@ -49,7 +56,7 @@ impl EtcdSettings {
 
     /// Borrows one of the member's own certificates. Only that for its peers is certain to be valid for a client, but it may come
     /// from another CA. Returns `None` if the member has no TLS.
-    pub(super) fn client_access(&self) -> Option<EtcdAccess> {
+    pub(super) fn client_access(&self) -> Option<ClientAccess> {
         let peer_ca = self.path("peer-trusted-ca-file");
         let ca = self.path("trusted-ca-file").or(peer_ca.clone())?;
         let prefix = if peer_ca.as_ref() == Some(&ca) {
@@ -58,10 +65,10 @@ impl EtcdSettings {
             ""
         };
 
-        Some(EtcdAccess {
+        Some(ClientAccess {
             address: self.listener("listen-client-urls", "https://")?.to_string(),
             ca,
-            cert: Some(self.path(&format!("{prefix}cert-file"))?),
+            cert: self.path(&format!("{prefix}cert-file"))?,
             key: self.path(&format!("{prefix}key-file"))?,
         })
     }
@@ -163,7 +170,7 @@ mod tests {
 
         let process_dir = dir.path().display().to_string();
         let access = EtcdSettings::read(process_dir.clone())?.client_access()?;
-        Some(format!("{} {} {}", access.address, access.ca, access.cert?).replace(&process_dir, ""))
+        Some(format!("{} {} {}", access.address, access.ca, access.cert).replace(&process_dir, ""))
     }
 
     #[test]

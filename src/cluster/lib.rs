@@ -15,6 +15,7 @@ mod create_options;
 pub(crate) mod etcd_flags;
 mod etcd_only;
 mod etcd_queries;
+mod etcd_services;
 mod export_logs;
 mod external_etcd;
 mod facts;

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use super::addresses::{ClusterNetwork, Host, NetworkOptions};
 use super::etcd_flags::{self, Flag};
-use super::external_etcd::ETCD_HOST_COUNT;
 use super::node::{Node, Role};
 use super::node_settings::to_text_map;
 use super::pod_subnet::{PodRanges, PodSubnetError, PodSubnets};
@@ -23,6 +22,8 @@ use joinder_system::wait::patience_factor;
 pub const DEFAULT_CLUSTER_NAME: &str = "joinder";
 /// `sysconf(HOST_NAME_MAX)` is 64, a DNS label 63.
 const MAX_HOST_NAME_LENGTH: usize = 63;
+/// The members of an external etcd that has nodes of its own.
+const ETCD_HOST_COUNT: u8 = 3;
 
 /// The plan of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

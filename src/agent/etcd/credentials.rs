@@ -5,7 +5,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::etcd_settings::EtcdSettings;
+use crate::etcd_settings::{ClientAccess, EtcdSettings};
 use crate::file_error::{FileError, read_file};
 use crate::node_layout::NodeLayout;
 use crate::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
@@ -53,10 +53,20 @@ impl EtcdAccess {
         }
 
         // kubeadm has not set up a member here, but an installer may have.
-        let external = EtcdSettings::of_running_member();
-        external
-            .and_then(|member| member.client_access())
-            .unwrap_or(access)
+        match EtcdSettings::of_running_member().and_then(|member| member.client_access()) {
+            Some(ClientAccess {
+                address,
+                ca,
+                cert,
+                key,
+            }) => Self {
+                address,
+                ca,
+                cert: Some(cert),
+                key,
+            },
+            None => access,
+        }
     }
 }
 

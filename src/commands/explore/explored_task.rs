@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value, json};
 
 use super::error::ExploreError;
-use super::fault_trials::FaultKind;
 use crate::runner::suggest_name;
 use joinder_cluster::{FIRST_CONTROL_PLANE, Topology};
 use joinder_model::workflow::{EtcdPlacement, Selector};
@@ -88,11 +87,6 @@ impl Subject {
     /// Whether there is no cluster before the task.
     pub(super) fn is_init(&self) -> bool {
         matches!(self.step, Step::Init(_)) || (self.is_installer && !self.has_cluster_before)
-    }
-
-    /// Whether such a fault is meant to fail the task, which is then run again. An installer must recover by itself.
-    pub(super) fn needs_second_attempt(&self, kind: FaultKind) -> bool {
-        kind.ends_kubeadm() && !self.is_installer
     }
 
     /// Whether the user's workflow injects faults into the task.

@@ -51,13 +51,17 @@ impl FaultKind {
         }
     }
 
-    /// Returns whether the fault ends kubeadm's process. The disturbed task is then expected to fail, and the next
-    /// attempt must succeed.
+    /// Returns whether the fault ends kubeadm's process.
     pub(super) fn ends_kubeadm(self) -> bool {
         matches!(
             self,
             Self::KilledBefore | Self::KilledAfter | Self::PowerOff
         )
+    }
+
+    /// Whether the fault is meant to fail the task, which is then run again. An installer must recover by itself.
+    pub(super) fn needs_second_attempt(self, subject: &Subject) -> bool {
+        self.ends_kubeadm() && !subject.is_installer
     }
 
     /// Whether it touches nothing but the call at its point.

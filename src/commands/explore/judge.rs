@@ -254,7 +254,7 @@ impl Judge<'_> {
         tasks: &TrialTasks,
         run: &RunLog<'_>,
     ) -> Option<String> {
-        let must_fail = self.subject.needs_second_attempt(trial.fault.kind);
+        let must_fail = trial.fault.kind.needs_second_attempt(self.subject);
         let mut logs = run.ended_among(&tasks.with_fault).into_iter();
         logs.find_map(|log| explain_ineffective_fault(log, must_fail))
     }

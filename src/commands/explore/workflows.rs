@@ -273,7 +273,7 @@ impl Subject {
         let attempts = self.attempts_with_faults(label, group);
         let with_fault = attempts.iter().map(task_name).collect();
 
-        let new_tasks = if self.needs_second_attempt(group.combined().fault.kind) {
+        let new_tasks = if group.combined().fault.kind.needs_second_attempt(self) {
             self.chain_kills(label, attempts, group, baseline, requirements)
         } else {
             attempts

@@ -189,6 +189,10 @@ impl StaticPod {
         }
 
         let mut fields = vec![self.container_field("env")];
+        // An external etcd may run on the first control plane, and all nodes then name that address.
+        if cluster["etcd"]["external"].is_object() {
+            fields.push(self.flag("etcd-servers"));
+        }
         for name in argument_names(&pod_settings["extraArgs"]) {
             fields.push(self.flag(name));
         }

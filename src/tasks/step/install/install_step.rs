@@ -114,6 +114,10 @@ impl Install {
 
     /// kubeadm's errors take precedence over the installer's exit code, because expectations and known bugs refer to them.
     fn check_outcome(&self, installer: WatchedCommand, context: &CaseContext) -> Result<()> {
+        if matches!(installer.result, Err(StepError::Stopped)) {
+            return installer.result;
+        }
+
         let program = &self.program;
         let has_run_kubeadm = !installer.last_attempts.is_empty();
         let mut node_count = 0;
