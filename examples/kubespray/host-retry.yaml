@@ -9,8 +9,8 @@ tasks:
   faults:
   - {on: {phase: download-certs, node: cp2}, do: {kill: {what: kubeadm, nodes: cp2}}}
   expect:
-    state:
-      has: {cp2: ["has etcd's data"]}
+    # systemd restarts a member that has lost its data, so the final state does not show the loss.
+    logs: {kubeadm: {none: [Deleted contents of the etcd data directory]}}
     members: {voters: 3, learners: 0}
     nodes: {ready: 3}
     lostWrites: {max: 0}
