@@ -7,6 +7,7 @@ use super::journal::Journal;
 use super::options::Method;
 use super::point::is_write;
 use super::trial_group::TrialGroup;
+use joinder_model::event::Server;
 
 /// Only faults of one class share a run.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -17,7 +18,7 @@ enum FaultClass {
     Kill,
 }
 
-/// What earlier shared runs mean for a trial. Runs take place in this order.
+/// How urgent a trial is, mostly as a result of earlier shared runs. Runs take place in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     /// It has its own run, which may explain why a shared run has failed.
@@ -27,6 +28,8 @@ enum Stage {
         failure: usize,
         is_second: bool,
     },
+    /// It makes an installer retry after etcd's membership has changed, which is when a retry can lose the quorum.
+    DangerousRetry,
     /// No run that has failed has reached it.
     Fresh,
     /// Its run has failed because of another fault. It waits for the fresh trials, so that their failures do not cost
@@ -130,6 +133,9 @@ impl Grouping<'_> {
         let last_failure = failures.iter().rposition(|failure| failure.includes(trial));
         match (class, last_failure) {
             (None, Some(failure)) if unexplained.contains(&failure) => Stage::Suspected,
+            (None, _) if self.subject.is_installer && is_kill_after_etcd_write(&trial.fault) => {
+                Stage::DangerousRetry
+            }
             (None, _) => Stage::OwnRun,
             (Some(_), Some(failure)) if unexplained.contains(&failure) => Stage::Halved {
                 failure,
@@ -139,6 +145,12 @@ impl Grouping<'_> {
             (Some(_), None) => Stage::Fresh,
         }
     }
+}
+
+fn is_kill_after_etcd_write(fault: &Disturbance) -> bool {
+    let call = fault.point.as_call();
+    fault.kind == FaultKind::KilledAfter
+        && call.is_some_and(|call| call.name().server() == Server::Etcd)
 }
 
 /// Whether one trigger also counts the calls of the other under another name, as `get nodes` does for `get nodes/a`.

@@ -99,6 +99,27 @@ fn the_points_of_a_join_and_a_reset_have_no_polls_and_no_names_of_the_cluster() 
 }
 
 #[test]
+fn the_search_of_an_installer_begins_with_kills_after_changes_of_membership() {
+    let mut subject = subject("join");
+    let baseline = baseline(&subject);
+    subject.is_installer = true;
+    let trials = single_fault_trials(&subject, &baseline, false);
+
+    let groups = group_trials(&subject, &baseline, &trials, Method::Shared);
+
+    for (group, call) in groups[..2]
+        .iter()
+        .zip(["cp2: MemberAdd", "cp2: MemberPromote"])
+    {
+        let group = group.to_string();
+        assert!(
+            group.starts_with(call) && group.ends_with("killed after"),
+            "{group}"
+        );
+    }
+}
+
+#[test]
 fn each_trial_of_a_deep_search_gives_a_valid_workflow() {
     for command in ["join", "reset"] {
         let subject = subject(command);
