@@ -160,3 +160,28 @@ fn an_explored_upgrade_takes_a_kubeadm_only_if_it_keeps_it() {
         assert_exit_code(&joinder_in(".", &command), exit_code);
     }
 }
+
+#[test]
+fn a_quick_qualification_refuses_at_once_what_cannot_work() {
+    for (arguments, exit_code, message) in [
+        ("v1.36.1 --quick --no-cluster --etcd /bin/true", 2, "--etcd"),
+        ("v1.36.1 --no-cluster --part 1/2", 2, "--part"),
+        ("v1.36.1 --quick --parts 2", 2, "--parts"),
+        (
+            "v1.36.1 --quick --accepted no/such/file",
+            2,
+            "its directory",
+        ),
+        ("v1.36.1 --quick --accepted tests", 4, "cannot read tests"),
+        ("v1.35.1 --quick --accept", 2, "changes only inform"),
+        ("v1.31.1 --quick", 2, "1.32 or newer"),
+    ] {
+        let output = joinder_in(
+            ".",
+            &format!("qualify v1.36.2 --dry-run --against {arguments}"),
+        );
+
+        assert_exit_code(&output, exit_code);
+        assert_contains(&stderr_of(&output), message);
+    }
+}

@@ -176,15 +176,12 @@ impl QualifyArgs {
     /// The tests that this process is responsible for. `role` says whether it runs all of them, or shares them with
     /// other processes.
     fn load_tests(&self, role: &Placement) -> Result<Vec<Test>, Failure> {
+        let durations = self.placement.load_durations()?;
         if self.quick.quick {
-            return self.quick.load_tests(&self.cluster);
+            return self.quick.load_tests(&self.cluster, &durations);
         }
 
-        let mut tests = qualify::load_tests(
-            self.versions(),
-            &self.cluster,
-            &self.placement.load_durations()?,
-        )?;
+        let mut tests = qualify::load_tests(self.versions(), &self.cluster, &durations)?;
 
         let is_work_divided = !matches!(role, Placement::Here)
             || self.partition.is_some()
@@ -231,6 +228,7 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
         return list_tests(&tests, args.list_format());
     };
 
+    args.quick.check(versions)?;
     let mut comparison = new_comparison(args, versions, tests)?;
     if !args.merge.is_empty() {
         return print_merged_page(args, comparison);
@@ -315,7 +313,8 @@ fn print_merged_page(args: &QualifyArgs, mut comparison: Comparison) -> CommandR
         .collect();
     comparison.kubeadm_diff = directories
         .iter()
-        .find_map(|path| ComparisonFolder::new(path.into()).read_kubeadm_diff(&comparison));
+        .filter_map(|path| ComparisonFolder::new(path.into()).read_kubeadm_diff(&comparison))
+        .max_by_key(|report| (report.has_new_problems(), report.has_lost_results()));
     comparison.compare_steps(&directories);
 
     let page = Page::render(&comparison);
@@ -526,7 +525,7 @@ fn describe_remaining_work(
     let _ = writeln!(text, "folder: {}", folder.path().display());
     let _ = writeln!(
         text,
-        "first:  compare kubeadm without a cluster, unless that result is stored"
+        "first:  check the binaries, and compare kubeadm without a cluster (a few minutes for each new build)"
     );
     if comparison.tests().is_empty() {
         return text;
@@ -534,7 +533,7 @@ fn describe_remaining_work(
     let _ = writeln!(text, "budget: {budget}");
     let _ = writeln!(
         text,
-        "time:   about {minutes} min for all of these tests, by their recorded times"
+        "time:   about {minutes} min for all of these tests, by recorded or estimated times"
     );
     let _ = writeln!(text, "next:   {}\n", describe_next_round(comparison));
 

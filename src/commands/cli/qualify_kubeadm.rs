@@ -8,7 +8,7 @@ use clap::Args;
 use joinder_containers::engine::ContainerEngine;
 use joinder_containers::image::ImageProvider;
 use joinder_system::file::write_atomic;
-use joinder_system::random;
+use joinder_system::{input, random};
 
 use super::signals::open_engine_client;
 use super::{Exit, Failure, Signals, UsageError, stderr, stdout};
@@ -18,17 +18,20 @@ use crate::qualify::{
     Test, VersionPair,
 };
 use crate::runner::ClusterOptions;
+use crate::split::Durations;
 
 /// The scenarios need v1beta4, and dry runs of join and upgrade.
 const OLDEST_MINOR: u64 = 32;
+const MAX_ACCEPTED_FILE_SIZE: u64 = 64 << 20;
 
 #[derive(Debug, Args)]
+#[group(conflicts_with_all = ["merge", "partition", "part", "on", "parts", "pod_image", "pod_template", "pod_timeout", "send"])]
 pub(super) struct QuickArgs {
     /// Compare kubeadm without a cluster, and run one small cluster; within a minor version, a change fails until it is accepted
-    #[arg(long, conflicts_with_all = ["merge", "partition", "part", "on"])]
+    #[arg(long)]
     pub(super) quick: bool,
     /// With --quick, leave out the cluster
-    #[arg(long, requires = "quick")]
+    #[arg(long, requires = "quick", conflicts_with_all = ["etcd", "kubelet"])]
     no_cluster: bool,
     /// With --quick, accept all changes by writing them to the file of --accepted
     #[arg(long, requires = "quick")]
@@ -44,9 +47,40 @@ pub(super) struct QuickArgs {
 }
 
 impl QuickArgs {
-    pub(super) fn load_tests(&self, cluster: &ClusterOptions) -> Result<Vec<Test>, Failure> {
+    /// Finds what would otherwise only fail after minutes.
+    pub(super) fn check(&self, versions: VersionPair<'_>) -> Result<(), Failure> {
+        if !self.quick {
+            return Ok(());
+        }
+        if is_too_old(versions) {
+            let message = format!("--quick needs Kubernetes 1.{OLDEST_MINOR} or newer");
+            return Err(UsageError(message).into());
+        }
+        if self.accept && !versions.have_same_minor() {
+            let message = "between minor versions, changes only inform; leave out --accept";
+            return Err(UsageError(message.to_owned()).into());
+        }
+
+        let directory = self.accepted.with_file_name(".");
+        if !directory.is_dir() {
+            let message = format!(
+                "--accepted {}: its directory does not exist",
+                self.accepted.display()
+            );
+            return Err(UsageError(message).into());
+        }
+        self.read_accepted_file()
+            .map(drop)
+            .map_err(|error| Exit::BadEnvironment.because(error))
+    }
+
+    pub(super) fn load_tests(
+        &self,
+        cluster: &ClusterOptions,
+        durations: &Durations,
+    ) -> Result<Vec<Test>, Failure> {
         // Planning also checks the file of `--config`.
-        let tests = qualify::load_quick_tests(cluster)?;
+        let tests = qualify::load_quick_tests(cluster, durations)?;
         Ok(if self.no_cluster { Vec::new() } else { tests })
     }
 
@@ -89,13 +123,20 @@ impl QuickArgs {
             stderr::print(&format!("the accepted changes are in {path}"));
         }
 
-        let text = match std::fs::read_to_string(&self.accepted) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-            result => result.with_context(|| format!("cannot read {path}"))?,
-        };
-        report.require_acceptance(&text);
+        report.require_acceptance(&self.read_accepted_file()?);
         Ok(())
     }
+
+    fn read_accepted_file(&self) -> anyhow::Result<String> {
+        match input::read_to_string(&self.accepted, MAX_ACCEPTED_FILE_SIZE) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+            result => result.with_context(|| format!("cannot read {}", self.accepted.display())),
+        }
+    }
+}
+
+fn is_too_old(versions: VersionPair<'_>) -> bool {
+    versions.new.min(versions.old).minor < OLDEST_MINOR
 }
 
 pub(super) struct KubeadmComparison<'a> {
@@ -144,14 +185,13 @@ impl KubeadmComparison<'_> {
         signals.set_exit_code_on_error(runner.check_binary(&new, self.versions.new).await)?;
         signals.set_exit_code_on_error(runner.check_binary(&old, self.versions.old).await)?;
 
-        if self.versions.new.min(self.versions.old).minor < OLDEST_MINOR {
-            if self.args.quick {
-                return Err(UsageError(format!(
-                    "--quick needs Kubernetes 1.{OLDEST_MINOR} or newer"
-                ))
-                .into());
-            }
+        if is_too_old(self.versions) {
             return Ok(None);
+        }
+        if old.id == new.id {
+            stderr::print(
+                "both sides have the same kubeadm, so only a cluster can show a difference",
+            );
         }
 
         stderr::print("comparing kubeadm without a cluster");

@@ -145,7 +145,7 @@ impl Comparison {
     pub(super) fn conclude_kubeadm_diff(&self) -> Option<Conclusion> {
         let report = self.kubeadm_diff.as_ref()?;
         let conclusion = report.conclusion();
-        (self.is_quick || report.lacks_steps() || conclusion == Conclusion::Failed)
+        (self.is_quick || report.has_lost_results() || conclusion == Conclusion::Failed)
             .then_some(conclusion)
     }
 

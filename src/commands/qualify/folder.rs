@@ -60,9 +60,17 @@ impl ComparisonFolder {
 
     /// The stored comparison of kubeadm, if it is about the same two sides.
     pub(crate) fn read_kubeadm_diff(&self, comparison: &Comparison) -> Option<DiffReport> {
-        let json = std::fs::read(self.kubeadm_diff_path()).ok()?;
-        let (identity, report): ([(String, Option<String>); 2], _) =
-            serde_json::from_slice(&json).ok()?;
+        let path = self.kubeadm_diff_path();
+        if !path.exists() {
+            return None;
+        }
+
+        let json = std::fs::read(&path).unwrap_or_default();
+        let Ok((identity, report)) =
+            serde_json::from_slice::<([(String, Option<String>); 2], _)>(&json)
+        else {
+            return Some(DiffReport::lost(&path));
+        };
         (identity == comparison.identity()).then_some(report)
     }
 

@@ -157,11 +157,14 @@ pub(crate) fn load_tests(
     Ok(tests)
 }
 
-pub(crate) fn load_quick_tests(cluster: &ClusterOptions) -> Result<Vec<Test>, LoadError> {
+pub(crate) fn load_quick_tests(
+    cluster: &ClusterOptions,
+    durations: &Durations,
+) -> Result<Vec<Test>, LoadError> {
     let mut tests = Vec::new();
     for file in load_workflows(&[PathBuf::from(QUICK_TEST)], &cluster.plan_options(&[])?)? {
         for plan in &file.contents.plans {
-            tests.push(test_from_plan(&file, plan, &Durations::default()));
+            tests.push(test_from_plan(&file, plan, durations));
         }
     }
     Ok(tests)

@@ -8,13 +8,14 @@ use std::time::Duration;
 use joinder_model::ledger::file::{LedgerEntry, read_ledgers};
 use joinder_model::ledger::short_name;
 use joinder_model::ledger::statistics::quantile;
-use joinder_tasks::plan::{Language, Plan};
+use joinder_tasks::plan::{Language, Plan, Step};
 
 /// The rounds of the project's last qualification.
 const RECORDED_ROUNDS: &str = include_str!("../../../docs/results/rounds/qualify.jsonl");
 
 /// Guesses for a case without a record. Only their proportions matter.
 const TIME_PER_KUBERNETES_NODE: Duration = Duration::from_secs(20);
+const TIME_PER_UPGRADED_NODE: Duration = Duration::from_mins(1);
 const TIME_WITHOUT_KUBERNETES: Duration = Duration::from_secs(5);
 const TIME_OF_KINDER_WORKFLOW: Duration = Duration::from_mins(10);
 
@@ -119,5 +120,11 @@ fn guess_time(plan: &Plan) -> Duration {
     }
 
     let node_count = u32::try_from(plan.topology.nodes.len()).unwrap_or(u32::MAX);
+    if plan
+        .all_tasks()
+        .any(|task| matches!(task.step, Step::Upgrade(_)))
+    {
+        return (TIME_PER_KUBERNETES_NODE + TIME_PER_UPGRADED_NODE) * node_count;
+    }
     TIME_PER_KUBERNETES_NODE * node_count
 }

@@ -3,6 +3,7 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::qualify::folder::ComparisonFolder;
 use crate::qualify::next_round::{PRIORITY_TESTS, Round, next_round, next_round_during};
 use crate::qualify::page::Page;
 use crate::qualify::test_definition::Compared;
@@ -785,4 +786,19 @@ fn a_merge_of_two_builds_under_one_name_does_not_pass() {
     let page = Page::render(&comparison);
     assert_eq!(page.worst(), Conclusion::Inconclusive);
     assert_contains(&page, "several builds of one image");
+}
+
+#[test]
+fn a_damaged_comparison_of_kubeadm_is_no_pass() {
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::write(dir.path().join("kubeadm-diff.json"), "[[").expect("written");
+    let mut comparison = compare_releases("");
+
+    comparison.kubeadm_diff =
+        ComparisonFolder::new(dir.path().into()).read_kubeadm_diff(&comparison);
+
+    assert_eq!(
+        comparison.conclude_kubeadm_diff(),
+        Some(Conclusion::Inconclusive)
+    );
 }

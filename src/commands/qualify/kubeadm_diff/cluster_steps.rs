@@ -251,7 +251,7 @@ mod tests {
         assert_eq!(report.conclusion(), Conclusion::Passed);
 
         report.add_steps("third", &old, &lost);
-        assert!(report.lacks_steps());
+        assert!(report.has_lost_results());
         assert_eq!(report.conclusion(), Conclusion::Inconclusive);
     }
 }

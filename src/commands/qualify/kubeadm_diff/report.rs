@@ -13,11 +13,10 @@ use super::problems::{Affected, Problem, find_problems};
 use super::store;
 use crate::runner::Conclusion;
 
-const MISSING_STEPS: &str =
-    "a file kubeadm-steps-*.json.gz next to the ledger is missing or damaged";
+const LOST_FILE: &str = "a file kubeadm-* next to the ledger is missing or damaged";
 const ACCEPTED_FILE_HEADER: &str = "# Intended changes of kubeadm, written by `joinder qualify --quick --accept`. Only the IDs between @@ are read.\n";
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct DiffReport {
     compared_count: usize,
     /// How many steps of tests with clusters were compared.
@@ -62,6 +61,14 @@ impl DiffReport {
         }
     }
 
+    /// Stands for a stored report that cannot be read, and may have had a problem.
+    pub(in crate::qualify) fn lost(path: &Path) -> Self {
+        Self {
+            undecided: [(LOST_FILE.to_owned(), vec![path.display().to_string()])].into(),
+            ..Self::default()
+        }
+    }
+
     /// Compares the stored steps of a test's two rounds. Returns the diff of the changes that were not listed yet.
     pub(in crate::qualify) fn add_steps(&mut self, test: &str, old: &Path, new: &Path) -> String {
         let (Ok(old), Ok(new)) = (
@@ -69,7 +76,7 @@ impl DiffReport {
             store::load::<Observations>(new),
         ) else {
             self.undecided
-                .entry(MISSING_STEPS.to_owned())
+                .entry(LOST_FILE.to_owned())
                 .or_default()
                 .push(test.to_owned());
             return String::new();
@@ -92,8 +99,8 @@ impl DiffReport {
                 .any(|change| change.edits.contains(edit))
     }
 
-    pub(in crate::qualify) fn lacks_steps(&self) -> bool {
-        self.undecided.contains_key(MISSING_STEPS)
+    pub(crate) fn has_lost_results(&self) -> bool {
+        self.undecided.contains_key(LOST_FILE)
     }
 
     /// From now on, each change fails unless this text of a file of accepted changes has it.
