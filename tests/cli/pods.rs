@@ -1,7 +1,7 @@
 //! `--on kubernetes`, with pods that are processes of this machine, and workflows that need no container engine.
 
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
@@ -393,22 +393,30 @@ fn what_would_go_wrong_in_the_pods_is_refused_before_there_is_a_job() {
 }
 
 #[test]
-fn no_job_is_created_with_an_image_that_cannot_exist() {
+fn pods_of_a_stock_image_get_the_running_binary() {
     let rig = Rig::new();
-    rig.write(
-        "home/pod.yaml",
-        "spec: {containers: [{name: joinder, image: 'not-published.invalid/joinder:1'}]}",
-    );
 
     let output = rig
         .command_without_image()
-        .args(["--pod-template", "pod.yaml"])
+        .env_remove("FAKE_JOINDER")
         .output()
-        .expect("joinder starts");
+        .unwrap();
+
+    assert_exit_code(&output, 0);
+    assert_eq!(rig.rounds(), each_round_once("passed"));
+}
+
+#[test]
+fn pods_of_another_architecture_are_refused() {
+    let rig = Rig::new();
+    rig.write("bin/uname", "#!/bin/sh\necho s390x\n");
+    fs::set_permissions(rig.path("bin/uname"), fs::Permissions::from_mode(0o755)).unwrap();
+
+    let output = rig.command_without_image().output().unwrap();
 
     assert_exit_code(&output, 4);
-    assert_contains(&stderr_of(&output), "--pod-image");
-    assert!(rig.lines("started").is_empty());
+    assert_contains(&stderr_of(&output), "a pod runs on s390x");
+    assert!(!rig.has_job());
 }
 
 #[test]

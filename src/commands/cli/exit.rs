@@ -238,7 +238,8 @@ fn classify_pods_error(error: &PodsError) -> Exit {
         PodsError::BadTemplate(_) | PodsError::AbsolutePath(_) => Exit::BadFile,
         PodsError::OtherInputs(_) => Exit::BadCommandLine,
         PodsError::FailedInPod { exit_code, .. } => classify_exit_code_of_pod(*exit_code),
-        PodsError::NoImage
+        PodsError::DynamicBinary
+        | PodsError::OtherArchitecture(_)
         | PodsError::NoKubectl(_)
         | PodsError::NoContext(_)
         | PodsError::Unreachable(_)

@@ -45,7 +45,7 @@ pub(super) struct PlacementArgs {
     /// Number of pods, each of which runs one shard
     #[arg(long, value_name = "N", requires = "on", value_parser = parse_part_count)]
     parts: Option<usize>,
-    /// joinder's container image, for the pods [default: that of this release, once one is published]
+    /// An image that has this joinder, for the pods [default: send this binary to a stock image]
     #[arg(long, value_name = "IMAGE", requires = "on", value_parser = NonEmptyStringValueParser::new())]
     pod_image: Option<String>,
     /// A pod, or a Job as --dry-run prints it, to use in place of joinder's own

@@ -219,6 +219,7 @@ impl<'a> Collector<'a> {
                 let here = joinder_version();
                 return Err(PodsError::OtherVersion { in_pod, here });
             }
+            Report::OtherArchitecture(in_pod) => return Err(PodsError::OtherArchitecture(in_pod)),
             Report::Activity(text) => self.consumer.show_activity(part_index, Some(&text)),
             Report::Result(delivery, archive) => {
                 let is_new = self.inbox.store(&delivery, archive)?;

@@ -12,9 +12,16 @@ pub(crate) enum PodsError {
     #[error("a pod cannot find {} under this path; in the workflow, write it as a relative one", .0.display())]
     AbsolutePath(PathBuf),
     #[error(
-        "no container image of this joinder is published\nhint: build and push one (docs/install.md), and name it with --pod-image"
+        "this joinder is linked dynamically, so it cannot run in the pods' default image\n\
+         hint: install a release, or name an image that has joinder with --pod-image"
     )]
-    NoImage,
+    DynamicBinary,
+    #[error(
+        "a pod runs on {0}, but this joinder is built for {here}\n\
+         hint: add a nodeSelector for kubernetes.io/arch with --pod-template, or name an image that has joinder with --pod-image",
+        here = std::env::consts::ARCH
+    )]
+    OtherArchitecture(String),
     #[error("cannot run kubectl, which --on kubernetes needs: {0}")]
     NoKubectl(io::Error),
     #[error(
@@ -40,7 +47,7 @@ pub(crate) enum PodsError {
     #[error("{problem}\nhint: {hint}")]
     CannotStart { problem: String, hint: &'static str },
     #[error(
-        "the pods have joinder {in_pod}, and this is {here}; name the image of this version with --pod-image"
+        "the pods have joinder {in_pod}, and this is {here}\nhint: use the joinder that has created the Job; with --pod-image, name the image of this version"
     )]
     OtherVersion { in_pod: String, here: String },
     #[error(

@@ -19,6 +19,7 @@ use super::job_status::Job;
 use super::kubectl::Kubectl;
 use super::pod_template::PodTemplate;
 use super::protocol::RunIdentity;
+use joinder_cluster::node::IS_STATIC;
 use joinder_system::owner::machine_name;
 use joinder_system::stop::Stop;
 
@@ -101,8 +102,8 @@ impl PodJob {
         let inputs_digest = request.inputs_digest(&packed_files);
         let kubectl = Kubectl::for_current_context().await?;
         kubectl.check_rights().await?;
-        if request.template.lacks_image() {
-            return Err(PodsError::NoImage);
+        if request.template.needs_static_binary() && !IS_STATIC {
+            return Err(PodsError::DynamicBinary);
         }
 
         let name = request.job_name();

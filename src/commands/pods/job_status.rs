@@ -173,11 +173,7 @@ impl ContainerStatus {
         if IMAGE_PROBLEMS.contains(&reason.as_str()) {
             return Some(PodsError::CannotStart {
                 problem: format!("Kubernetes cannot pull the image {}: {message}", self.image),
-                hint: if self.name == JOINDER_CONTAINER {
-                    "name joinder's image in a registry that the cluster reaches with --pod-image"
-                } else {
-                    "name another image, or add imagePullSecrets, with --pod-template"
-                },
+                hint: "name an image that the cluster can pull with --pod-image or --pod-template, or add imagePullSecrets",
             });
         }
 

@@ -1,6 +1,6 @@
 //! Runs a command in parts, as the pods of an Indexed Job, and brings the results back. Start at `job.rs`.
 //!
-//! Each pod runs the user's command for one part. Its files go in, and its results come out, through `kubectl exec`:
+//! Each pod runs the user's command for one part. joinder and the files go in, and results come out, through `kubectl exec`:
 //!
 //! ```text
 //!        user's machine                                pod

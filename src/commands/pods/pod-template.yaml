@@ -5,7 +5,9 @@ spec:
   terminationGracePeriodSeconds: 120
   containers:
   - name: joinder
-    command: [joinder]
+    # Any image with a shell works, because joinder sends its binary.
+    image: docker:29-dind
+    command: [wait-for-joinder]
     env:
     - {name: DOCKER_HOST, value: "unix:///engine/docker.sock"}
     resources:
@@ -16,6 +18,12 @@ spec:
   # A sidecar: it is ready before joinder starts, and ends after it. The nodes run in here.
   - name: engine
     image: docker:29-dind
+    # With cgroup v2, a privileged container sees the machine's cgroups, so Docker would put the nodes outside the pod's.
+    command:
+    - sh
+    - -c
+    - pod=$(sed -n '1s|^0::\(.*\)/.*|\1|p' /proc/self/cgroup); exec dockerd-entrypoint.sh "$@" --cgroup-parent="$pod/docker"
+    - sh
     # For a mirror of Docker Hub, add "--registry-mirror=https://mirror.example.com".
     args: [dockerd, "--host=unix:///engine/docker.sock"]
     lifecycle:

@@ -14,6 +14,11 @@ const DEFAULT_TEMPLATE: &str = include_str!("pod-template.yaml");
 /// The container that runs joinder.
 pub(super) const JOINDER_CONTAINER: &str = "joinder";
 const WORK_VOLUME: &str = "joinder-work";
+/// The default engine has the same image, so a machine pulls only one.
+const STOCK_IMAGE: &str = "docker:29-dind";
+/// The last word of the command of a container whose image has no joinder.
+const WAIT_FOR_BINARY: &str = "wait-for-joinder";
+/// The placeholder in templates that `--dry-run` of 0.3.0 has printed.
 const UNPUBLISHED_REPOSITORY: &str = "not-published.invalid/joinder";
 const KEYS_OF_POD: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 
@@ -117,6 +122,9 @@ impl PodTemplate {
         append_unless_name_exists(spec, "volumes", work_volume)?;
 
         let container = &mut spec["containers"][self.container_index];
+        if container["command"].is_string() {
+            return Err(TemplateError::NoList("command"));
+        }
         set_image_and_command(container, image);
         let work_mount = json!({"name": WORK_VOLUME, "mountPath": MOUNT_PATH});
         append_unless_name_exists(container, "volumeMounts", work_mount)?;
@@ -129,21 +137,25 @@ impl PodTemplate {
         append_unless_name_exists(container, "env", temp_dir_variable)
     }
 
-    /// Returns the command that `kubectl exec` runs in a pod to start a session: the container's own command, which is
-    /// joinder, with the arguments for `pod serve`.
+    /// Returns the command that `kubectl exec` runs in a pod to start a session.
     pub(super) fn session_command(&self) -> Vec<String> {
-        let program = self.pod["spec"]["containers"][self.container_index]["command"].as_array();
-        let words = program.into_iter().flatten().filter_map(Value::as_str);
-        words
-            .chain(["pod", "serve", MOUNT_PATH])
-            .map(str::to_owned)
-            .collect()
+        let mut words = if waits_for_binary(self.container()) {
+            vec!["sh", "-c", include_str!("receive_binary.sh"), "sh"]
+        } else {
+            command_of(self.container())
+        };
+        words.extend(["pod", "serve", MOUNT_PATH]);
+        words.into_iter().map(str::to_owned).collect()
     }
 
-    /// Whether joinder's container has the placeholder for an image, which nobody can pull.
-    pub(super) fn lacks_image(&self) -> bool {
-        let image = self.pod["spec"]["containers"][self.container_index]["image"].as_str();
-        image.is_some_and(|image| image.starts_with(UNPUBLISHED_REPOSITORY))
+    /// The stock image has no glibc.
+    pub(super) fn needs_static_binary(&self) -> bool {
+        let image = self.container()["image"].as_str().unwrap_or_default();
+        image.ends_with(STOCK_IMAGE) && waits_for_binary(self.container())
+    }
+
+    fn container(&self) -> &Value {
+        &self.pod["spec"]["containers"][self.container_index]
     }
 
     pub(super) fn as_json(&self) -> &Value {
@@ -189,14 +201,42 @@ fn find_joinder_container(pod: &Value) -> Option<usize> {
         .position(|container| container["name"] == JOINDER_CONTAINER)
 }
 
-/// Makes the container run `joinder pod supervise`. The template's own image stays unless `image` is given.
-fn set_image_and_command(container: &mut Value, image: Option<&str>) {
-    if let Some(image) = image {
+fn command_of(container: &Value) -> Vec<&str> {
+    let words = container["command"].as_array().into_iter().flatten();
+    words.filter_map(Value::as_str).collect()
+}
+
+fn waits_for_binary(container: &Value) -> bool {
+    command_of(container).last() == Some(&WAIT_FOR_BINARY)
+}
+
+fn lacks_image(container: &Value) -> bool {
+    let image = container["image"].as_str();
+    image.is_none_or(|image| image.starts_with(UNPUBLISHED_REPOSITORY))
+}
+
+/// Makes the container run `joinder pod supervise`: from `image_with_joinder`, as the template says, or else with the
+/// binary that is sent to a stock image.
+fn set_image_and_command(container: &mut Value, image_with_joinder: Option<&str>) {
+    let waiting_command = json!([
+        "sh",
+        "-c",
+        include_str!("wait_for_binary.sh"),
+        WAIT_FOR_BINARY
+    ]);
+    if let Some(image) = image_with_joinder {
         container["image"] = json!(image);
-    } else if container["image"].is_null() {
-        container["image"] = json!(default_image());
+        if waits_for_binary(container) {
+            container["command"] = Value::Null;
+        }
+    } else if lacks_image(container) {
+        container["image"] = json!(STOCK_IMAGE);
+        container["command"] = waiting_command;
+    } else if command_of(container) == [WAIT_FOR_BINARY] {
+        container["command"] = waiting_command;
     }
-    if container["command"].is_null() {
+
+    if command_of(container).is_empty() {
         container["command"] = json!(["joinder"]);
     }
     container["args"] = json!(["pod", "supervise", MOUNT_PATH]);
@@ -223,20 +263,6 @@ fn append_unless_name_exists(
     Ok(())
 }
 
-/// Returns the name under which the container image of this version of joinder is published.
-///
-/// While the repository in `Cargo.toml` is still the placeholder `OWNER/…`, the name is in the reserved domain
-/// `.invalid`, so that nobody else can publish an image under it.
-fn default_image() -> String {
-    let version = env!("CARGO_PKG_VERSION");
-    let repository = env!("CARGO_PKG_REPOSITORY").trim_start_matches("https://github.com/");
-    if repository.starts_with("OWNER/") {
-        format!("{UNPUBLISHED_REPOSITORY}:{version}")
-    } else {
-        format!("ghcr.io/{}:{version}", repository.to_lowercase())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -254,6 +280,67 @@ mod tests {
     }
 
     #[test]
+    fn the_binary_is_sent_unless_the_image_has_joinder() {
+        for (keys, flag, image, is_sent) in [
+            ("", None, STOCK_IMAGE, true),
+            (
+                "image: 'not-published.invalid/joinder:1', command: [joinder]",
+                None,
+                STOCK_IMAGE,
+                true,
+            ),
+            (
+                "image: debian, command: [wait-for-joinder]",
+                None,
+                "debian",
+                true,
+            ),
+            (
+                "image: debian, command: [wait-for-joinder]",
+                Some("mine"),
+                "mine",
+                false,
+            ),
+            ("image: mine", None, "mine", false),
+        ] {
+            let text = format!("spec: {{containers: [{{name: joinder, {keys}}}]}}");
+
+            let template = PodTemplate::parse(&text, flag).unwrap();
+
+            let program = if is_sent { "sh" } else { "joinder" };
+            assert_eq!(template.container()["image"], image, "{keys}");
+            assert_eq!(template.container()["command"][0], program, "{keys}");
+            assert_eq!(template.session_command()[0], program, "{keys}");
+        }
+    }
+
+    #[test]
+    fn the_engine_puts_nodes_into_the_cgroup_of_its_pod() {
+        let template = PodTemplate::load(None, None).unwrap();
+        let script = command_of(&template.pod["spec"]["initContainers"][0])[2]
+            .replace("/proc/self/cgroup", "cgroup")
+            .replace("dockerd-entrypoint.sh", "echo");
+        let directory = tempfile::tempdir().unwrap();
+
+        for (own_cgroups, parent) in [
+            ("0::/kubepods/pod1/engine\n", "/kubepods/pod1/docker"),
+            ("0::/\n", "/docker"),
+            (
+                "1:cpu:/kubepods/pod1/engine\n0::/system.slice/containerd.service\n",
+                "/docker",
+            ),
+        ] {
+            std::fs::write(directory.path().join("cgroup"), own_cgroups).unwrap();
+            let mut shell = std::process::Command::new("sh");
+            shell.args(["-c", &script]).current_dir(directory.path());
+
+            let printed = String::from_utf8(shell.output().unwrap().stdout).unwrap();
+
+            assert_eq!(printed, format!("--cgroup-parent={parent}\n"));
+        }
+    }
+
+    #[test]
     fn nothing_of_a_wrong_template_is_dropped_without_a_word() {
         for (text, expected) in [
             (
@@ -267,6 +354,10 @@ mod tests {
             (
                 "spec: {containers: [{name: other}]}",
                 "no container named joinder",
+            ),
+            (
+                "spec: {containers: [{name: joinder, command: sh}]}",
+                "`command` must be a list",
             ),
             ("spec: {hostname: '[redacted]'}", "put the value back"),
             ("spec: {}\n---\nspec: {}", "has 2 documents"),

@@ -58,6 +58,8 @@ pub(super) struct CommandEnd {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub(super) enum FromPod {
+    /// From `receive_binary.sh`. The response is a line with the binary's size, and then the binary.
+    NeedsBinary { architecture: String },
     Hello {
         version: String,
         has_assignment: bool,

@@ -25,6 +25,7 @@ pub(super) type Reports = mpsc::Sender<(usize, Report)>;
 pub(super) enum Report {
     Connected,
     OtherVersion(String),
+    OtherArchitecture(String),
     Activity(String),
     Result(Delivery, std::fs::File),
     /// The pod's command has ended. The collector answers once it has stored all earlier results, and only then is the
@@ -32,6 +33,13 @@ pub(super) enum Report {
     CommandEnded(CommandEnd, oneshot::Sender<()>),
     /// The session has ended, with this error message if it has failed. This is always its last report.
     SessionClosed(Option<String>),
+}
+
+async fn send_own_binary(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+    // Unlike its path, this is still the running binary after the user has rebuilt it.
+    let binary = File::open("/proc/self/exe").await?;
+    send(output, &binary.metadata().await?.len()).await?;
+    send_archive(output, binary).await
 }
 
 pub(super) struct Session {
@@ -51,7 +59,15 @@ impl Session {
         mut input: impl AsyncBufRead + Unpin,
         mut output: impl AsyncWrite + Unpin,
     ) -> io::Result<()> {
-        let greeting = timeout(MAX_SILENCE, receive(&mut input)).await??;
+        let mut greeting = timeout(MAX_SILENCE, receive(&mut input)).await??;
+        if let FromPod::NeedsBinary { architecture } = greeting {
+            if architecture != std::env::consts::ARCH {
+                return self.report(Report::OtherArchitecture(architecture)).await;
+            }
+            timeout(MAX_TRANSFER_TIME, send_own_binary(&mut output)).await??;
+            greeting = timeout(MAX_TRANSFER_TIME, receive(&mut input)).await??;
+        }
+
         let FromPod::Hello {
             version,
             has_assignment,
@@ -113,7 +129,9 @@ impl Session {
                     self.report(Report::Result(delivery, archive)).await?;
                 }
                 FromPod::Ended { end } => return Ok(end),
-                FromPod::Hello { .. } => return Err(unexpected_message()),
+                FromPod::Hello { .. } | FromPod::NeedsBinary { .. } => {
+                    return Err(unexpected_message());
+                }
             }
             message = timeout(MAX_SILENCE, receive(input)).await??;
         }
