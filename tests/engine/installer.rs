@@ -9,7 +9,9 @@ async fn run_installer(script: &str, timeout: &str) -> FinishedRun {
         "{{version: 2, cluster: {{name: one, controlPlanes: 2, workers: 1}},
           tasks: [{{name: install, timeout: {timeout}, install: {{cmd: sh, args: [-c, '{script}']}}}}]}}"
     );
-    let run = Rig::new().run_in_real_time(&plan(&workflow)).await;
+    let run = Rig::with_empty_nodes()
+        .run_in_real_time(&plan(&workflow))
+        .await;
     run.assert_first_failure("install");
     run.assert_nothing_left();
     run

@@ -341,6 +341,26 @@ fn a_difference_that_was_asked_for_excuses_no_other() {
 }
 
 #[test]
+fn an_external_etcd_may_run_on_the_first_node() {
+    let mut records = recorded();
+    let address = inspection(&mut records, FIRST).address;
+    let endpoint = format!("https://{address}:2379");
+    for name in [FIRST, JOINER] {
+        let node = inspection(&mut records, name);
+        cluster_configuration(node)["etcd"]["external"] = json!({"endpoints": [endpoint]});
+        set_flag(
+            node,
+            "kube-apiserver",
+            &format!("--etcd-servers={endpoint}"),
+        );
+    }
+
+    for judgement in judge(&Invariants::default(), &records) {
+        assert!(!judgement.actual.starts_with(JOINER), "{judgement:?}");
+    }
+}
+
+#[test]
 fn a_patch_that_kubeadm_has_applied_only_on_the_first_node_is_a_flaw() {
     let mut records = recorded();
     set_flag(

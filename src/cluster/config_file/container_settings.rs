@@ -174,7 +174,7 @@ pub(super) fn adapt_etcd(
             );
         }
     } else if was_external {
-        report.add_replacement("etcd", "external", "on the control planes");
+        report.add_replacement("etcd", "external", "stacked");
         report.warn("the test cluster has no external etcd, so its joins also add etcd members; to keep etcd external, add `--etcd-on own-nodes`");
     }
 }

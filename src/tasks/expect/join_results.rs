@@ -197,7 +197,7 @@ pub fn describe_residues(residues: &Residues) -> impl Iterator<Item = String> {
 /// etcd has started.
 fn describe_with_repair(residue: Residue) -> &'static str {
     match residue {
-        Residue::None => "nothing in etcd",
+        Residue::None => "no etcd member with that node's name or address",
         // A reset must be followed by a new join. In kubeadm 1.36.3, `kubeadm reset` alone removes no member here: it
         // finds its configuration through the Node object, which does not exist yet.
         Residue::UnnamedLearner => {

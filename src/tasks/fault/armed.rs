@@ -131,7 +131,9 @@ impl FaultManager {
         let (verdict_sender, verdict_receiver) = mpsc::unbounded_channel();
         let mut armed = ArmedFaults::new(context, self.proxies.clone(), faults, verdict_receiver);
 
-        if !faults.is_empty() {
+        let events = &armed.context.events;
+        let has_members = events.read_state(|state| !state.cluster.members.is_empty());
+        if has_members && !faults.is_empty() {
             armed.report_health("before").await;
         }
 

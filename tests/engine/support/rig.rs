@@ -75,6 +75,15 @@ impl Rig {
         }
     }
 
+    /// The default image has `admin.conf` already, because the fake kubeadm writes no files.
+    pub(crate) fn with_empty_nodes() -> Self {
+        let rig = Self::new();
+        let mut files = image_files("v1.36.3");
+        files.retain(|(path, _)| !path.starts_with("/etc/kubernetes"));
+        rig.engine.add_image("node", Labels::new(), files);
+        rig
+    }
+
     /// Replaces the node image by the default one with these additional files, each a path and its text.
     pub(crate) fn add_to_image(&self, extra_files: &[(&str, &str)]) {
         let mut files = image_files("v1.36.3");
