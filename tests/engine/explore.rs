@@ -604,7 +604,12 @@ async fn shared_runs_pass_the_same_trials_with_fewer_joins() {
 
     let result = search(folder.path(), &shared, None).await.unwrap();
 
-    assert_eq!(result.passed, search_once(&single).await.passed);
+    let alone = search_once(&single).await;
+    assert_eq!(
+        result.passed, alone.passed,
+        "{}\n{}",
+        result.summary, alone.summary
+    );
     assert!(shared.join_count < single.join_count);
     let page = fs::read_to_string(folder.path().join("explore.html")).unwrap();
     assert_eq!(page.matches("group&nbsp;1<").count(), 2);

@@ -381,6 +381,7 @@ impl Kubernetes {
 
         sample.status = Some(MemberStatus {
             id: member.id,
+            cluster_id: Some(MemberId(0xc1)),
             leader: Some(MemberId(1)),
             term: 2,
             is_learner: member.is_learner,
