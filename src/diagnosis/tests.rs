@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::catalog::{CATALOG, Reproduction, Retry};
 use super::etcdctl::EtcdctlOutput;
+use super::fact::{Fact, FactKind};
 use super::run_facts::collect_clues;
 use super::{Clues, Finding, Source, diagnose};
 use joinder_model::event::failure::FailureFacts;
@@ -354,6 +355,26 @@ fn a_problem_in_a_log_is_not_the_cause_of_an_error_that_it_cannot_lead_to() {
         summarize(&explain(&format!("{logs}{error}"))),
         "token-invalid"
     );
+}
+
+#[test]
+fn a_request_that_is_forbidden_without_a_quorum_is_no_lack_of_permissions() {
+    for error in [
+        r#"error execution phase control-plane: pods "a" is forbidden: User "kubernetes-admin" cannot get resource "pods""#,
+        r#"error execution phase preflight: configmaps "cluster-info" is forbidden: User "system:anonymous" cannot get resource "configmaps""#,
+    ] {
+        let mut clues = Clues::default();
+        clues
+            .read_text(Source::File("text".into()), error.as_bytes())
+            .unwrap();
+        clues.add_fact(Fact::new(
+            FactKind::NoLeader,
+            "etcd knows no leader".to_owned(),
+        ));
+
+        assert!(summarize(&explain(error)).ends_with("-forbidden"));
+        assert_eq!(summarize(&diagnose(&clues)[0].finding), "quorum-lost");
+    }
 }
 
 #[test]

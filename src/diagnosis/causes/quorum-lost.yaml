@@ -2,7 +2,8 @@ title: etcd has lost its quorum
 about: Half of the voters or more are down, so no API server works. Of two voters, one is enough for that.
 frequency: occasional
 endsIn: [api-silent, api-refused, etcd-unreachable, etcd-call-timed-out]
-explains: [member-down, api-server-down, wrong-endpoint]
+# An API server that starts without etcd cannot read its RBAC rules, so it forbids everything.
+explains: [member-down, api-server-down, wrong-endpoint, admin-forbidden, cluster-info-forbidden]
 hints: [is starting a new election]
 signs:
 - fact: no-leader
