@@ -337,6 +337,18 @@ async fn nodes_of_another_version_have_its_programs_and_documents_that_it_reads(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_kubeadm_of_another_version_pulls_no_images_of_its_own() {
+    let rig = create_skewed_cluster(3).await;
+
+    let never_pulls = |node| {
+        rig.read_file(node, "/kind/kubeadm.conf")
+            .contains("imagePullPolicy: Never")
+    };
+    assert!(never_pulls("one-control-plane-3"));
+    assert!(!never_pulls("one-control-plane-2"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn all_join_in_kinders_order_or_all_at_once() {
     for (order, first_node, expected_at_once) in [
         (Order::Serial, "one-control-plane-2", 1),

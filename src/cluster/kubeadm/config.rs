@@ -83,6 +83,8 @@ pub struct ConfiguredNode {
     name: Option<String>,
     /// One for each version of IP; the first is advertised.
     addresses: Vec<IpAddr>,
+    /// Whether its kubeadm is of another version than the cluster and its node image.
+    has_own_version: bool,
     /// Texts with the user's changes for this node alone, which are applied last.
     pub patches: Vec<String>,
 }
@@ -101,6 +103,7 @@ impl ConfiguredNode {
         Self {
             name,
             addresses: cluster.network.addresses(Host::node(node.index)),
+            has_own_version: cluster.skew.contains_key(&node.name),
             patches: settings.kubeadm,
         }
     }
@@ -436,6 +439,10 @@ fn node_registration(rules: &VersionRules, node: &ConfiguredNode) -> Value {
     if let Some(name) = &node.name {
         registration["name"] = json!(name);
     }
+    // This kubeadm would pull the CoreDNS of its own version, which the cluster does not run. The kubelet still pulls what it lacks.
+    if node.has_own_version {
+        registration["imagePullPolicy"] = json!("Never");
+    }
     registration
 }
 
@@ -484,6 +491,7 @@ mod tests {
         ConfiguredNode {
             name: Some(name.to_owned()),
             addresses: vec![[10, 213, 0, 11].into()],
+            has_own_version: false,
             patches: Vec::new(),
         }
     }
