@@ -5,11 +5,8 @@ use thiserror::Error;
 /// `cargo install --git` ignores `.cargo/config.toml`, and so does any build with `RUSTFLAGS`.
 pub const IS_STATIC: bool = cfg!(target_feature = "crt-static");
 
-/// Replaces a dynamically linked program.
-pub const STATIC_INSTALL_COMMAND: &str = concat!(
-    "RUSTFLAGS=-Ctarget-feature=+crt-static cargo install --locked --force --target host-tuple --git ",
-    env!("CARGO_PKG_REPOSITORY")
-);
+/// Replaces a dynamically linked program. `URL` stands for the repository from which the user has installed it.
+pub const STATIC_INSTALL_COMMAND: &str = "RUSTFLAGS=-Ctarget-feature=+crt-static cargo install --locked --force --target host-tuple --git URL";
 
 /// joinder cannot run in an image.
 #[derive(Clone, Debug, Error)]
