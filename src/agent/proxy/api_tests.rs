@@ -131,7 +131,14 @@ impl Fixture {
         let (to_server, server_end) = duplex(BUFFER_BYTES);
         self.tasks
             .spawn(serve_identities(self.server_config(), server_end));
+        self.connect_to(to_server, client).await
+    }
 
+    async fn connect_to(
+        &mut self,
+        to_server: DuplexStream,
+        client: ClientConfig,
+    ) -> SendRequest<Bytes> {
         let stream = self
             .connect_through_proxy(client, Ok(to_server))
             .await
@@ -210,6 +217,46 @@ async fn the_api_server_sees_kubeadms_own_identity() {
     let call = lock(&fixture.calls)[0].clone();
     assert_eq!(call.method, "get nodes/cp2");
     assert_eq!(call.status_code, Some(200));
+}
+
+/// The API server does this after an anonymous request, such as that for `cluster-info`.
+async fn answer_once_and_close(config: ServerConfig, stream: DuplexStream) {
+    let acceptor = TlsAcceptor::from(Arc::new(config));
+    let stream = acceptor.accept(stream).await.expect("TLS");
+    let mut server = h2::server::handshake(stream).await.expect("a handshake");
+    let (_, mut respond) = server.accept().await.expect("open").expect("a request");
+
+    let mut body = respond
+        .send_response(Response::new(()), false)
+        .expect("sent");
+    body.send_data("the last response".into(), true)
+        .expect("sent");
+    server.graceful_shutdown();
+    while let Some(Ok(_)) = server.accept().await {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_arrives_although_the_server_has_closed_its_connection_since() {
+    let mut fixture = Fixture::new();
+    fixture.faults.add(CallFault {
+        key: "late".into(),
+        id: "late".into(),
+        method: "get nodes".into(),
+        since: None,
+        endpoints: Vec::new(),
+        nth: 1,
+        times: 1,
+        action: CallAction::Delay { millis: 100 },
+    });
+    let (to_server, server_end) = duplex(BUFFER_BYTES);
+    fixture
+        .tasks
+        .spawn(answer_once_and_close(fixture.server_config(), server_end));
+    let kubeadm = fixture.connect_to(to_server, fixture.client(None)).await;
+
+    let response = get(&kubeadm, NODE_URL).await.expect("answered");
+
+    assert_eq!(response, (200, "the last response".to_owned()));
 }
 
 #[tokio::test]

@@ -1,12 +1,15 @@
 //! One connection from kubeadm, and the matching one to the server.
 
+use std::future::poll_fn;
 use std::time::Duration;
 
 use bytes::Bytes;
 use h2::server::{Connection, SendResponse};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 
+use super::forward::run_with_side_task;
 use super::proxied_call::{CallContext, CallEnd, ProxyState, handle_call};
 use joinder_system::wait::{timeout, wait_for_all};
 
@@ -14,6 +17,8 @@ use joinder_system::wait::{timeout, wait_for_all};
 const ORPHANED_CALLS_TIMEOUT: Duration = Duration::from_secs(30);
 /// After the server's connection has ended, how long calls may take to end and be reported.
 const BROKEN_CALLS_TIMEOUT: Duration = Duration::from_secs(1);
+/// Lets kubeadm's connection write the frames that the last call has queued. h2 cannot be asked whether it has.
+const FLUSH_TIME: Duration = Duration::from_millis(1);
 
 enum ClosedBy {
     Kubeadm,
@@ -59,7 +64,7 @@ where
         )
         .await;
     match closed_by {
-        ClosedBy::Server => calls.finish_without_server().await,
+        ClosedBy::Server => calls.deliver_last_responses(&mut kubeadm_connection).await,
         ClosedBy::Kubeadm => {
             // This tells the open calls that kubeadm has gone.
             drop(kubeadm_connection);
@@ -105,6 +110,22 @@ impl OpenCalls {
                 _ = server_connection_task.join_next() => return ClosedBy::Server,
             }
         }
+    }
+
+    /// Passes on what the server has sent before it closed its connection, as the API server does after each anonymous request.
+    async fn deliver_last_responses(
+        &mut self,
+        kubeadm_connection: &mut Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
+    ) {
+        let finish_calls = async {
+            self.finish_without_server().await;
+            sleep(FLUSH_TIME).await;
+        };
+        // A connection only writes while it is polled.
+        let write_frames = async {
+            let _ = poll_fn(|context| kubeadm_connection.poll_closed(context)).await;
+        };
+        run_with_side_task(finish_calls, write_frames).await;
     }
 
     /// Gives the open calls a short time to end and be reported, after the connection to the server has ended.

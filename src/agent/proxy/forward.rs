@@ -118,7 +118,7 @@ pub(super) async fn forward_streaming(
 }
 
 /// Runs two futures together until `main` ends. `side_task` may end earlier, and is dropped if it has not.
-async fn run_with_side_task<T>(
+pub(super) async fn run_with_side_task<T>(
     main: impl Future<Output = T>,
     side_task: impl Future<Output = ()>,
 ) -> T {
