@@ -229,6 +229,7 @@ fn known_bad_covers_the_images_that_kind_has_published() {
     let expected = [
         "backup-under-load",
         "list-answer-lost",
+        "reset-list-answer-lost",
         "reset-while-api-is-away",
     ];
 
@@ -236,7 +237,9 @@ fn known_bad_covers_the_images_that_kind_has_published() {
         "backup-is-torn",
         "corefile-answer-lost",
         "foreign-pod-rolls-back",
+        "init-read-refused",
         "init-waits-one-minute",
+        "join-config-answer-lost",
         "join-read-refused",
         "killed-between-renames",
         "member-leaves-during-join",
@@ -246,6 +249,7 @@ fn known_bad_covers_the_images_that_kind_has_published() {
         "reset-read-refused",
         "reset-without-manifest",
         "token-ends-during-join",
+        "upgrade-job-answer-lost",
         "upgrade-node-goes-back",
         "upgrade-panics",
         "upgrade-takes-quorum",

@@ -1,0 +1,26 @@
+# yaml-language-server: $schema=../../schema/workflow.v2.json
+# open: no report known
+# bad: kubernetes v1.37.3
+#
+# `kubeadm init` lists CoreDNS's Deployments only once (`deployedDNSReplicas`). One error ends it after the control plane has started, and
+# preflight refuses the next attempt.
+version: 2
+summary: The API server refuses one request, and kubeadm init fails
+vars: {kubernetes: v1.36}
+cluster:
+  name: init-refused
+  kubernetes: "{{ .vars.kubernetes }}"
+invariants: {off: [cause]}
+knownBad:
+- kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
+  issue: no report known
+  fails: {step: init, error: couldn't retrieve DNS addon deployments}
+tasks:
+- name: init
+  timeout: 5m
+  init: {}
+  faults:
+  - {id: once, on: {call: list deployments, node: cp1}, do: {refuse: {status: 503}}}
+- name: delete
+  force: true
+  delete: {}
