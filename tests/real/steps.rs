@@ -63,7 +63,7 @@ const UPGRADE: &str = "
 ";
 
 const RESTORE: &str = "
-- {name: renew, timeout: 3m, certs: {}}
+- {name: renew, timeout: 3m, certs: {}, watchCalls: true}
 - {name: backup, backup: {}}
 - {name: truncated, exec: {nodes: cp1, script: 'cp /var/lib/etcd-backup.db /root; truncate -s 50K /var/lib/etcd-backup.db'}}
 - {name: not with this, ignoreError: true, restore: {}}
