@@ -232,11 +232,16 @@ impl<'a> BatchJudge<'a, '_> {
         tasks: &TrialTasks,
     ) -> Result<(), ExploreError> {
         if let Some((combined, result)) = outcome.failure {
+            let judged = outcome.results.first().map(|(trial, _)| trial);
+            let suspect = judged.or(outcome.isolated.first());
             self.search.show_with_counter(&match &result {
                 TrialResult::Undecided { reason } => {
                     format!("the shared run is undecided: {reason}")
                 }
-                _ => format!("the shared run has failed after {}", combined.fault),
+                _ => format!(
+                    "the shared run has failed after {}",
+                    suspect.unwrap_or(&combined).fault
+                ),
             });
             let attempt = self.describe_attempt(result, group, tasks);
             let failure = SharedFailure { combined, attempt };

@@ -131,41 +131,14 @@ impl<'a> Alignment<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::point_names::{CallNames, trace_calls_and_phases};
-    use super::super::task_log::TaskLog;
+    use super::super::fixture::{log_of_calls, points_of_calls};
     use super::*;
-
-    /// A `!` marks a call with a fault.
-    fn parse_calls(text: &str) -> Vec<NodeCall> {
-        let calls = text.split(' ').map(|word| NodeCall {
-            node: "cp2".to_owned(),
-            call: KubeadmCall {
-                method: word.trim_end_matches('!').to_owned(),
-                endpoint: String::new(),
-                began: Stamp::default(),
-                ended: Stamp::default(),
-                status_code: Some(0),
-                message: String::new(),
-                disturbance: word.ends_with('!').then(String::new),
-            },
-        });
-        calls.collect()
-    }
 
     /// For each call of the good run: `r` if it was hit and retried, `x` if it was only hit, and otherwise `-`.
     fn align(good_run: &str, shared_run: &str) -> String {
-        let log = TaskLog {
-            calls: parse_calls(good_run),
-            ..TaskLog::default()
-        };
-        let names = CallNames {
-            cluster_name: "one",
-            stable_names: &BTreeSet::new(),
-        };
-        let visits = trace_calls_and_phases(&log, &names);
-        let points: Vec<Point> = visits.into_iter().map(|visit| visit.point).collect();
+        let points = points_of_calls(good_run);
 
-        let hits = find_hits(&points, &parse_calls(shared_run));
+        let hits = find_hits(&points, &log_of_calls(shared_run).calls);
         let marks = points.iter().map(|point| match hits.get(point) {
             Some(hit) if hit.is_retried => 'r',
             Some(_) => 'x',

@@ -14,6 +14,8 @@ mod explored_task;
 mod fault_trials;
 mod finding;
 mod finding_files;
+#[cfg(test)]
+mod fixture;
 mod folder;
 mod grouping;
 mod images;

@@ -9,6 +9,7 @@ use super::baseline::{Baseline, GoodRuns};
 use super::explored_task::Subject;
 use super::fault_trials::{Trial, single_fault_trials};
 use super::finding::{Suspect, merge_suspects};
+use super::fixture::failure;
 use super::grouping::Grouping;
 use super::journal::{Attempt, Entry, Journal, Verification, VerificationVerdict};
 use super::judge::{Judge, TrialResult};
@@ -191,18 +192,6 @@ fn a_reset_that_keeps_its_member_has_lost_the_quorum_and_is_known_only_at_its_ow
 const CERTS_REFUSED: &str = "cp2: get secrets/kubeadm-certs, refused";
 const REFUSAL: &str =
     "error execution phase download-certs: error downloading certs: refused by joinder's fault";
-
-fn failure(severity: Severity, error: &str) -> Symptom {
-    Symptom {
-        severity,
-        error: Some(error.to_owned()),
-        warning: None,
-        differences: Vec::new(),
-        missing_writes: Vec::new(),
-        is_noticed_after_task: false,
-        failed_check: String::new(),
-    }
-}
 
 fn join_trial(description: &str) -> Trial {
     let subject = subject("join");

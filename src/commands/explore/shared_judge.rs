@@ -6,7 +6,7 @@
 use std::ops::Bound;
 
 use super::call_alignment::{Hit, Hits, find_hits};
-use super::fault_trials::Trial;
+use super::fault_trials::{Disturbance, Trial};
 use super::judge::{Judge, TrialResult};
 use super::task_log::{RunLog, TaskLog};
 use super::workflows::TrialTasks;
@@ -76,7 +76,7 @@ impl Judge<'_> {
         let hits = find_hits(&self.baseline.points, &log.calls);
         Some(match result {
             TrialResult::Passed { .. } => self.pass_retried_calls(&proven, &hits, log),
-            TrialResult::Suspect { .. } => suspect_last_call(proven, &hits, result),
+            TrialResult::Suspect { .. } => suspect_last_call(proven, &hits, log, result),
             TrialResult::Undecided { .. } => GroupOutcome::failed(combined.clone(), result),
         })
     }
@@ -160,25 +160,52 @@ fn judge_without_proof(
     }
 }
 
-/// The failure is the result of the last fault if kubeadm has retried all calls but that one. Otherwise the last fault
-/// first gets its own run, so that it is not added to the finding of another.
-fn suspect_last_call(proven: Trial, hits: &Hits, result: TrialResult) -> GroupOutcome {
+/// The failure is the result of the last fault if kubeadm has given up at that call, and has either retried all others or
+/// made no call afterwards. Otherwise the last fault first gets its own run, so that it is not added to the finding of
+/// another.
+fn suspect_last_call(
+    proven: Trial,
+    hits: &Hits,
+    log: &TaskLog,
+    result: TrialResult,
+) -> GroupOutcome {
+    let last = last_fault_in_time(&proven, hits, log);
     let has_retried_others = proven
-        .combined_with
-        .iter()
+        .faults()
+        .filter(|fault| *fault != last)
         .all(|fault| hits.get(&fault.point).is_some_and(|hit| hit.is_retried));
-    let has_given_up_last = hits
-        .get(&proven.fault.point)
-        .is_some_and(|hit| !hit.is_retried);
+    let is_loss = matches!(&result, TrialResult::Suspect { symptom } if symptom.severity.is_loss());
+    let is_cause = hits.get(&last.point).is_some_and(|hit| {
+        let has_failed_there =
+            !log.has_step_passed() && log.calls.iter().all(|made| made.call.began <= hit.time);
+        !hit.is_retried && (has_retried_others || (has_failed_there && !is_loss))
+    });
 
-    let last = proven.with_only(&proven.fault);
+    let last = proven.with_only(last);
     let mut outcome = GroupOutcome::failed(proven, result.clone());
-    if has_retried_others && has_given_up_last {
+    if is_cause {
         outcome.results.push((last, result));
     } else {
         outcome.isolated.push(last);
     }
     outcome
+}
+
+/// This is not always the fault of the last point: if a polling loop takes longer than in the good runs, it triggers the
+/// fault of a later, equal call.
+fn last_fault_in_time<'t>(proven: &'t Trial, hits: &Hits, log: &TaskLog) -> &'t Disturbance {
+    let affected_calls = log
+        .calls
+        .iter()
+        .filter(|made| made.call.disturbance.is_some());
+    let last_time = affected_calls.map(|made| made.call.began).max();
+    proven
+        .faults()
+        .find(|fault| {
+            hits.get(&fault.point)
+                .is_some_and(|hit| Some(hit.time) == last_time)
+        })
+        .unwrap_or(&proven.fault)
 }
 
 /// If the attempt after a kill skips the interrupted call, it has taken another path, and its own kill hides where that
@@ -206,4 +233,69 @@ fn pass_recovered_kills(proven: &Trial, killed_attempts: &[&TaskLog]) -> GroupOu
         }
     }
     outcome
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fault_trials::FaultKind;
+    use super::super::fixture::{failure, log_of_calls, points_of_calls};
+    use super::super::symptom::Severity;
+    use super::*;
+
+    /// Judges a failed run in which each call of the good run had a fault, and says what follows for which call.
+    fn blame(good_run: &str, failed_run: &str, severity: Severity) -> String {
+        let points = points_of_calls(good_run);
+        let kind = FaultKind::Refused;
+        let mut faults: Vec<_> = points
+            .iter()
+            .cloned()
+            .map(|point| Disturbance { point, kind })
+            .collect();
+        let proven = Trial {
+            subject: String::new(),
+            fault: faults.pop().unwrap(),
+            earlier_fault: None,
+            combined_with: faults,
+        };
+        let log = log_of_calls(failed_run);
+        let hits = find_hits(&points, &log.calls);
+        let symptom = failure(severity, "an error");
+
+        let outcome = suspect_last_call(proven, &hits, &log, TrialResult::Suspect { symptom });
+
+        match outcome.results.first() {
+            Some((trial, _)) => format!("{} has failed", trial.fault.point),
+            None => format!("{} runs alone", outcome.isolated[0].fault.point),
+        }
+    }
+
+    #[test]
+    fn a_fault_that_a_poll_has_triggered_early_is_not_the_last_one() {
+        let failed_run = "Range! Range Status! Status Status! Status MemberList!";
+
+        let result = blame(
+            "Range Status MemberList Status",
+            failed_run,
+            Severity::CleanFailure,
+        );
+
+        assert_eq!(result, "cp2: MemberList has failed");
+    }
+
+    #[test]
+    fn after_a_fallback_only_an_immediate_error_without_a_loss_needs_no_own_run() {
+        for (failed_run, severity, expected) in [
+            ("Range! Status!", Severity::CleanFailure, "has failed"),
+            (
+                "Range! Status! MemberList",
+                Severity::CleanFailure,
+                "runs alone",
+            ),
+            ("Range! Status!", Severity::LostData, "runs alone"),
+        ] {
+            let result = blame("Range Status", failed_run, severity);
+
+            assert_eq!(result, format!("cp2: Status {expected}"));
+        }
+    }
 }
