@@ -9,8 +9,8 @@ use super::address_flags::hosts_of_one_node;
 use super::document::{
     Document, ENDPOINT, INIT_CERTIFICATE_KEY, JOIN_CERTIFICATE_KEY, JOIN_TOKENS, NODE_NAME_POINTER,
 };
-use super::hidden_mistakes::is_placeholder;
 use super::host_scanner::WrittenHost;
+use super::value_rule::is_placeholder;
 use super::yaml_to_json::Reader;
 use crate::kubeadm::overrides::{INIT_CONFIGURATION, JOIN_CONFIGURATION};
 

@@ -342,7 +342,12 @@ fn is_secret(field: &str, text: &str) -> bool {
         return false;
     }
 
-    has_secret(&format!("{field}={text}"))
+    let has_http_credentials = ["authorization=", "authorization:"].iter().any(|header| {
+        text.to_lowercase()
+            .split([',', ' '])
+            .any(|word| word.starts_with(header))
+    });
+    has_http_credentials || has_secret(&format!("{field}={text}"))
 }
 
 fn has_secret(text: &str) -> bool {

@@ -3,31 +3,25 @@
 use std::net::IpAddr;
 use std::num::NonZeroU16;
 
-use serde_json::Value;
+use semver::Version;
 
 use super::document::{
     DISCOVERY_SERVER, Document, ENDPOINT, INIT_CERTIFICATE_KEY, JOIN_CERTIFICATE_KEY, JOIN_TOKENS,
-    KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS, NODE_NAME_POINTER,
-    setting_name,
+    KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS, KUBERNETES_VERSION,
+    NODE_NAME_POINTER, setting_name,
 };
 use super::host_scanner::{WrittenHost, split_endpoint};
+use super::value_rule::{ValueRule, is_placeholder};
 use super::yaml_to_json::Reader;
 use crate::kubeadm::overrides::JOIN_CONFIGURATION;
 use joinder_system::secret::remember;
 
 const INIT_TOKENS: &str = "/bootstrapTokens/*/token";
 const TOKEN_DISCOVERY: &str = "/discovery/bootstrapToken";
+const ETCD_CERTIFICATE: &str = "/etcd/external/certFile";
+const ETCD_KEY: &str = "/etcd/external/keyFile";
 /// What `kubeadm config print init-defaults` has as `advertiseAddress`.
 const EXAMPLE_ADDRESS: &str = "1.2.3.4";
-
-/// What kubeadm requires of some values.
-struct ValueRule {
-    /// JSON pointers, in which `*` stands for each item of a list.
-    settings: &'static [&'static str],
-    is_valid: fn(&str) -> bool,
-    /// Completes "it is not …".
-    expected: &'static str,
-}
 
 const SECRET_RULES: [ValueRule; 2] = [
     ValueRule {
@@ -42,7 +36,22 @@ const SECRET_RULES: [ValueRule; 2] = [
     },
 ];
 
-const OTHER_RULES: [ValueRule; 10] = [
+const OTHER_RULES: [ValueRule; 13] = [
+    ValueRule {
+        settings: &["/etcd/external/endpoints/*"],
+        is_valid: |text| text.contains("://"),
+        expected: "a URL such as https://HOST:2379",
+    },
+    ValueRule {
+        settings: &["/etcd/external/caFile", ETCD_CERTIFICATE, ETCD_KEY],
+        is_valid: |text| text.starts_with('/'),
+        expected: "an absolute path",
+    },
+    ValueRule {
+        settings: &[KUBERNETES_VERSION],
+        is_valid: is_version_or_label,
+        expected: "a version such as v1.36.3, or a label such as stable-1.36",
+    },
     ValueRule {
         settings: &[ENDPOINT],
         is_valid: is_endpoint,
@@ -118,50 +127,11 @@ const EXCLUSIVE_SETTINGS: [[&str; 2]; 3] = [
     ["/bootstrapTokens/0/ttl", "/bootstrapTokens/0/expires"],
 ];
 
-impl ValueRule {
-    /// Returns the JSON pointer and the text of each value in a document that this rule is about.
-    fn find_values(&self, document: &Document) -> Vec<(String, String)> {
-        let mut values = Vec::new();
-        for pointer in self
-            .settings
-            .iter()
-            .flat_map(|setting| expand_wildcard(setting, document))
-        {
-            match document.value.pointer(&pointer) {
-                Some(Value::String(text)) if !text.is_empty() => {
-                    values.push((pointer, text.clone()));
-                }
-                Some(Value::Number(number)) => values.push((pointer, number.to_string())),
-                _ => {}
-            }
-        }
-        values
-    }
-
-    fn check(&self, document: &Document, reader: &mut Reader) {
-        for (pointer, text) in self.find_values(document) {
-            if (self.is_valid)(&text) {
-                continue;
-            }
-
-            let position = document.position(&pointer);
-            if is_placeholder(&text) {
-                reader.warn(position, "kubeadm refuses this placeholder unless it is filled in; the test cluster has its own value");
-            } else {
-                let expected = self.expected;
-                reader.warn_of_refusal(position, format!("kubeadm refuses this, because it is not {expected}; the test cluster has its own value"));
-            }
-        }
-    }
-}
-
-fn expand_wildcard(setting: &str, document: &Document) -> Vec<String> {
-    let Some((list, below_item)) = setting.split_once("/*") else {
-        return vec![setting.to_owned()];
-    };
-    (0..document.items(list).len())
-        .map(|index| format!("{list}/{index}{below_item}"))
-        .collect()
+fn is_version_or_label(text: &str) -> bool {
+    let without_bucket = text.rsplit('/').next().unwrap_or(text);
+    let channel = without_bucket.split('-').next();
+    matches!(channel, Some("stable" | "latest"))
+        || Version::parse(without_bucket.trim_start_matches('v')).is_ok()
 }
 
 /// Warns of each wrong value for which the test cluster has its own, so that a run would not show the mistake.
@@ -176,10 +146,22 @@ pub(super) fn warn_of_mistakes_in_replaced_values(document: &Document, reader: &
         }
     }
     for rule in SECRET_RULES.iter().chain(&OTHER_RULES) {
-        rule.check(document, reader);
+        rule.check(document, "the test cluster has its own value", reader);
     }
 
     warn_of_unusable_node_address(document, reader);
+    warn_of_unknown_cgroup_driver(document, reader);
+}
+
+fn warn_of_unknown_cgroup_driver(document: &Document, reader: &mut Reader) {
+    if let Some(driver) = document.text("/cgroupDriver")
+        && !matches!(driver, "systemd" | "cgroupfs")
+    {
+        reader.warn(
+            document.position("/cgroupDriver"),
+            "the kubelet only knows `systemd` and `cgroupfs`; the test cluster has its own value",
+        );
+    }
 }
 
 fn warn_of_unusable_node_address(document: &Document, reader: &mut Reader) {
@@ -239,6 +221,12 @@ pub(super) fn warn_of_missing_or_exclusive_settings(document: &Document, reader:
             reader.warn_of_refusal(document.position(second), format!("kubeadm refuses this together with `{other}`; the test cluster has only that one"));
         }
     }
+    if document.text(ETCD_CERTIFICATE).is_some() != document.text(ETCD_KEY).is_some() {
+        reader.warn_of_refusal(
+            document.position("/etcd/external"),
+            "kubeadm needs both `certFile` and `keyFile`, or neither; the test cluster has its own",
+        );
+    }
     if document.kind != JOIN_CONFIGURATION {
         return;
     }
@@ -273,15 +261,6 @@ fn missing_discovery_settings(join: &Document) -> Vec<&'static str> {
         missing.push("a list of `caCertHashes` or `unsafeSkipCAVerification`");
     }
     missing
-}
-
-/// Whether a value was redacted or is yet to be filled in, as `<token>`, `$TOKEN`, `MY_TOKEN` or `10.x.x.x`.
-pub(super) fn is_placeholder(text: &str) -> bool {
-    const MARKS: [&str; 8] = ["<", "$", "{", "**", "...", "xxx", "x.x", "redacted"];
-
-    let lower_case = text.to_lowercase();
-    let is_variable_name = text.chars().all(|c| c.is_ascii_uppercase() || c == '_');
-    is_variable_name || MARKS.iter().any(|mark| lower_case.contains(mark))
 }
 
 fn is_token(text: &str) -> bool {

@@ -119,7 +119,8 @@ pub(super) fn read_kind_cluster(
     let mut cluster = KindCluster {
         reader,
         spec: ClusterSpec {
-            name: settings["name"].as_str().map(str::to_owned),
+            // kind allows dots, but a node's host name must be a single label here.
+            name: settings["name"].as_str().map(|name| name.replace('.', "-")),
             // `add_nodes` counts them.
             control_planes: Some(0),
             ..ClusterSpec::default()

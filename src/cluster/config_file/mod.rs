@@ -20,6 +20,7 @@ mod hidden_mistakes;
 mod host_scanner;
 mod inline;
 mod join_hazards;
+mod kept_mistakes;
 mod kind_cluster;
 mod kind_json_patch;
 mod kubeadm_shapes;
@@ -34,6 +35,7 @@ mod subnet_checks;
 mod tests;
 mod topology_settings;
 mod translate;
+mod value_rule;
 mod yaml_to_json;
 
 pub use change_report::ConfigReport;

@@ -11,9 +11,10 @@ use super::hidden_mistakes::{
     warn_of_missing_or_exclusive_settings, warn_of_mistakes_in_replaced_values,
     warn_of_wrong_api_version,
 };
+use super::kept_mistakes::warn_of_mistakes_in_kept_values;
 use super::kind_cluster::{has_api_version_of_kind, is_kind_cluster, read_kind_cluster};
 use super::needed_files::warn_of_unmounted_files;
-use super::subnet_checks::warn_of_invalid_subnets;
+use super::subnet_checks::{warn_of_invalid_subnets, warn_of_mixed_ip_families};
 use super::yaml_to_json::{Reader, has_template, objects_in, position_at, text_of};
 use crate::kubeadm::overrides::CLUSTER_CONFIGURATION;
 use joinder_model::workflow::file::{Problem, SkippedChecksNote, Sources, YamlNode};
@@ -211,6 +212,7 @@ fn check_documents(documents: &[Document], format: Format, reader: &mut Reader) 
     // kind and Cluster API merge and complete their documents. kubeadm takes them as they are.
     if format == Format::Kubeadm {
         check_repeated_kinds(documents, reader);
+        warn_of_mixed_ip_families(documents, reader);
         for document in documents {
             warn_of_wrong_api_version(document, reader);
             warn_of_missing_or_exclusive_settings(document, reader);
@@ -219,6 +221,7 @@ fn check_documents(documents: &[Document], format: Format, reader: &mut Reader) 
 
     for document in documents {
         warn_of_mistakes_in_replaced_values(document, reader);
+        warn_of_mistakes_in_kept_values(document, reader);
     }
     warn_of_invalid_subnets(documents, reader);
     warn_of_conflicts(documents, reader);

@@ -3,15 +3,18 @@
 //! These are warnings, so that `explain` still finds the other mistakes in the file. Planning a cluster fails if joinder
 //! cannot use a subnet either.
 
+use std::net::IpAddr;
+
 use ipnet::IpNet;
 
 use super::document::{Document, to_kubeadm_overrides};
-use super::hidden_mistakes::is_placeholder;
+use super::value_rule::is_placeholder;
 use super::yaml_to_json::Reader;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, KubeadmOverrides};
 
 const POD_SUBNET: &str = "podSubnet";
 const SERVICE_SUBNET: &str = "serviceSubnet";
+const DEFAULT_SERVICE_SUBNET: &str = "10.96.0.0/12";
 
 /// kubeadm requires 14 addresses for pods, and 10 for Services.
 const MIN_HOST_BITS: u8 = 4;
@@ -39,6 +42,45 @@ pub(super) fn warn_of_invalid_subnets(documents: &[Document], reader: &mut Reade
         } else if let Some(mistake) = describe_mistake(&overrides, key) {
             reader.warn_of_refusal(position, mistake);
         }
+    }
+}
+
+/// An API server only starts if it advertises an address of the family of the first subnet of Services.
+pub(super) fn warn_of_mixed_ip_families(documents: &[Document], reader: &mut Reader) {
+    let Some(services) = subnet_that_api_servers_must_match(documents) else {
+        return;
+    };
+
+    for document in documents {
+        let pointer = document.advertise_address_pointer();
+        if let Some(Ok(address)) = document.text(pointer).map(str::parse::<IpAddr>)
+            && !address.is_unspecified()
+            && address.is_ipv4() != services.addr().is_ipv4()
+        {
+            let message = format!(
+                "the API server will not start: this address and the first `serviceSubnet`, {services}, must have the same IP family. The test cluster does not show this"
+            );
+            reader.warn_of_refusal(document.position(pointer), message);
+        }
+    }
+}
+
+fn subnet_that_api_servers_must_match(documents: &[Document]) -> Option<IpNet> {
+    let overrides = to_kubeadm_overrides(documents);
+    let flag = |name| overrides.component_flag("apiServer", name);
+    let is_overridden = flag("advertise-address").is_some()
+        || flag("service-cluster-ip-range").is_some()
+        || flag("endpoint-reconciler-type") == Some("none");
+    let describes_cluster = documents
+        .iter()
+        .any(|document| document.kind == CLUSTER_CONFIGURATION);
+    if is_overridden || !describes_cluster {
+        return None;
+    }
+
+    match overrides.subnet_list(SERVICE_SUBNET).ok()?.subnets.first() {
+        Some(subnet) => Some(*subnet),
+        None => DEFAULT_SERVICE_SUBNET.parse().ok(),
     }
 }
 

@@ -583,13 +583,103 @@ fn unusual_files_are_recognized() {
     assert!(error_of(&KIND.replace("Cluster", "cluster")).contains("needs `kind: Cluster`"));
 }
 
+fn is_refused(settings: &str) -> bool {
+    let file = ConfigFile::parse(Path::new("mine.yaml"), &format!("{CLUSTER}{settings}"));
+    file.expect("a readable file").is_refused_by_kubeadm()
+}
+
+#[test]
+fn reading_finds_common_mistakes_but_accepts_their_corrections() {
+    let labels = "nodeRegistration: {kubeletExtraArgs: [{name: node-labels, value: 'a=b,§'}]}";
+    for (document, setting, wrong, right) in [
+        ("", "certificateValidityPeriod: §", "365d", "8760h0m0s"),
+        ("", "certificatesDir: §", "pki", "/pki"),
+        (
+            "",
+            "scheduler: {extraArgs: [{name: §, value: '2'}]}",
+            "--v",
+            "v",
+        ),
+        (
+            "",
+            "etcd: {external: {endpoints: ['§a:2379']}}",
+            "",
+            "https://",
+        ),
+        ("", "etcd: {external: {certFile: /a, §}}", "", "keyFile: /b"),
+        (INIT, "skipPhases: [§]", "kube-proxy", "addon/kube-proxy"),
+        (
+            INIT,
+            "nodeRegistration: {ignorePreflightErrors: [§]}",
+            "all, Swap",
+            "all",
+        ),
+        (
+            INIT,
+            labels,
+            "node-role.kubernetes.io/worker=",
+            "node.kubernetes.io/role=worker",
+        ),
+    ] {
+        let with = |value| format!("{document}{}", setting.replace('§', value));
+        assert!(is_refused(&with(wrong)), "{}", with(wrong));
+        assert!(!is_refused(&with(right)), "{}", with(right));
+    }
+}
+
+#[test]
+fn an_authorization_header_is_removed() {
+    let variable = "{name: OTLP_HEADERS, value: 'a=b,Authorization=Basic YTpi'}";
+    translate(&format!("{CLUSTER}apiServer: {{extraEnvs: [{variable}]}}")).assert_lacks(&["YTpi"]);
+}
+
+#[test]
+fn a_dot_in_the_name_of_a_kind_cluster_becomes_a_dash() {
+    let file = ConfigFile::parse(Path::new("mine.yaml"), &format!("{KIND}name: k8s-1.36"));
+    let name = file.expect("a readable file").stated_cluster.name;
+    assert_eq!(name.as_deref(), Some("k8s-1-36"));
+}
+
+#[test]
+fn reading_finds_the_versions_that_kubeadm_refuses() {
+    for version in ["banana", "v1.36", "stablest"] {
+        assert!(
+            is_refused(&format!("kubernetesVersion: {version}")),
+            "{version}"
+        );
+    }
+    for version in [
+        "1.36.3",
+        "v1.37.0-rc.1",
+        "v1.36.3+own.1",
+        "stable",
+        "ci/latest-1.36",
+    ] {
+        assert!(
+            !is_refused(&format!("kubernetesVersion: {version}")),
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn an_advertised_address_needs_the_ip_family_of_the_first_subnet_of_services() {
+    for (address, services, expected) in [
+        ("192.0.2.1", "fd00::/112,10.96.0.0/16", true),
+        ("192.0.2.1", "10.96.0.0/16,fd00::/112", false),
+        ("2001:db8::1", "", true),
+        ("2001:db8::1", "fd00::/112", false),
+        ("0.0.0.0", "fd00::/112", false),
+    ] {
+        let settings = format!(
+            "networking: {{serviceSubnet: '{services}'}}\n{INIT}localAPIEndpoint: {{advertiseAddress: '{address}'}}"
+        );
+        assert_eq!(is_refused(&settings), expected, "{settings}");
+    }
+}
+
 #[test]
 fn reading_finds_the_subnets_that_kubeadm_refuses() {
-    let is_refused = |settings: &str| {
-        let file = ConfigFile::parse(Path::new("mine.yaml"), &format!("{CLUSTER}{settings}"));
-        file.expect("a readable file").is_refused_by_kubeadm()
-    };
-
     for (setting, expected) in [
         ("podSubnet: 10.1.0.0/33", true),
         ("podSubnet: '10.1.0.0/16,10.2.0.0/16'", true),

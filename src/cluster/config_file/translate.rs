@@ -85,7 +85,7 @@ impl ConfigFile {
         for document in documents {
             match &document.node_selector {
                 Some(node) if is_missing_node(topology, node) => report.warn(&format!(
-                    "the settings for {node} are not used: the cluster has no such node"
+                    "the settings for {node} are not used: the cluster has no such node. `joinder create cluster --config` creates the file's own nodes"
                 )),
                 _ => usable.push(document),
             }
