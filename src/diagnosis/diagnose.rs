@@ -11,12 +11,15 @@ use super::clues::Clues;
 use super::diagnosis::{Candidate, Diagnosis, Finding, ProvenCause, Undecided, UnfinishedCommand};
 use super::fact::FactKind;
 use super::incident::Incident;
+use super::member_facts::fact_about;
 use super::pattern::Patterns;
 use super::repair::repair_steps;
 use super::section::Message;
 use super::situation::Situation;
 use super::template::PlaceholderValues;
 use joinder_model::event::failure::Program;
+
+const LEARNER_ADVICE: &str = "once its kubeadm has ended and you have saved the logs, follow \"Clean up after a failed join\" in docs/errors.md";
 
 /// A symptom that the input shows.
 struct SeenSymptom {
@@ -481,7 +484,11 @@ fn leave_undecided(
 
     Undecided {
         symptom: description,
-        evidence: evidence_with_exited_components(evidence, incident),
+        evidence: [
+            evidence_with_exited_components(evidence, incident),
+            describe_learners(incident),
+        ]
+        .concat(),
         candidates,
         check: placeholders.fill(&symptom.check.instructions),
         command: placeholders.fill(command),
@@ -504,6 +511,18 @@ fn evidence_with_exited_components(error: Vec<String>, incident: &Incident<'_>) 
     [error, exits].concat()
 }
 
+/// A learner is in the way of the next join, whatever has left it.
+fn describe_learners(incident: &Incident<'_>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for learner in incident.members().iter().filter(|member| member.is_learner) {
+        lines.push(format!(
+            "{}. It blocks other joins; {LEARNER_ADVICE}",
+            fact_about(FactKind::AbandonedLearner, learner).description
+        ));
+    }
+    lines
+}
+
 fn find_unfinished_command(incident: &Incident<'_>) -> Option<UnfinishedCommand> {
     let attempt = &incident.attempt;
     // Neither a reset nor `kubeadm upgrade plan` prints a message of success.
@@ -513,6 +532,7 @@ fn find_unfinished_command(incident: &Incident<'_>) -> Option<UnfinishedCommand>
 
     is_unfinished.then(|| UnfinishedCommand {
         has_added_member: incident.has_fact(FactKind::MemberAdded),
+        learners: describe_learners(incident),
     })
 }
 

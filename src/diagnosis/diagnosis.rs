@@ -53,13 +53,15 @@ pub enum Finding {
 }
 
 /// A command whose output has neither an error nor its message of success.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct UnfinishedCommand {
     pub(super) has_added_member: bool,
+    /// A sentence about each learner in the member list.
+    pub(super) learners: Vec<String>,
 }
 
 impl UnfinishedCommand {
-    fn describe_next_steps(self) -> Vec<String> {
+    fn describe_next_steps(&self) -> Vec<String> {
         let mut steps = vec![
             "kubeadm's output ends without a result. It prints errors to standard error, which `2>&1` includes".to_owned(),
             "if it hangs, wait some minutes for its error, or run `sudo joinder explain --live` on its node. With `--v=5` kubeadm logs what it retries".to_owned(),
@@ -67,6 +69,7 @@ impl UnfinishedCommand {
         if self.has_added_member {
             steps.push("it has added an etcd member, so do not just reset the node: see \"Clean up after a failed join\" in docs/errors.md".to_owned());
         }
+        steps.extend(self.learners.iter().cloned());
         steps
     }
 }

@@ -325,6 +325,28 @@ fn each_format_of_etcdctl_is_read() {
 }
 
 #[test]
+fn a_learner_is_named_even_if_the_cause_is_open() {
+    let members =
+        "8e9e05c52164694d, started, cp1, https://192.0.2.11:2380, https://192.0.2.11:2379, false
+b1b2c3d4e5f60722, unstarted, , https://192.0.2.12:2380, , true";
+    for end in [
+        "^C",
+        "error execution phase etcd-join: etcdserver: can only promote a learner member which is in sync with leader",
+    ] {
+        let text = format!(
+            "[etcd] Announced new etcd member joining to the existing etcd cluster\n{end}\n{members}\n"
+        );
+
+        let finding = format!("{:?}", explain(&text));
+
+        assert!(
+            finding.contains("b1b2c3d4e5f60722 (never started)"),
+            "{finding}"
+        );
+    }
+}
+
+#[test]
 fn a_member_list_decides_between_a_left_learner_and_parallel_joins() {
     let error = Recorded::read("orphan-learner").kubeadm_output();
     let members = std::fs::read_to_string(format!("{DATA}/etcdctl/members-simple.txt")).unwrap();

@@ -17,6 +17,6 @@ signs:
 repair:
 - "if etcd has worked on this node before, its address has changed: give it the old one back, and stop here"
 - "remove addresses and names from `etcd.local.extraArgs`, or listen on 0.0.0.0; in a running cluster: `kubectl -n kube-system edit configmap kubeadm-config`"
-- if it has none, set `--apiserver-advertise-address` to an address that `ip address` shows on {node}
+- if `extraArgs` has no address, set `--apiserver-advertise-address` to an address that `ip address` shows on {node}
 then: clean-up
 reproduce: {run: mistakes/etcd-listens-on-first-address}

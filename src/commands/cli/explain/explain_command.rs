@@ -226,7 +226,7 @@ fn shows_neither_failure_nor_success(diagnoses: &[Diagnosis]) -> bool {
     let [diagnosis] = diagnoses else {
         return false;
     };
-    match diagnosis.finding {
+    match &diagnosis.finding {
         Finding::NoFailure {
             succeeded,
             unfinished,
