@@ -1,7 +1,7 @@
 //! The output that the pages show is what joinder prints for recorded runs and logs.
 //!
 //! A comment `<!-- Output of: joinder ARGUMENTS -->` stands directly before its block. The command runs in `tests/data`. It may end
-//! in `| head -N` or `| grep TEXT`.
+//! in `| head -N`, `| tail -N` or `| grep TEXT`.
 
 use std::process::Command;
 
@@ -30,12 +30,12 @@ fn run_joinder(arguments: &str) -> String {
 
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
-        matches!(output.status.code(), Some(0 | 102)),
+        matches!(output.status.code(), Some(0 | 100 | 102)),
         "{arguments}: {stderr}"
     );
     // After a summary on standard error, standard output has only the path of the page.
     let stdout = String::from_utf8_lossy(&output.stdout);
-    if stdout.ends_with(".html\n") {
+    if stdout.is_empty() || stdout.ends_with(".html\n") {
         stderr.into_owned()
     } else {
         stdout.into_owned()
@@ -50,8 +50,10 @@ fn output_of(pipeline: &str) -> String {
     for filter in stages {
         if let Some(count) = filter.strip_prefix("head -") {
             lines.truncate(count.parse().expect("a number"));
+        } else if let Some(count) = filter.strip_prefix("tail -") {
+            lines.drain(..lines.len() - count.parse::<usize>().expect("a number"));
         } else {
-            let text = filter.strip_prefix("grep ").expect("head or grep");
+            let text = filter.strip_prefix("grep ").expect("head, tail or grep");
             lines.retain(|line| line.contains(text));
         }
     }

@@ -9,6 +9,7 @@ use joinder_containers::image::default_versions;
 use joinder_model::event::FAST_MODE_SUMMARY;
 use joinder_model::workflow::{CaseFilter, Discovery, Load, NodeSettings, value_name};
 use joinder_system::clock::human_duration;
+use joinder_tasks::invariant::Invariant;
 use joinder_tasks::plan::{Language, Plan, Task};
 
 /// The text of `--dry-run` for one case: its cluster, warnings, known bugs and tasks. `nodes` has the images and programs of the
@@ -113,6 +114,14 @@ fn write_kubeadm_configuration(plan: &Plan, text: &mut String) {
 fn write_disabled_invariants(plan: &Plan, text: &mut String) {
     let disabled = &plan.invariants.off;
     if disabled.is_empty() {
+        return;
+    }
+
+    if Invariant::ALL
+        .iter()
+        .all(|invariant| disabled.contains(invariant))
+    {
+        text.push_str("  invariants: off\n");
         return;
     }
 

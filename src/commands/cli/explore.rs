@@ -31,7 +31,7 @@ use crate::runner::{
 };
 use crate::split::{MAX_PARTS, Part};
 use joinder_containers::image::{ImageProvider, default_versions};
-use joinder_model::workflow::{CaseFilter, DurationSpec};
+use joinder_model::workflow::{CaseFilter, DurationSpec, find_example};
 use joinder_system::random;
 use joinder_system::wait::set_patience_factor;
 use joinder_tasks::plan::{Plan, PlanOptions, VERSION_VAR};
@@ -118,7 +118,7 @@ pub(super) struct ExploreArgs {
     #[arg(long, short, requires = "list")]
     output: Option<OutputFormat>,
     /// Print the workflow that would be explored, or the Job of --on, without running anything
-    #[arg(long, conflicts_with = "list")]
+    #[arg(long, conflicts_with_all = ["list", "output"])]
     dry_run: bool,
     #[command(flatten)]
     placement: PlacementArgs,
@@ -150,6 +150,15 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
 /// The text of `--dry-run`: the explored workflow, and what `--deep` and `--against` add to the search.
 fn describe_search(args: &ExploreArgs, plan: &Plan, cluster: &ClusterOptions) -> String {
     let mut text = describe_plan(plan, cluster);
+    let _ = writeln!(
+        text,
+        "injects faults into the task {:?}, for at most {}",
+        args.task_name(),
+        args.budget
+    );
+    if args.upgrades_with_own_kubeadm() && !has_variable(&args.vars.vars, OLD_VERSION_VAR) {
+        text.push_str("--kubeadm: the upgrade stays within one version; to start from an older one, use --image\n");
+    }
     if args.deep {
         text.push_str("--deep: also tries short outages, a killed leader, power failures, and calls that only follow a fault\n");
     }
@@ -373,7 +382,8 @@ fn describe_kubernetes_job(
         seed: 0,
     };
     // The amount of work is not known yet, so it does not limit the number of pods.
-    args.placement.job_request(inputs, MAX_PARTS, identity)
+    args.placement
+        .job_request(inputs, MAX_PARTS, identity, stderr::warn)
 }
 
 /// What one of `--jobs` explores, in clusters of its own name.
@@ -462,6 +472,13 @@ impl ExploreArgs {
             return Ok(format!("explore/{}", self.target).into());
         }
 
+        let path = Path::new(&self.target);
+        if self.task.is_none() && (path.is_file() || find_example(path).is_ok()) {
+            return Err(UsageError(format!(
+                "name the task to explore with --task; `joinder run {} --dry-run` lists the tasks",
+                self.target
+            )));
+        }
         if self.task.is_none() {
             return Err(UsageError(format!(
                 "{:?} is not init, join, reset, certs or upgrade; for another command of kubeadm, give a workflow that runs it and \

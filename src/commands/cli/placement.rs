@@ -334,6 +334,7 @@ impl PlacementArgs {
         mut inputs: Vec<PathBuf>,
         work_item_count: usize,
         identity: RunIdentity,
+        warn: fn(String),
     ) -> Result<JobRequest, Failure> {
         self.check_sent_paths_exist()?;
         inputs.extend_from_slice(&self.send);
@@ -349,14 +350,19 @@ impl PlacementArgs {
             None => DEFAULT_POD_TIMEOUT,
         };
 
+        let template = PodTemplate::load(self.pod_template.as_deref(), self.pod_image.as_deref())
+            .map_err(PodsError::from)?;
+        for warning in &template.warnings {
+            warn(format!("--pod-template: {warning}"));
+        }
+
         Ok(JobRequest {
             arguments: arguments_for_pods()?,
             current_dir: std::env::current_dir().context("cannot find the current directory")?,
             inputs,
             image_list,
             part_count: requested_pods.min(max_pods),
-            template: PodTemplate::load(self.pod_template.as_deref(), self.pod_image.as_deref())
-                .map_err(PodsError::from)?,
+            template,
             scheduling_limit,
             identity,
         })

@@ -482,7 +482,7 @@ fn describe_kubernetes_job(
     let input_files = args.input_files().map(Path::to_owned).collect();
     let work_item_count = comparison.tests().len() * Side::BOTH.len();
     args.placement
-        .job_request(input_files, work_item_count, identity)
+        .job_request(input_files, work_item_count, identity, stderr::warn)
 }
 
 /// Checks the machine, and finds, pulls or builds the node images of the old and the new version of Kubernetes, which

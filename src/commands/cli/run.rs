@@ -273,7 +273,8 @@ fn describe_kubernetes_job(
     }
 
     let inputs = files_needed_by(&workflows, &options.cluster, &options.plan_options)?;
-    args.placement.job_request(inputs, schedule.len(), identity)
+    args.placement
+        .job_request(inputs, schedule.len(), identity, stderr::warn)
 }
 
 fn plans_of(cases: &[SeededCase]) -> Vec<&Plan> {

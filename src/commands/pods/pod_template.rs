@@ -27,6 +27,8 @@ const KEYS_OF_POD: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "statu
 pub(crate) struct PodTemplate {
     pod: Value,
     container_index: usize,
+    /// What the user's file asks for, and joinder does not follow.
+    pub(crate) warnings: Vec<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -109,6 +111,7 @@ impl PodTemplate {
         let mut template = Self {
             pod: json!({"metadata": metadata, "spec": pod["spec"]}),
             container_index,
+            warnings: describe_ignored_settings(&document, pod),
         };
         template.add_required_settings(image)?;
         Ok(template)
@@ -186,6 +189,23 @@ fn parse_single_document(text: &str) -> Result<Value, TemplateError> {
         [document] => Ok(document.clone()),
         _ => Err(TemplateError::DocumentCount(documents.len())),
     }
+}
+
+fn describe_ignored_settings(document: &Value, pod: &Value) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if let Some(namespace) = document["metadata"]["namespace"].as_str() {
+        warnings.push(format!(
+            "`namespace: {namespace}` is ignored; the Job runs in the namespace of kubectl's current context"
+        ));
+    }
+    if pod["spec"]["restartPolicy"]
+        .as_str()
+        .is_some_and(|policy| policy != "Never")
+    {
+        warnings
+            .push("`restartPolicy` is ignored; a failed pod is replaced by a new one".to_owned());
+    }
+    warnings
 }
 
 fn find_unknown_key(pod: &Value) -> Option<&String> {
@@ -266,6 +286,16 @@ fn append_unless_name_exists(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_namespace_that_is_not_followed_gets_a_warning() {
+        let text = "{metadata: {namespace: ci}, spec: {containers: [{name: joinder}]}}";
+
+        let warnings = PodTemplate::parse(text, None).unwrap().warnings;
+
+        assert!(warnings[0].contains("`namespace: ci` is ignored"));
+        assert!(PodTemplate::load(None, None).unwrap().warnings.is_empty());
+    }
 
     #[test]
     fn a_mode_is_octal_as_for_kubernetes() {

@@ -243,11 +243,13 @@ impl<'a> PageWriter<'a> {
             "- What kubeadm writes: {}",
             kubeadm.as_deref().unwrap_or("not compared")
         );
-        for test in &self.comparison.newer_tests {
+        let newer_tests = self.comparison.newer_tests.iter();
+        let names: Vec<String> = newer_tests.map(|test| code_span(&test.name())).collect();
+        if !names.is_empty() {
+            let names = names.join(", ");
             let _ = writeln!(
                 text,
-                "- Not run, because it is newer than the ledger: {}",
-                code_span(&test.name())
+                "- Not run, because they are newer than the ledger: {names}"
             );
         }
         text

@@ -14,7 +14,7 @@ use crate::causes::explain_failure_causes;
 use crate::node_times::NodeTimes;
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
 use joinder_diagnosis::Row;
-use joinder_model::event::{Outcome, Verdict};
+use joinder_model::event::{CheckId, Outcome, Verdict};
 use joinder_model::ledger::statistics;
 use joinder_model::state::{
     Case, CaseStatus, ClusterState, ExplainedVerdict, LongestWriteGap, RunEnd, RunState,
@@ -258,16 +258,16 @@ impl Summary<'_> {
             self.add_shortened(Tone::Warning, tolerated.label(), &text);
         } else if verdict == Verdict::KnownFailure {
             // The full text repeats the failure above it.
-            let bug = if self.is_verbose {
-                describe_check(check)
-            } else {
-                check.judgement.name.to_string()
+            let text = match &check.judgement.name {
+                _ if self.is_verbose => format!("{task_name} / {}", describe_check(check)),
+                CheckId::KnownBad { issue } => {
+                    format!(
+                        "{task_name}: this version is known to have this bug (upstream: {issue})"
+                    )
+                }
+                name => format!("{task_name} / {name}"),
             };
-            self.add_line(
-                Tone::Warning,
-                verdict_label(verdict),
-                &format!("{task_name} / {bug}"),
-            );
+            self.add_line(Tone::Warning, verdict_label(verdict), &text);
         }
     }
 

@@ -39,7 +39,7 @@ pub struct Cmd {
     /// Its arguments.
     #[serde(default)]
     pub args: Vec<String>,
-    /// The directory to run it in. Default: joinder's own.
+    /// The directory to run it in. Default: the current directory, not that of the workflow.
     pub dir: Option<PathBuf>,
 }
 
