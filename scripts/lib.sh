@@ -101,10 +101,12 @@ install_registry() {
     sh -c "apt-get update && apt-get install -y --no-install-recommends docker-registry"
 }
 
+registry_config() { printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: "%s"}}\nhttp: {addr: "%s"}\n' "$1" "$2"; } # STORAGE ADDRESS
+
 # start_registry STORAGE ADDRESS WORK: sets $registry to its process id
 start_registry() {
   install_registry
-  printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: "%s"}}\nhttp: {addr: "%s"}\n' "$1" "$2" >"$3/registry.yaml"
+  registry_config "$1" "$2" >"$3/registry.yaml"
   docker-registry serve "$3/registry.yaml" >"$3/registry.log" 2>&1 </dev/null &
   registry=$!
   until grep -q 'listening on' "$3/registry.log"; do
