@@ -347,6 +347,22 @@ b1b2c3d4e5f60722, unstarted, , https://192.0.2.12:2380, , true";
 }
 
 #[test]
+fn a_learner_that_has_started_and_then_cannot_listen_is_not_called_slow() {
+    let text = r#"error execution phase etcd-join: etcdserver: can only promote a learner member which is in sync with leader
+{"level":"fatal","ts":"2026-12-30T13:05:22.217092Z","caller":"etcdmain/etcd.go:183","msg":"discovery failed","error":"listen tcp 192.0.2.11:2381: bind: cannot assign requested address"}"#;
+    let mut clues = Clues::default();
+    clues
+        .read_text(Source::File("text".into()), text.as_bytes())
+        .unwrap();
+    clues.add_fact(Fact::new(FactKind::OwnLearnerStarted, "it has a name"));
+
+    assert_eq!(
+        summarize(&diagnose(&clues)[0].finding),
+        "etcd-address-of-one-node"
+    );
+}
+
+#[test]
 fn a_member_list_decides_between_a_left_learner_and_parallel_joins() {
     let error = Recorded::read("orphan-learner").kubeadm_output();
     let members = std::fs::read_to_string(format!("{DATA}/etcdctl/members-simple.txt")).unwrap();

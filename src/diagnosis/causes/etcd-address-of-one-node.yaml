@@ -3,7 +3,8 @@ about: The ClusterConfiguration applies to every control-plane node, so `kubeadm
 frequency: common
 endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down]
 explains: [outdated-initial-cluster]
-ruledOutBy: [worker, own-learner-started]
+# The learner may have started: etcd can publish its name before it fails to listen for metrics.
+ruledOutBy: [worker]
 signs:
 - fact: etcd-flag-of-one-node
   says: etcd's `{flag}` is set for all control-plane nodes, but must differ on each
