@@ -100,6 +100,24 @@ fn the_points_of_a_join_and_a_reset_have_no_polls_and_no_names_of_the_cluster() 
 }
 
 #[test]
+fn a_killed_upgrade_is_only_repeated_once_the_api_server_is_back() {
+    let join = subject("join");
+    let baseline = baseline(&join);
+    let kill = find_trial(&join, &baseline, "cp2: MemberAdd, killed after");
+
+    let written = subject("upgrade").single_workflow(&baseline, &kill, None);
+
+    assert_eq!(
+        written.tasks_by_trial[0].with_fault_and_recovery,
+        [
+            "upgrade",
+            "upgrade: the API server is back",
+            "upgrade: again"
+        ]
+    );
+}
+
+#[test]
 fn the_search_of_an_installer_begins_with_kills_after_changes_of_membership() {
     let mut subject = subject("join");
     let baseline = baseline(&subject);

@@ -34,6 +34,11 @@ const RESTART_TIME: &str = "20s";
 const INVARIANT_TIME: &str = "11s";
 /// Longer than an election, or the promotion of the second member.
 const MAX_GAP_WITH_QUORUM: &str = "20s";
+/// An interrupted upgrade may just have replaced a manifest, so one response does not show that the restart is over.
+const WAIT_FOR_API_SERVER: &str = "\
+ready() { kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 5s get --raw /readyz >/dev/null 2>&1; }
+until ready && sleep 2 && ready; do sleep 1; done
+";
 
 fn short_timeouts() -> Value {
     json!({"etcdAPICall": "25s", "tlsBootstrap": "60s", "discovery": "30s"})
@@ -364,8 +369,14 @@ impl Subject {
         tasks
     }
 
-    /// Returns the tasks that clean up after an interrupted kubeadm, before the next attempt. Only a join needs any.
+    /// Returns the tasks that clean up after an interrupted kubeadm, before the next attempt. An upgrade only has to wait.
     fn repair_tasks(&self, label: &str, baseline: &Baseline) -> Vec<Value> {
+        if self.is_upgrade() {
+            let name = format!("{label}: the API server is back");
+            let exec = json!({"nodes": "first", "script": WAIT_FOR_API_SERVER});
+            return vec![json!({"name": name, "timeout": "5m", "exec": exec})];
+        }
+
         if !matches!(self.step, Step::Join(_)) {
             return Vec::new();
         }
