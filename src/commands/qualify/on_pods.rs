@@ -7,6 +7,7 @@ use super::comparison::Comparison;
 use super::folder::ComparisonFolder;
 use crate::pods::{Delivery, Receiver};
 use joinder_model::ledger::LedgerEntry;
+use joinder_model::ledger::statistics::RoundOutcome;
 
 /// Keeps the page current. The rounds are in the folder's ledger when they get here.
 pub(crate) struct RoundReceiver<'a> {
@@ -29,8 +30,14 @@ impl Receiver for RoundReceiver<'_> {
     fn receive(&mut self, delivery: &Delivery) -> io::Result<ControlFlow<()>> {
         for line in &delivery.rounds {
             let round: LedgerEntry = serde_json::from_str(line)?;
+            let outcome = match round.outcome {
+                RoundOutcome::Passed if !round.known_failures.is_empty() => "known bug",
+                RoundOutcome::Passed => "passed",
+                RoundOutcome::Inconclusive => "inconclusive",
+                RoundOutcome::Failed => "failed",
+            };
             self.show(&format!(
-                "part {}  {}  {}",
+                "part {}  {}  {}: {outcome}",
                 delivery.part + 1,
                 round.kubernetes,
                 round.workflow_with_variables()

@@ -10,6 +10,7 @@ use super::kubeadm_diff::DiffReport;
 use super::next_round::TIMED_TEST_INDEX;
 use super::results::{RoundFailure, find_loss};
 use super::test_definition::Test;
+use super::test_list::rules_out_upgrades;
 use super::timing::{MIN_TIMED_ROUNDS, TimeComparison};
 use crate::runner::Conclusion;
 use joinder_model::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
@@ -302,7 +303,7 @@ impl<'a> PageWriter<'a> {
             }
         }
         let cluster = &self.comparison.candidate(Side::New).cluster;
-        if cluster.replaced_programs().next().is_some() && !self.comparison.is_quick {
+        if rules_out_upgrades(cluster) && !self.comparison.is_quick {
             text += "\nWarning: tests with an upgrade are left out, because it installs the binaries of a node image. They run with `--image`.\n";
         }
         let missing = self.count_tests_of_missing_parts();

@@ -153,11 +153,15 @@ pub(crate) fn load_tests(
     let mut names = BTreeSet::new();
     tests.retain(|test| names.insert(test.name()));
 
-    // An upgrade keeps the user's kubeadm, but installs the kubelet and the etcd of a node image.
-    if cluster.kubelet.is_some() || cluster.etcd.is_some() {
+    if rules_out_upgrades(cluster) {
         tests.retain(|test| !test.has_upgrade_step && !test.upgrades_old_to_new);
     }
     Ok(tests)
+}
+
+/// An upgrade keeps the user's kubeadm, but installs the kubelet and the etcd of a node image.
+pub(super) fn rules_out_upgrades(cluster: &ClusterOptions) -> bool {
+    cluster.kubelet.is_some() || cluster.etcd.is_some()
 }
 
 pub(crate) fn load_quick_tests(
