@@ -527,7 +527,8 @@ fn trim_lines(text: &str) -> String {
 fn workflows_run_every_command_of_the_guides_without_joinder() {
     for (guide, workflow) in [("recovery", "runbook"), ("replace-ca", "ca-rotated")] {
         let workflow = trim_lines(&read(&format!("workflows/lifecycle/{workflow}.yaml")));
-        let blocks = blocks(&format!("docs/guides/{guide}.md"));
+        let mut blocks = blocks(&format!("docs/guides/{guide}.md"));
+        blocks.retain(|block| block.language != "text");
 
         assert!(blocks.len() > 3);
         for block in blocks {
