@@ -118,7 +118,7 @@ pub(super) struct ExploreArgs {
     #[arg(long, short, requires = "list")]
     output: Option<OutputFormat>,
     /// Print the workflow that would be explored, or the Job of --on, without running anything
-    #[arg(long, conflicts_with_all = ["list", "output"])]
+    #[arg(long, conflicts_with = "list")]
     dry_run: bool,
     #[command(flatten)]
     placement: PlacementArgs,
