@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::bounded_queue::push_bounded;
 use super::{JoinSpan, KubeadmRun, OpenTimeRange};
+use crate::event::upstream::etcd::MIN_REQUEST_TIMEOUT;
 use crate::event::{
     EtcdLogMessage, EtcdMetrics, EtcdSample, EventRecord, Member, MemberId, MemberStatus, Notice,
     Operation,
@@ -181,7 +182,8 @@ struct EtcdProcess {
     began: Stamp,
     /// Whether it had to publish its name again.
     had_publish_timeout: bool,
-    serving_since: Option<Stamp>,
+    /// When it began to serve, or else when the next process replaced it.
+    waited_until: Option<Stamp>,
 }
 
 /// What a node is doing.
@@ -263,13 +265,13 @@ impl NodeState {
             .reduce(|sum, duration| sum + duration)
     }
 
-    /// The times from the start of an etcd process until it served clients (or until `now`), for each process that had to publish
+    /// The times from the start of an etcd process until it served clients or was replaced (or until `now`), for each process that had to publish
     /// its name twice. A new member publishes its name through Raft before it serves, and only retries after a timeout of 7 s.
     pub fn publish_delays(&self, now: Stamp) -> impl Iterator<Item = TimeRange> {
         self.etcd_processes
             .iter()
             .filter(|process| process.had_publish_timeout)
-            .map(move |process| TimeRange::new(process.began, process.serving_since.unwrap_or(now)))
+            .map(move |process| TimeRange::new(process.began, process.waited_until.unwrap_or(now)))
     }
 
     /// The id of the member that last answered on it.
@@ -386,22 +388,28 @@ impl NodeState {
     pub(super) fn record_etcd_log(&mut self, message: EtcdLogMessage, time: Stamp) {
         match message {
             EtcdLogMessage::Starting => {
+                if let Some(previous) = self.etcd_processes.back_mut() {
+                    previous.waited_until.get_or_insert(time);
+                }
                 let process = EtcdProcess {
                     began: time,
                     had_publish_timeout: false,
-                    serving_since: None,
+                    waited_until: None,
                 };
                 push_bounded(&mut self.etcd_processes, process, MAX_ETCD_PROCESSES);
             }
             // before it serves, a member must publish its name and URLs to the cluster
             EtcdLogMessage::PublishFailed => {
-                if let Some(process) = self.etcd_processes.back_mut() {
+                // A process that cannot start logs the same line as it exits.
+                if let Some(process) = self.etcd_processes.back_mut()
+                    && time.since(process.began) >= MIN_REQUEST_TIMEOUT
+                {
                     process.had_publish_timeout = true;
                 }
             }
             EtcdLogMessage::Serving => {
                 if let Some(process) = self.etcd_processes.back_mut() {
-                    process.serving_since.get_or_insert(time);
+                    process.waited_until.get_or_insert(time);
                 }
             }
             _ => {}
@@ -477,6 +485,28 @@ fn is_same_status(old: &MemberStatus, new: &MemberStatus) -> bool {
 mod tests {
     use super::*;
     use crate::state::fixture::{at_seconds, between_seconds};
+
+    #[test]
+    fn an_etcd_that_exits_at_once_has_no_publish_timeout() {
+        let mut node = NodeState::default();
+
+        node.record_etcd_log(EtcdLogMessage::Starting, at_seconds(10));
+        node.record_etcd_log(EtcdLogMessage::PublishFailed, at_seconds(11));
+
+        assert_eq!(node.publish_delays(at_seconds(200)).count(), 0);
+    }
+
+    #[test]
+    fn the_wait_of_a_process_that_never_served_ends_with_the_next_start() {
+        let mut node = NodeState::default();
+
+        node.record_etcd_log(EtcdLogMessage::Starting, at_seconds(10));
+        node.record_etcd_log(EtcdLogMessage::PublishFailed, at_seconds(17));
+        node.record_etcd_log(EtcdLogMessage::Starting, at_seconds(20));
+
+        let delays: Vec<TimeRange> = node.publish_delays(at_seconds(200)).collect();
+        assert_eq!(delays, [between_seconds(10, 20)]);
+    }
 
     #[test]
     fn after_many_starts_a_line_of_etcd_still_belongs_to_its_own_process() {

@@ -49,11 +49,16 @@ fn template_environment() -> Result<Environment<'static>, minijinja::Error> {
     });
 
     environment.add_filter("split_at_code", split_at_code);
+    environment.add_filter("first_line", first_line);
 
     for (name, source) in TEMPLATES {
         environment.add_template(name, source)?;
     }
     Ok(environment)
+}
+
+fn first_line(text: &str) -> String {
+    text.lines().next().unwrap_or_default().to_owned()
 }
 
 /// Splits a text at its backticks, so that every second piece is code. A text with an unpaired backtick stays whole.

@@ -106,6 +106,7 @@ impl Summary<'_> {
 
         let lines: Vec<String> = text
             .lines()
+            .filter(|line| !line.trim().is_empty())
             .take(MAX_SHORTENED_LINES)
             .map(|line| truncate_to_width(&make_printable(line), MAX_TEXT_WIDTH))
             .collect();

@@ -10,6 +10,8 @@ pub const MIN_CONNECTION_AGE: Duration = Duration::from_secs(5);
 /// How long etcd tries to change its members or to publish a member's name: 5 s and two election timeouts (`ReqTimeout`,
 /// `server/config/config.go`).
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
+/// The part of [`REQUEST_TIMEOUT`] that no flag changes.
+pub const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The default of `--max-learners`, and the fixed limit of older versions (`server/etcdserver/api/membership/cluster_opts.go`).
 pub const DEFAULT_MAX_LEARNERS: usize = 1;
 
@@ -240,7 +242,7 @@ pub enum EtcdLogMessage {
     Removed,
     /// The others know its name.
     Published,
-    /// Publishing its name took longer than [`REQUEST_TIMEOUT`]; etcd tries again.
+    /// Publishing its name took longer than [`REQUEST_TIMEOUT`], or the process is stopping.
     PublishFailed,
     /// It serves clients.
     Serving,
