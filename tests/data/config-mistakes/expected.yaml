@@ -50,13 +50,13 @@
 - files: [join-bad-token-and-name.yaml]
   command: explain
   answer: It does not call the file fine.
-  has: 'kubeadm will refuse'
+  has: 'will refuse this configuration'
   exitCode: 100
 
 - files: [invalid-subnet.yaml]
   command: explain
   answer: It names the subnet, as `lint` does.
-  has: '(?s)kubeadm will refuse.*is not a subnet'
+  has: '(?s)will refuse this configuration.*is not a subnet'
   exitCode: 100
 
 - files: [no-endpoint.yaml]

@@ -158,7 +158,7 @@ fn check_configuration(files: &LogsAndConfigs, output: Option<WatchOutput>) -> C
         // The caller has already printed the errors.
         String::new()
     } else if is_refused {
-        "kubeadm will refuse this configuration; the warnings say why\n".to_owned()
+        "kubeadm, or a component that it starts, will refuse this configuration; the warnings say why\n".to_owned()
     } else if files.has_skipped_file {
         "the configuration has no known mistake, but another file was not read\n".to_owned()
     } else {
