@@ -7,7 +7,7 @@ imported=$1/imported
 list_images() { ctr -n k8s.io images ls | awk '{print $1, $3}' | sort; }
 
 # A repeated upgrade has nothing to import, unless an archive has changed or an image is gone.
-if [ -e "$imported" ] && [ -z "$(find "$1" -name '*.tar' -cnewer "$imported")" ] && [ -z "$(list_images | comm -23 "$imported" -)" ]; then
+if [ -s "$imported" ] && [ -z "$(find "$1" -name '*.tar' -cnewer "$imported")" ] && [ -z "$(list_images | comm -23 "$imported" -)" ]; then
   exit 0
 fi
 
