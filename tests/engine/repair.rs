@@ -1,5 +1,11 @@
 //! What failed joins leave, and its repair.
 
+use std::time::Duration;
+
+use joinder_agent::Call;
+use joinder_model::event::Verdict;
+use tokio::time::sleep;
+
 use crate::assertions::assert_contains;
 use crate::support::{Behavior, FinishedRun, Rig, plan};
 
@@ -194,6 +200,60 @@ async fn a_learner_that_has_started_is_taken_out_whether_the_reset_does_it_or_no
 
         run.assert_no_failure();
         assert_contains(&run.messages(), expected_message);
+    }
+}
+
+fn is_for_api_server(call: &Call) -> bool {
+    matches!(call, Call::ApiGet { .. })
+}
+
+fn needs_etcd(call: &Call) -> bool {
+    is_for_api_server(call) || matches!(call, Call::Members { .. } | Call::SampleEtcd { .. })
+}
+
+/// Runs `task` after a join. The calls that match fail from before its start until about 20 s later.
+async fn run_during_restart(task: &str, matches: fn(&Call) -> bool) -> FinishedRun {
+    let join = "{name: join, join: {}}";
+    let time_to_join = run_tasks(&Rig::new(), &[join]).await.duration;
+
+    let rig = Rig::new();
+    let restart = async {
+        sleep(time_to_join + Duration::from_secs(10)).await;
+        rig.nodes.refuse_calls(matches);
+        sleep(Duration::from_secs(40)).await;
+        rig.nodes.refuse_calls(|_| false);
+    };
+    let tasks = [join, "{name: pause, wait: {time: 30s}}", task];
+    let (run, ()) = tokio::join!(run_tasks(&rig, &tasks), restart);
+    run
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reset_waits_for_members_and_api_servers_that_restart() {
+    for failing_calls in [needs_etcd, is_for_api_server] {
+        let run = run_during_restart("{name: reset, reset: {nodes: cp3}}", failing_calls).await;
+
+        run.assert_no_failure();
+        let messages = run.messages();
+        assert!(!messages.contains("no node is left"), "{messages}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_failed_step_the_state_waits_for_the_quorum_only_with_a_time_limit_of_its_own() {
+    for (within, has_quorum) in [("within: 1m", true), ("", false)] {
+        let task = format!(
+            "{{name: fails, exec: {{nodes: cp1, command: [date], output: {{contains: [never]}}}},
+               expect: {{state: {{has: {{etcd: [has a quorum]}}, {within}}}}}}}"
+        );
+
+        let run = run_during_restart(&task, needs_etcd).await;
+
+        assert_eq!(
+            run.judgement("state").verdict == Verdict::Pass,
+            has_quorum,
+            "{within}"
+        );
     }
 }
 

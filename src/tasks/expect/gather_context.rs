@@ -147,6 +147,21 @@ impl<'a> GatherContext<'a> {
         last_sample
     }
 
+    /// If the step has failed, waits for something that recovers by itself. Other waits are short in that case.
+    pub(super) async fn wait_after_failed_step(
+        &self,
+        limit: Duration,
+        has_recovered: impl AsyncFnMut() -> bool,
+    ) {
+        if self.step_failed {
+            let options = WaitOptions {
+                limit,
+                ..self.wait_options(limit)
+            };
+            wait::sample_until(&options, has_recovered, |is_done| *is_done).await;
+        }
+    }
+
     fn wait_options(&self, timeout: Duration) -> WaitOptions {
         // After a failed step, the cluster will not reach the expected state, so do not wait long.
         let limit = if self.step_failed {

@@ -49,7 +49,7 @@ pub struct ExpectedState {
     /// The sources named here have no facts but these and those in `has`.
     #[serde(rename = "mayHave", skip_serializing_if = "BTreeMap::is_empty")]
     pub may_have: FactLists,
-    /// How long after the step this may take. Default: `10s`.
+    /// How long after the step this may take. Default: `10s`. After a failed step, joinder only waits this long for etcd's quorum, and only if it is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub within: Option<DurationSpec>,
 }
@@ -259,13 +259,18 @@ impl Expectation for ExpectedState {
             return;
         };
         let data_dir = etcd_data_dir(context.case);
+        let collect = async || cluster.collect_facts(data_dir).await;
 
+        // A member that is only restarting must not look like a lost quorum.
+        if let Some(within) = self.within {
+            context
+                .wait_after_failed_step(within.duration(), async || !collect().await.lacks_quorum())
+                .await;
+        }
         let facts = context
-            .sample_until(
-                self.timeout(),
-                async || cluster.collect_facts(data_dir).await,
-                |facts| self.conclude(facts).verdict == Verdict::Pass,
-            )
+            .sample_until(self.timeout(), collect, |facts| {
+                self.conclude(facts).verdict == Verdict::Pass
+            })
             .await;
         context.publish(Evidence::State { facts });
     }

@@ -18,13 +18,17 @@ use super::{
 use crate::fault::{EtcdMethod, StepActivity};
 use joinder_cluster::node::{Node, path};
 use joinder_cluster::{
-    Cluster, EmptySelection, Topology, check_selector, member_list, select_nodes,
+    Cluster, EmptySelection, Topology, check_selector, member_list, member_status, select_nodes,
 };
 use joinder_model::event::Member;
 use joinder_model::workflow::{Findings, KeyPath, Selector};
 use joinder_system::stop::Stop;
+use joinder_system::wait::{WaitOptions, sample_until};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+/// The kubelet delays a container's second, third and fourth restart by 10, 20 and 40 s.
+const RESTART_TIMEOUT: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// kubectl's own limit is 30 s.
 const DELETE_TIMEOUT: Duration = Duration::from_secs(40);
 
@@ -41,7 +45,8 @@ const DELETE_NODE: &str = include_str!("shell/delete_node.sh");
 /// ```
 ///
 /// Also removes the node from the load balancer, checks that its etcd member is gone, and deletes its Node object. CNI configuration
-/// and network rules are kept, as kubeadm does not remove them.
+/// and network rules are kept, as kubeadm does not remove them. If etcd or the API servers on the other nodes are
+/// restarting, the step waits up to a minute for them.
 ///
 /// kubeadm deletes etcd's data even if it could not remove the member, and the step then fails. Outside of tests,
 /// [remove the member first](../guides/recovery.md#reset-a-control-plane).
@@ -140,7 +145,7 @@ pub(super) async fn remove_from_cluster(
         .read_state(|state| state.cluster.has_installers_external_etcd());
     if cluster.has_member(node) && !has_installers_etcd {
         // `kubeadm reset` removes the etcd member, but only warns if it cannot.
-        check_member_removed(context, cluster, node).await?;
+        check_member_removed(context, cluster, node, stop).await?;
     }
     // kubeadm does not delete the object, and refuses to join a node whose object is still Ready.
     delete_node_object(context, cluster, node).await
@@ -160,14 +165,59 @@ pub(super) async fn leave_load_balancer_and_reset(
 }
 
 /// Checks that a reset has removed the node's member from etcd, by the list of the first other member that answers.
-async fn check_member_removed(context: &CaseContext, cluster: &Cluster, node: &Node) -> Result<()> {
+async fn check_member_removed(
+    context: &CaseContext,
+    cluster: &Cluster,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
     let peers = other_control_planes(cluster, node);
-    for peer in &peers {
+    let mut answer = first_member_list(&peers).await;
+    if answer.is_none() && may_quorum_return(context, &peers).await {
+        wait_for_api_server(cluster, stop).await;
+        answer = first_member_list(&peers).await;
+    }
+
+    let Some((peer, members)) = answer else {
+        return check_no_peer_has_data(context, node, &peers).await;
+    };
+    check_not_listed(context, node, &members, &peer.name)?;
+
+    // The cluster lives on, so its Node object must be deleted next, even if the API servers are still reconnecting to etcd.
+    wait_for_api_server(cluster, stop).await;
+    Ok(())
+}
+
+async fn first_member_list<'a>(peers: &[&'a Arc<Node>]) -> Option<(&'a Node, Vec<Member>)> {
+    for &peer in peers {
         if let Ok(members) = member_list(peer, QUERY_TIMEOUT).await {
-            return check_not_listed(context, node, &members, &peer.name);
+            return Some((peer, members));
         }
     }
-    check_no_peer_has_data(context, node, &peers).await
+    None
+}
+
+/// A member that is down may be restarting. If all are running without a leader, waiting does not help.
+async fn may_quorum_return(context: &CaseContext, peers: &[&Arc<Node>]) -> bool {
+    for peer in peers {
+        let status = member_status(peer).await;
+        let runs_without_leader = status.is_ok_and(|status| status.leader.is_none());
+        if !runs_without_leader && may_have_etcd_data(context, peer).await {
+            return true;
+        }
+    }
+    false
+}
+
+/// An API server is only ready while etcd has a quorum.
+async fn wait_for_api_server(cluster: &Cluster, stop: &Stop) {
+    let options = WaitOptions {
+        limit: RESTART_TIMEOUT,
+        interval: POLL_INTERVAL,
+        stop: stop.soft.clone(),
+    };
+    let check = async || cluster.first_ready_control_plane().await.is_ok();
+    sample_until(&options, check, |is_ready| *is_ready).await;
 }
 
 /// Checks that `kubeadm reset` on `node` has removed its etcd member. `members` is the list that the control plane

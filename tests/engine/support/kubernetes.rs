@@ -74,6 +74,10 @@ impl Kubernetes {
         member.is_some_and(|member| member.is_learner && member.name.is_empty())
     }
 
+    pub(super) fn has_started_member(&self, node: &str) -> bool {
+        self.members.get(node).is_some_and(Member::has_started)
+    }
+
     fn has_learner(&self) -> bool {
         self.members.values().any(|member| member.is_learner)
     }

@@ -57,6 +57,11 @@ impl CallHandler {
             Script::DeleteNode => {
                 self.with_cluster(|cluster| cluster.unregister(argument(args, 2)));
             }
+            Script::HasEtcdData => {
+                if self.with_cluster(|cluster| cluster.has_started_member(&self.node)) {
+                    self.print("yes");
+                }
+            }
             Script::ListFiles => self.print(argument(args, 1)),
             Script::StageIfMounted => self.print(&target.name),
             Script::FindKubelet => self.print_instance_id("kubelet"),

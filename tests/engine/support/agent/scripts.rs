@@ -5,6 +5,7 @@
 pub(super) enum Script {
     ListFiles,
     StageIfMounted,
+    HasEtcdData,
     FindDisk,
     DeleteNode,
     FindKubelet,
@@ -36,6 +37,7 @@ const IMITATED: &[(Script, &str)] = &[
         Script::StageIfMounted,
         source!("cluster/node/shell/stage_if_mounted.sh"),
     ),
+    (Script::HasEtcdData, r#"[ ! -e "$1/member" ] || echo yes"#),
     (Script::FindDisk, source!("cluster/node/shell/find_disk.sh")),
     (
         Script::DeleteNode,
@@ -120,7 +122,6 @@ const SILENT: &[&str] = &[
     "kubeadm version -o short",
     "systemctl daemon-reload && systemctl restart kubelet",
     "while systemctl is-active --quiet joinder-pod-cidr; do sleep 0.1; done",
-    r#"[ ! -e "$1/member" ] || echo yes"#,
     r#"kubectl --kubeconfig "$1" delete deployment,service,configmap "$2" --ignore-not-found --timeout 20s 2>&1"#,
     r#"kubectl --kubeconfig "$1" wait --for=condition=Available "deployment/$2" --timeout=3s 2>&1"#,
     r#"exec "$@""#,
