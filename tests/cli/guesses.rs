@@ -49,6 +49,10 @@ fn guessed_command_lines_work() {
         ),
         ("explore join --deep --dry-run", "explore/parallel-join"),
         ("explore join --against v1.35.4 --dry-run", "with v1.35.4"),
+        (
+            "explore join --on kubernetes --parts 2 --pod-image joinder --dry-run -o yaml",
+            "kind: Job",
+        ),
         ("create cluster --wait 7m -q --dry-run", "within 7m"),
         ("schema faults.kill", ".tasks.faults.do.kill\n\nKills"),
         ("schema join.order", "serial, parallel, staged"),

@@ -351,6 +351,8 @@ impl Search<'_> {
             workflow,
             tasks_by_trial,
         } = subject.single_workflow(baseline, trial, only_check);
+        // The counter includes the results of the other jobs.
+        self.folder.load_new_journal_lines()?;
         self.show_with_counter(&format!("repeating it in {run_folder}"));
         let log = self
             .run_to_end(subject, &workflow, &run_folder, runner, &mut |_task| {})

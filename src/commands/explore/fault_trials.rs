@@ -59,6 +59,10 @@ impl FaultKind {
         )
     }
 
+    pub(super) fn kills_leader(self) -> bool {
+        matches!(self, Self::LeaderKilledBefore | Self::LeaderKilledAfter)
+    }
+
     /// Whether the fault is meant to fail the task, which is then run again. An installer must recover by itself.
     pub(super) fn needs_second_attempt(self, subject: &Subject) -> bool {
         self.ends_kubeadm() && !subject.is_installer

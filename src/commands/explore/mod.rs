@@ -18,6 +18,8 @@ mod finding_files;
 mod fixture;
 mod folder;
 mod grouping;
+#[cfg(test)]
+mod guide_tests;
 mod images;
 mod journal;
 mod judge;

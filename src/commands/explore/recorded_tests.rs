@@ -15,6 +15,7 @@ use super::journal::{Attempt, Entry, Journal, Verification, VerificationVerdict}
 use super::judge::{Judge, TrialResult};
 use super::known_bugs::load_known_bugs;
 use super::options::Method;
+use super::schedule::count_groups_for_one_cluster;
 use super::search::add_good_runs;
 use super::symptom::{Severity, Symptom};
 use super::task_log::RunLog;
@@ -154,6 +155,22 @@ fn each_trial_of_a_deep_search_gives_a_valid_workflow() {
             plan_workflow(&subject.single_workflow(&baseline, trial, None).workflow).unwrap();
         }
     }
+}
+
+#[test]
+fn a_killed_leader_has_time_to_restart_and_is_the_last_trial_of_its_cluster() {
+    let subject = subject("join");
+    let baseline = baseline(&subject);
+    let mut trials = single_fault_trials(&subject, &baseline, true);
+    trials.retain(|trial| trial.fault.kind.kills_leader());
+    let groups = group_trials(&subject, &baseline, &trials, Method::Shared);
+
+    let batch = subject.batch_workflow(&baseline, &groups[..1]);
+
+    let trial = &batch.workflow["tasks"][subject.setup.len()];
+    assert_eq!(trial["expect"]["state"]["within"], "60s");
+    assert!(groups.len() > 1);
+    assert_eq!(count_groups_for_one_cluster(&groups), 1);
 }
 
 #[test]

@@ -24,6 +24,18 @@ pub(super) struct Batch {
     pub(super) groups: Vec<TrialGroup>,
 }
 
+/// How many of the first `groups` can run one after the other on the same cluster.
+///
+/// A killed leader is the last: the kubelet would delay each further restart, and the undo would meet an API server that is
+/// still reconnecting, which makes `kubeadm reset` lose the quorum.
+pub(super) fn count_groups_for_one_cluster(groups: &[TrialGroup]) -> usize {
+    let leader_kill = groups
+        .iter()
+        .position(|group| group.combined().fault.kind.kills_leader());
+    let count = leader_kill.map_or(groups.len(), |index| index + 1);
+    count.min(MAX_GROUPS_PER_BATCH)
+}
+
 impl Progress<'_> {
     /// Picks the trials that this job runs next on one cluster. They all inject their faults into the same task.
     pub(super) fn next_batch(&self) -> Option<Batch> {
@@ -34,7 +46,7 @@ impl Progress<'_> {
         let mut groups = self.group_trials(&subject, &baseline, &trials);
         // If the task cannot be undone, each group needs a new cluster.
         groups.truncate(if subject.can_be_undone() {
-            MAX_GROUPS_PER_BATCH
+            count_groups_for_one_cluster(&groups)
         } else {
             1
         });

@@ -30,6 +30,8 @@ const INVARIANTS_OFF: [&str; 3] = ["started", "cause", "limits"];
 const TRIAL_TIME_MARGIN: Duration = Duration::from_secs(90);
 /// After a power failure, the kubelet starts the static pods again.
 const RESTART_TIME: &str = "20s";
+/// kubeadm can end before the kubelet has restarted a killed leader, and the API server has reconnected to it.
+const LEADER_RESTART_TIME: &str = "60s";
 /// No invariant allows a wrong state for longer.
 const INVARIANT_TIME: &str = "11s";
 /// Longer than an election, or the promotion of the second member.
@@ -278,8 +280,13 @@ impl Subject {
         let attempts = self.attempts_with_faults(label, group);
         let with_fault = attempts.iter().map(task_name).collect();
 
-        let new_tasks = if group.combined().fault.kind.needs_second_attempt(self) {
-            self.chain_kills(label, attempts, group, baseline, requirements)
+        let kind = group.combined().fault.kind;
+        let mut requirements = requirements.clone();
+        if kind.kills_leader() {
+            requirements["expect"]["state"]["within"] = json!(LEADER_RESTART_TIME);
+        }
+        let new_tasks = if kind.needs_second_attempt(self) {
+            self.chain_kills(label, attempts, group, baseline, &requirements)
         } else {
             attempts
                 .into_iter()
