@@ -69,6 +69,7 @@ const TESTS: &[(&str, Setup, JoinderVersion)] = &[
     ("bugs/reset-while-api-is-away", OpenBug, V0_4),
     ("bugs/reset-without-manifest", OpenBug, V0_4),
     ("bugs/reset-founds-empty-cluster", OpenBug, V0_4),
+    ("bugs/reset-keeps-etcd-data", OpenBug, V0_4),
     ("bugs/join-read-refused", OpenBug, V0_4),
     ("bugs/join-config-answer-lost", OpenBug, V0_4),
     ("bugs/init-read-refused", OpenBug, V0_4),
