@@ -240,6 +240,31 @@ async fn a_reset_waits_for_members_and_api_servers_that_restart() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_reset_stops_waiting_once_the_other_members_have_lost_their_leader() {
+    let join = "{name: join, join: {}}";
+    let time_to_join = run_tasks(&Rig::new(), &[join]).await.duration;
+    let rig = Rig::new();
+    let lose_quorum = async {
+        sleep(time_to_join + Duration::from_secs(10)).await;
+        rig.nodes
+            .refuse_calls(|call| is_for_api_server(call) || matches!(call, Call::Members { .. }));
+        sleep(Duration::from_secs(25)).await;
+        rig.nodes.remove_leader();
+    };
+    let tasks = [
+        join,
+        "{name: pause, wait: {time: 30s}}",
+        "{name: reset, reset: {nodes: cp3}}",
+    ];
+
+    let (run, ()) = tokio::join!(run_tasks(&rig, &tasks), lose_quorum);
+
+    let reason = run.outcome("reset").reason().unwrap_or_default();
+    assert_contains(&reason, "there is no quorum");
+    assert!(run.duration < time_to_join + Duration::from_mins(1));
+}
+
+#[tokio::test(start_paused = true)]
 async fn after_a_failed_step_the_state_waits_for_the_quorum_only_with_a_time_limit_of_its_own() {
     for (within, has_quorum) in [("within: 1m", true), ("", false)] {
         let task = format!(

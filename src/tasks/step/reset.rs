@@ -173,9 +173,8 @@ async fn check_member_removed(
 ) -> Result<()> {
     let peers = other_control_planes(cluster, node);
     let mut answer = first_member_list(&peers).await;
-    if answer.is_none() && may_quorum_return(context, &peers).await {
-        wait_for_api_server(cluster, stop).await;
-        answer = first_member_list(&peers).await;
+    if answer.is_none() {
+        answer = wait_for_member_list(context, &peers, stop).await;
     }
 
     let Some((peer, members)) = answer else {
@@ -197,6 +196,25 @@ async fn first_member_list<'a>(peers: &[&'a Arc<Node>]) -> Option<(&'a Node, Vec
     None
 }
 
+/// Asks the `peers` again for as long as their quorum may return. A single status cannot decide that, because a leader
+/// takes a moment to notice that it has lost its quorum.
+async fn wait_for_member_list<'a>(
+    context: &CaseContext,
+    peers: &[&'a Arc<Node>],
+    stop: &Stop,
+) -> Option<(&'a Node, Vec<Member>)> {
+    let ask = async || {
+        // The list comes second, so that it shows the result of an election that was under way.
+        let may_return = may_quorum_return(context, peers).await;
+        (first_member_list(peers).await, may_return)
+    };
+    let (answer, _) = sample_until(&restart_wait_options(stop), ask, |(answer, may_return)| {
+        answer.is_some() || !may_return
+    })
+    .await;
+    answer
+}
+
 /// A member that is down may be restarting. If all are running without a leader, waiting does not help.
 async fn may_quorum_return(context: &CaseContext, peers: &[&Arc<Node>]) -> bool {
     for peer in peers {
@@ -211,13 +229,16 @@ async fn may_quorum_return(context: &CaseContext, peers: &[&Arc<Node>]) -> bool 
 
 /// An API server is only ready while etcd has a quorum.
 async fn wait_for_api_server(cluster: &Cluster, stop: &Stop) {
-    let options = WaitOptions {
+    let check = async || cluster.first_ready_control_plane().await.is_ok();
+    sample_until(&restart_wait_options(stop), check, |is_ready| *is_ready).await;
+}
+
+fn restart_wait_options(stop: &Stop) -> WaitOptions {
+    WaitOptions {
         limit: RESTART_TIMEOUT,
         interval: POLL_INTERVAL,
         stop: stop.soft.clone(),
-    };
-    let check = async || cluster.first_ready_control_plane().await.is_ok();
-    sample_until(&options, check, |is_ready| *is_ready).await;
+    }
 }
 
 /// Checks that `kubeadm reset` on `node` has removed its etcd member. `members` is the list that the control plane
