@@ -1,6 +1,7 @@
 //! A search over the fake engine, whose kubeadm can be given bugs that the search knows nothing of.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use joinder::explore::{
 };
 use joinder::runner::{ClusterOptions, Executor, OnEvent, ResultCode, RunSpec};
 use joinder::split::Part;
-use joinder_model::event::{CheckId, Event, EventRecord, Verdict};
+use joinder_model::event::{CheckId, Event, EventRecord, ExpectationKey, Verdict};
 use joinder_system::stop::Stop;
 use joinder_tasks::plan::Plan;
 
@@ -179,7 +180,7 @@ async fn a_call_that_is_not_repeated_becomes_a_small_workflow_that_fails_until_i
     );
     assert_contains(
         &result.summary,
-        "failure with remains: cp2: MemberPromote after MemberAdd",
+        "failure with partial state: cp2: MemberPromote after MemberAdd",
     );
     assert_contains(
         &result.summary,
@@ -215,7 +216,7 @@ async fn the_repair_hides_no_bug_that_shows_after_a_plain_reset() {
     assert_eq!(result.new_findings, 1, "{}", result.summary);
     assert_contains(
         &result.summary,
-        "failure with remains: cp2: MemberAdd, killed",
+        "failure with partial state: cp2: MemberAdd, killed",
     );
     assert_contains(&result.summary, "the peer URL is in use");
 }
@@ -495,6 +496,59 @@ async fn data_that_is_lost_in_a_single_run_is_a_finding() {
         );
         assert!(result.workflows[0].exists());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_finding_that_gets_another_example_leaves_no_outdated_files() {
+    let folder = tempfile::tempdir().unwrap();
+    let findings = folder.path().join("findings");
+    fs::create_dir(&findings).unwrap();
+    fs::write(findings.join("mine.yaml"), "").unwrap();
+    let runner = FakeRunner {
+        edit_events: Some(lose_data),
+        confirmation_order: ConfirmationOrder::Last,
+        ..FakeRunner::default()
+    };
+
+    let result = search(folder.path(), &runner, None).await.unwrap();
+
+    let mut expected = BTreeSet::from([findings.join("mine.yaml")]);
+    for workflow in result.workflows {
+        expected.extend([workflow.with_extension("md"), workflow]);
+    }
+    let files = findings.read_dir().unwrap();
+    let files: BTreeSet<_> = files.map(|file| file.unwrap().path()).collect();
+    assert_eq!(files, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_loss_in_a_shared_run_counts_as_no_finished_trial() {
+    let folder = tempfile::tempdir().unwrap();
+    let runner = FakeRunner {
+        edit_events: Some(|event| {
+            if let Event::Judged { judgement, .. } = event
+                && judgement.name.is_expectation(ExpectationKey::State)
+            {
+                judgement.name = CheckId::invariant(None, "data-equal");
+                judgement.verdict = Verdict::Fail;
+            }
+        }),
+        edited_run: Some(2),
+        ..FakeRunner::default()
+    };
+    let subjects = [Subject::new(&plan(WORKFLOW), "join").unwrap()];
+    let lines = RefCell::new(Vec::new());
+    let options = SearchOptions {
+        show: &|line| lines.borrow_mut().push(line.to_owned()),
+        ..search_options(&subjects, &runner)
+    };
+
+    let mut search = Search::new(&options, SearchFolder::open(folder.path(), "a").unwrap());
+    search.run().await.unwrap();
+
+    let lines = lines.borrow();
+    let isolation = lines.iter().find(|line| line.contains("needs its own run"));
+    assert_contains(isolation.unwrap(), "[0/");
 }
 
 #[tokio::test(start_paused = true)]

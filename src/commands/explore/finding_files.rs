@@ -88,7 +88,12 @@ impl Progress<'_> {
             let issue = self.render_issue(finding, &run);
             self.folder.write(&finding.issue_file(), issue.as_bytes())?;
         }
-        Ok(())
+
+        let files = self
+            .findings
+            .iter()
+            .flat_map(|finding| [finding.workflow_file(), finding.issue_file()]);
+        self.folder.remove_outdated_finding_files(files.collect())
     }
 
     fn render_issue(&self, finding: &Finding<'_>, run: &Path) -> String {

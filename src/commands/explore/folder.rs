@@ -1,10 +1,11 @@
 //! The folder of a search: its journal, its runs, its findings and its page.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::error::ExploreError;
 use super::explored_task::Subject;
@@ -32,6 +33,8 @@ pub struct SearchFolder {
     outbox: Option<Arc<Outbox>>,
     /// Ends the names of runs, so that those of several pods can be in one folder.
     run_suffix: String,
+    /// The files of the findings, as any job has last written them.
+    finding_files: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl SearchFolder {
@@ -51,6 +54,7 @@ impl SearchFolder {
             read_lines: 0,
             outbox: None,
             run_suffix: String::new(),
+            finding_files: Arc::default(),
         };
         folder.load_new_journal_lines()?;
         folder.claim_for_search(fingerprint)?;
@@ -134,6 +138,7 @@ impl SearchFolder {
             read_lines: 0,
             outbox: self.outbox.clone(),
             run_suffix: self.run_suffix.clone(),
+            finding_files: self.finding_files.clone(),
         };
         shared.load_new_journal_lines()?;
         Ok(shared)
@@ -250,6 +255,28 @@ impl SearchFolder {
             .and_then(|()| write_atomic(&path, content, 0o644))
             .map_err(ExploreError::file(&path))?;
         Ok(path)
+    }
+
+    /// Removes the files of the previous call that are not among the `current` ones. A finding changes its name if a better
+    /// example is found. Only names that this process has used are removed, so the user's own files stay.
+    pub(super) fn remove_outdated_finding_files(
+        &self,
+        current: BTreeSet<String>,
+    ) -> Result<(), ExploreError> {
+        let mut previous = self
+            .finding_files
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        for name in previous.difference(&current) {
+            let path = self.path.join(name);
+            if let Err(error) = fs::remove_file(&path)
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                return Err(ExploreError::file(&path)(error));
+            }
+        }
+        *previous = current;
+        Ok(())
     }
 }
 

@@ -107,7 +107,7 @@ impl Progress<'_> {
         format!(
             "{} points, {} trials; the {} that are left take about {}, and each failure adds a new cluster and its confirmation",
             self.list_points().len(),
-            self.trials.len(),
+            self.count_schedulable_trials(),
             pending.len(),
             in_minutes(self.expected_time(&pending))
         )
@@ -116,12 +116,20 @@ impl Progress<'_> {
     /// Returns the beginning of a line of progress: `[12/66, 9 min left]`.
     pub(super) fn format_counter(&self) -> String {
         let pending = self.pending_trials();
+        let total = self.count_schedulable_trials();
         format!(
-            "[{}/{}, {} left]",
-            self.trials.len() - pending.len(),
-            self.trials.len(),
+            "[{}/{total}, {} left]",
+            total - pending.len(),
             in_minutes(self.expected_time(&pending))
         )
+    }
+
+    /// A combination of faults is neither done nor due while its parts may still explain its failure.
+    fn count_schedulable_trials(&self) -> usize {
+        self.trials
+            .iter()
+            .filter(|trial| !self.journal().has_pending_parts(trial))
+            .count()
     }
 
     /// Returns `TRIAL: passed` for a trial that has just ended.

@@ -99,6 +99,8 @@ impl<'a> Search<'a> {
         other_jobs: &'a [SearchOptions<'a>],
     ) -> Result<SearchResult, ExploreError> {
         self.record_all_baselines().await?;
+        // So that the files of earlier findings are removed if this search replaces those.
+        self.progress().write_findings()?;
 
         let mut others = Vec::new();
         for options in other_jobs {

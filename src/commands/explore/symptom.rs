@@ -40,7 +40,7 @@ impl Severity {
             Self::LostData => "lost data",
             Self::LostQuorum => "lost quorum",
             Self::FalseSuccess => "false success",
-            Self::FailureWithRemains => "failure with remains",
+            Self::FailureWithRemains => "failure with partial state",
             Self::CleanFailure => "clean failure",
         }
     }
