@@ -20,6 +20,8 @@ use super::template::PlaceholderValues;
 use joinder_model::event::failure::Program;
 
 const LEARNER_ADVICE: &str = "once its kubeadm has ended and you have saved the logs, follow \"Clean up after a failed join\" in docs/errors.md";
+const TWO_VOTERS_WARNING: &str = "etcd has two voters, so resetting either node can cost the quorum; \
+    before any reset, read \"Clean up after a failed join\" in docs/errors.md";
 
 /// A symptom that the input shows.
 struct SeenSymptom {
@@ -487,6 +489,7 @@ fn leave_undecided(
         evidence: [
             evidence_with_exited_components(evidence, incident),
             describe_learners(incident),
+            Vec::from_iter(warn_of_two_voters(incident)),
         ]
         .concat(),
         candidates,
@@ -509,6 +512,14 @@ fn evidence_with_exited_components(error: Vec<String>, incident: &Incident<'_>) 
     }
 
     [error, exits].concat()
+}
+
+/// A reset is what people try next, and `workflows/bugs/reset-after-failed-join.yaml` shows what it can cost.
+fn warn_of_two_voters(incident: &Incident<'_>) -> Option<String> {
+    let members = incident.members().iter();
+    let voter_count = members.filter(|member| !member.is_learner).count();
+    let is_quorum_at_risk = voter_count == 2 && incident.may_be_one_of(&[Command::Join]);
+    is_quorum_at_risk.then(|| TWO_VOTERS_WARNING.to_owned())
 }
 
 /// A learner is in the way of the next join, whatever has left it.

@@ -36,7 +36,7 @@ const MOVE_OLD_ETCD_DATA: &str = "if {node} has /var/lib/etcd/member, and only i
     With that manifest, etcd could start an empty cluster: follow \"Reset a control plane\" in docs/guides/recovery.md instead";
 const DELETE_OWN_NODE: &str = "if `kubectl get nodes -o wide` has a Node with both the name and the address of {node}: `kubectl delete node NAME`";
 const REFER_TO_CLEAN_UP: &str =
-    "if a join has failed for this, follow \"Clean up after a failed join\" in docs/errors.md";
+    "if this has made a join fail, follow \"Clean up after a failed join\" in docs/errors.md";
 
 /// Returns the instructions that repair a cause, then those that lead to a new attempt, with the `placeholders` filled in.
 pub(super) fn repair_steps(

@@ -163,6 +163,38 @@ fn input_without_a_failure_gets_a_clear_answer() {
 }
 
 #[test]
+fn the_last_line_of_an_etcd_upgrade_asks_for_a_rollback_before_it_advises_a_retry() {
+    let printed = stdout_of(&explain_text(include_str!(
+        "../data/explain/upgrade-hash-unchanged.txt"
+    )));
+
+    let check = printed.find("Rolling back etcd data").expect("the check");
+    let retry = printed.find("command again").expect("the retry");
+    assert!(check < retry, "{printed}");
+}
+
+#[test]
+fn an_undecided_join_warns_of_a_reset_if_etcd_has_two_voters() {
+    let log = b"error execution phase wait-control-plane: failed while waiting for the control plane to start";
+    for (voter_count, warns) in [(2, true), (3, false)] {
+        let mut members = Vec::new();
+        for n in 1..=voter_count {
+            members.push(format!(
+                "8e9e05c52164694{n}, started, cp{n}, https://192.0.2.{n}:2380, https://192.0.2.{n}:2379, false\n"
+            ));
+        }
+        let members = members.concat();
+
+        let output = explain(
+            &[("join.log", log), ("members.txt", members.as_bytes())],
+            &[],
+        );
+
+        assert_eq!(stdout_of(&output).contains("can cost the quorum"), warns);
+    }
+}
+
+#[test]
 fn two_causes_are_not_one() {
     let output =
         explain_text("\t[ERROR NumCPU]: too few\n\t[ERROR FileExisting-losetup]: not found\n");

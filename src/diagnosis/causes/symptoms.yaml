@@ -216,7 +216,7 @@ symptoms:
   phases: [kubelet-start, finish]
   fact: node-not-serving
   then: clean-up
-  says: the kubelet has got no certificate or cannot register, because it or its API server does not work
+  says: the kubelet cannot get its certificate or register the node, because it or its API server does not work
   kubeadm:
   - failed while waiting for TLS bootstrap
   - failed while waiting for the control plane to start
