@@ -68,6 +68,13 @@ fn a_wrong_guess_gets_the_right_command() {
         ("run join", 3, "did you mean join/,"),
         ("run joim/", 3, "did you mean join/,"),
         ("run join/first --retries 2", 2, "--repeat N"),
+        ("run join/first --keep", 2, "use --retain"),
+        ("explore join --budget 1d", 2, "as in 24h"),
+        (
+            "explore join v1.37 --image node:v1.35.0 --dry-run",
+            0,
+            "VERSION changes nothing",
+        ),
         (
             "run join/first --kubeadm . --dry-run",
             4,
@@ -156,6 +163,16 @@ fn a_fault_next_to_a_step_is_told_to_be_a_list() {
     let output = run_with_workflow("lint w.yaml", &join_with("fault: {do: {crashAll: {}}}"));
 
     assert_contains(&stderr_of(&output), "`faults`");
+}
+
+#[test]
+fn a_trigger_for_a_missing_node_is_not_blamed_on_workers() {
+    let faults = "faults: [{on: {call: MemberPromote, node: cp3}, do: {dropAnswer: {}}}]";
+
+    let printed = stderr_of(&run_with_workflow("lint w.yaml", &join_with(faults)));
+
+    assert_contains(&printed, "`cp3` selects no node");
+    assert!(!printed.contains("workers have"), "{printed}");
 }
 
 #[test]

@@ -137,6 +137,9 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     let earlier_jobs = [];
     let preview = args.load_job(&Placement::Here, &earlier_jobs).await?;
     let cluster = args.cluster_options(&preview.explored)?;
+    if args.version.is_some() && cluster.image.is_some() && cluster.config.is_none() {
+        stderr::warn("VERSION changes nothing: --image has its own version");
+    }
     if matches!(placement, Placement::StartsPods) {
         return explore_on_pods(args, &preview, &cluster).await;
     }

@@ -463,7 +463,7 @@ impl FaultChecker<'_> {
         let Some(nodes) = self.known_selection(selector) else {
             return false;
         };
-        nodes.iter().all(|node| node.role == Role::Worker)
+        !nodes.is_empty() && nodes.iter().all(|node| node.role == Role::Worker)
     }
 
     /// The selected nodes; `None` without a selector, or with one like `leader` that depends on the run.

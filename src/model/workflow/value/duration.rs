@@ -50,9 +50,17 @@ impl ErrorWithHelp for DurationError {
     fn help(&self) -> String {
         match self {
             Self::AmbiguousComma(_) => "write it as in 1500ms or 1.5s".to_owned(),
+            Self::Malformed(text) if is_in_days(text) => {
+                "the largest unit is the hour, as in 24h".to_owned()
+            }
             Self::NoUnit(_) | Self::Malformed(_) | Self::Negative(_) => UNIT_HELP.to_owned(),
         }
     }
+}
+
+fn is_in_days(text: &str) -> bool {
+    text.strip_suffix('d')
+        .is_some_and(|number| number.parse::<f64>().is_ok())
 }
 
 impl FromStr for DurationSpec {
