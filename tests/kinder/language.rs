@@ -160,7 +160,7 @@ fn a_label_that_cannot_be_looked_up_fails_with_a_remedy() {
     let unreachable =
         ProcessOutput::of(lint.env("JOINDER_RELEASES", "http://no-such-host.invalid"));
     unreachable.assert_stderr_contains("failed to lookup address information");
-    unreachable.assert_stderr_contains("JOINDER_RELEASES can name a mirror's URL or a folder");
+    unreachable.assert_stderr_contains("JOINDER_RELEASES can name a mirror's URL or a directory");
 }
 
 #[test]

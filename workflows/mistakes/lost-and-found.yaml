@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # A new ext4 volume is not empty. kubeadm stops before it changes anything, and joins if it is told to ignore that one check.
 version: 2
-summary: The folder for etcd's data holds lost+found; the second attempt ignores that
+summary: etcd's data directory holds lost+found; the second attempt ignores that
 cluster:
   kubernetes: "{{ resolve `default` }}"
   controlPlanes: 2

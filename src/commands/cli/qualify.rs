@@ -522,7 +522,7 @@ fn describe_remaining_work(
     let mut text = String::new();
     let _ = writeln!(text, "new:    {new}");
     let _ = writeln!(text, "old:    {old}");
-    let _ = writeln!(text, "folder: {}", folder.path().display());
+    let _ = writeln!(text, "output: {}", folder.path().display());
     let _ = writeln!(
         text,
         "first:  check the binaries, and compare kubeadm without a cluster (a few minutes for each new build)"
@@ -533,7 +533,7 @@ fn describe_remaining_work(
     let _ = writeln!(text, "budget: {budget}");
     let _ = writeln!(
         text,
-        "time:   about {minutes} min for all of these tests, by recorded or estimated times"
+        "time:   about {minutes} min for the tests below, by recorded or estimated times"
     );
     let _ = writeln!(text, "next:   {}\n", describe_next_round(comparison));
 

@@ -266,7 +266,7 @@ fn indented_output(output: &str) -> String {
     format!(":\n  {}", output.replace('\n', "\n  "))
 }
 
-const DISK_FULL_HINT: &str = "the disk is full: free some space, or name a cache folder on another disk in XDG_CACHE_HOME (Go's own cache: GOCACHE)";
+const DISK_FULL_HINT: &str = "the disk is full: free some space, or name a cache directory on another disk in XDG_CACHE_HOME (Go's own cache: GOCACHE)";
 
 /// Advice for a failed program whose output has one of the phrases.
 struct OutputHint {
@@ -343,7 +343,7 @@ fn hint_for_io(error: &io::Error) -> Option<&'static str> {
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Some(DISK_FULL_HINT),
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-            Some("run as root, or name a cache folder of your own in XDG_CACHE_HOME")
+            Some("run as root, or name a cache directory of your own in XDG_CACHE_HOME")
         }
         _ => None,
     }

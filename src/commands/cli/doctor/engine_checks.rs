@@ -92,7 +92,7 @@ pub(super) fn check_machine(facts: &Facts) -> Diagnosis {
     if is_engine_arch_known && engine.arch != local_arch {
         return Diagnosis::fail(
             format!(
-                "its processor is {}, but this joinder is for {local_arch}",
+                "its CPU architecture is {}, but this joinder is for {local_arch}",
                 engine.arch
             ),
             format!("install joinder for {}", engine.arch),

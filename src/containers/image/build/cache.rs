@@ -60,7 +60,8 @@ impl Cache {
     /// Opens the part of joinder's cache folder that is for images, and removes what killed builds have left in it.
     pub(crate) fn open(cache_dir: &Path) -> Result<Self, ImageError> {
         let root = cache_dir.join("image");
-        fs::create_dir_all(root.join(LOCKS_DIR)).path_context("make the cache folder", &root)?;
+        fs::create_dir_all(root.join(LOCKS_DIR))
+            .path_context("create the cache directory", &root)?;
 
         let cache = Self { root };
         cache.remove_abandoned_work_dirs()?;
@@ -74,7 +75,7 @@ impl Cache {
     /// Removes the unfinished folders (`NAME.tmp`) of builds that were killed. A running build holds the lock `NAME`,
     /// so a folder whose lock is free is abandoned.
     fn remove_abandoned_work_dirs(&self) -> Result<(), ImageError> {
-        let names = list_names(&self.root).path_context("list the cache folder", &self.root)?;
+        let names = list_names(&self.root).path_context("list the cache directory", &self.root)?;
         for name in names {
             let Some(lock_name) = name.strip_suffix(UNFINISHED_SUFFIX) else {
                 continue;
@@ -223,7 +224,7 @@ impl EntryLock {
     /// Creates an empty folder in which the locked entry can be built. The returned value keeps holding the lock.
     pub(crate) fn create_work_dir(self) -> Result<WorkDir, ImageError> {
         remove_if_exists(&self.work_dir)?;
-        fs::create_dir(&self.work_dir).path_context("make the folder", &self.work_dir)?;
+        fs::create_dir(&self.work_dir).path_context("create the directory", &self.work_dir)?;
         Ok(WorkDir { lock: self })
     }
 }
@@ -266,7 +267,7 @@ pub(super) async fn report_duration(
 fn remove_if_exists(dir: &Path) -> Result<(), ImageError> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result.path_context("remove the unfinished folder", dir),
+        result => result.path_context("remove the unfinished directory", dir),
     }
 }
 

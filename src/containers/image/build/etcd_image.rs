@@ -30,7 +30,7 @@ pub(super) async fn assemble_etcd_image(
 ) -> Result<(), ImageError> {
     // An error reads "cannot write etcd's programs in PATH".
     let layer = write_layer_in_thread(
-        "write etcd's programs in",
+        "write etcd's binaries in",
         work_dir.join("etcd.tar"),
         move |layer| add_etcd_files(layer, &bin_dir),
     )

@@ -189,7 +189,7 @@ impl BuildModule<'_> {
     ) -> Result<(), ImageError> {
         // Go's temporary files go into the module's folder, so that they are removed with it if Go is killed.
         let temp_dir = self.dir.join("tmp");
-        fs::create_dir(&temp_dir).path_context("make the folder", &temp_dir)?;
+        fs::create_dir(&temp_dir).path_context("create the directory", &temp_dir)?;
 
         let argv = ["go", "build", "-o", "bin/", "-ldflags", linker_flags];
         let build = go_command(action, self.dir, GoModAccess::ReadOnly, &argv)

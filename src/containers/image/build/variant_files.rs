@@ -255,7 +255,7 @@ fn add_recursively(
     } else {
         let error = io::Error::new(
             io::ErrorKind::InvalidInput,
-            "it is neither a file nor a folder",
+            "it is neither a file nor a directory",
         );
         Err(error_with_path(&error, source))
     }

@@ -118,7 +118,7 @@ impl VersionAnswers {
 enum FolderError {
     #[error(transparent)]
     CannotResolve(#[from] io::Error),
-    #[error("it is a file; name the folder that holds the binaries")]
+    #[error("it is a file; name the directory that holds the binaries")]
     IsFile,
 }
 
@@ -214,7 +214,7 @@ impl BinarySet {
 
         let elf = match Elf::read(file) {
             Ok(elf) => elf,
-            Err(error) => return Some(format!("{name} is not a Linux program: {error}")),
+            Err(error) => return Some(format!("{name} is not a Linux binary: {error}")),
         };
         if elf.arch != host_arch() {
             return Some(format!(
@@ -321,7 +321,7 @@ mod tests {
         for part in [
             "missing: kube-apiserver, kube-controller-manager, kube-proxy, kube-scheduler, kubectl, kubelet",
             "release layout is not read",
-            "kubeadm is not a Linux program",
+            "kubeadm is not a Linux binary",
         ] {
             assert!(error.contains(part), "{error}");
         }

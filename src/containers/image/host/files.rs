@@ -14,7 +14,7 @@ pub(crate) fn write_text(path: &Path, text: &str) -> Result<(), ImageError> {
 }
 
 pub(crate) fn create_dirs(path: &Path) -> Result<(), ImageError> {
-    fs::create_dir_all(path).path_context("make the folder", path)
+    fs::create_dir_all(path).path_context("create the directory", path)
 }
 
 /// The names of everything in a folder, in no particular order.

@@ -31,7 +31,7 @@ impl Requirements<'_> {
     pub(crate) fn check(&self, cache_dir: &Path) -> Result<(), ImageError> {
         let mut problems = Vec::new();
         if self.compiles_go && !is_installed("go") {
-            let problem = "no `go` in PATH, which builds Kubernetes, etcd, CoreDNS and crictl: install Go (Debian: golang-go), or take binaries from a folder";
+            let problem = "no `go` in PATH, which builds Kubernetes, etcd, CoreDNS and crictl: install Go (Debian: golang-go), or take binaries from a directory";
             problems.push(problem.to_owned());
         }
         if self.builds_rootfs {
@@ -79,7 +79,7 @@ impl Requirements<'_> {
         }
 
         Some(format!(
-            "{} has {} free and the build needs about {}: free some space, or name a cache folder on another disk in XDG_CACHE_HOME",
+            "{} has {} free and the build needs about {}: free some space, or name a cache directory on another disk in XDG_CACHE_HOME",
             cache_dir.display(),
             format_mebibytes(free_bytes),
             format_mebibytes(self.disk_bytes)

@@ -30,7 +30,7 @@ pub enum ReleaseError {
         "{0}; it is also not a version (v1.36.3), a label (ci/latest), a URL or an image (image:NAME)"
     )]
     UnknownSource(#[source] io::Error),
-    #[error("it is one file; a folder is needed")]
+    #[error("it is one file; a directory is needed")]
     NotAFolder,
     #[error(transparent)]
     UnreadableFolder(io::Error),
@@ -43,7 +43,7 @@ pub enum ReleaseError {
     NoVersion,
     #[error("its file version contains {0:?}, which is not a version")]
     InvalidVersionFile(String),
-    #[error("its programs are of {version}")]
+    #[error("its binaries are of {version}")]
     ProgramsOfOtherVersion { version: String },
 
     #[error("it is an image, which needs a container engine")]
@@ -51,7 +51,7 @@ pub enum ReleaseError {
     #[error("files in an image have no location of their own")]
     InsideImage,
 
-    #[error("the folder {} does not exist; create it first", .0.display())]
+    #[error("the directory {} does not exist; create it first", .0.display())]
     MissingDestination(PathBuf),
     #[error("{}: {source}", .path.display())]
     File { path: PathBuf, source: io::Error },

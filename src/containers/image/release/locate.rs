@@ -273,7 +273,7 @@ mod tests {
             located_names(&archive, RequestedFiles::AnyImages),
             ["some.tar"]
         );
-        assert!(locate_error(&program, RequestedFiles::All).contains("a folder is needed"));
+        assert!(locate_error(&program, RequestedFiles::All).contains("a directory is needed"));
     }
 
     #[tokio::test]

@@ -93,7 +93,7 @@ pub(super) fn path_on_known_server(url: &str) -> Option<String> {
 pub(super) fn mirror_hint(url: &str) -> String {
     match path_from_channel(url) {
         Some(file) => format!(
-            "; without that server, {MIRROR_VARIABLE} can name a mirror's URL or a folder that has {file}"
+            "; without that server, {MIRROR_VARIABLE} can name a mirror's URL or a directory that has {file}"
         ),
         None => String::new(),
     }

@@ -130,7 +130,7 @@ impl ReleaseSource {
 /// Why a text is not a [`ReleaseSource`].
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum ParseSourceError {
-    #[error("name a version, a label, a URL, a folder or a file")]
+    #[error("name a version, a label, a URL, a directory or a file")]
     Empty,
     #[error("add the name of an image after image:")]
     MissingImageName,
