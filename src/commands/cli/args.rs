@@ -4,7 +4,8 @@ use std::io::IsTerminal;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 
-use clap::{Arg, ArgGroup, Args, ColorChoice, ValueEnum};
+use clap::builder::UnknownArgumentValueParser;
+use clap::{Arg, ArgAction, ArgGroup, Args, ColorChoice, ValueEnum};
 
 use super::UsageError;
 use super::arg_parsers::{Partition, parse_assignment, parse_rounds, parse_seed, parse_version};
@@ -133,7 +134,7 @@ pub(super) struct ExecArgs {
 
 #[derive(Debug, Default, Args)]
 #[command(
-    args = REFUSED_FLAGS.map(refuse_flag),
+    args = [refused_retries_flag(), refused_keep_flag()],
     group = ArgGroup::new("preview").args(["list", "dry_run"]),
     after_help = "Examples:\n  joinder run join/first\n  joinder run join/serial --kubeadm ./kubeadm\n  joinder run join/parallel --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --kubernetes v1.37.2\n  joinder run faults/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
 )]
@@ -290,24 +291,25 @@ pub(super) struct RoundArgs {
     pub(super) rerun_failed: Option<PathBuf>,
 }
 
-/// Flags that users guess from other tools, with what to use instead.
-const REFUSED_FLAGS: [(&str, &str); 2] = [
-    (
-        "retries",
-        "joinder does not retry, because a flaky join is a finding; use --repeat N to measure how often it fails, \
-        or --rerun-failed DIR to run the failed cases again",
-    ),
-    ("keep", "use --retain to keep the cluster"),
-];
+/// Other test runners have this flag, so its error says what to use instead.
+fn refused_retries_flag() -> Arg {
+    const ADVICE: &str = "joinder does not retry, because a flaky join is a finding; use --repeat N to measure how often it fails, \
+        or --rerun-failed DIR to run the failed cases again";
 
-fn refuse_flag((name, advice): (&'static str, &'static str)) -> Arg {
-    Arg::new(name)
-        .long(name)
-        .value_name("VALUE")
-        .num_args(0..=1)
-        .default_missing_value("")
+    Arg::new("retries")
+        .long("retries")
+        .value_name("N")
         .hide(true)
-        .value_parser(move |_: &str| Err::<String, _>(advice))
+        .value_parser(|_: &str| Err::<String, _>(ADVICE))
+}
+
+/// The name that users guess is too different for clap to suggest the real one.
+fn refused_keep_flag() -> Arg {
+    Arg::new("keep")
+        .long("keep")
+        .hide(true)
+        .action(ArgAction::SetTrue)
+        .value_parser(UnknownArgumentValueParser::suggest_arg("--retain"))
 }
 
 /// The options for a cluster, with those that only `run` and `create cluster` leave to the user.
