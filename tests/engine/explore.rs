@@ -457,6 +457,31 @@ async fn jobs_share_the_trials_and_find_what_one_finds() {
     assert!(runners[1].run_count.get() > 0);
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_counter_of_several_jobs_never_goes_backwards() {
+    let folder = tempfile::tempdir().unwrap();
+    let subjects = [Subject::new(&plan(WORKFLOW), "join").unwrap()];
+    let runners = [(); 2].map(|()| FakeRunner::default());
+    let counts = RefCell::new(Vec::new());
+    let record_count = |line: &str| {
+        let count = line.split(['[', '/']).nth(1);
+        let count = count.and_then(|text| text.parse::<usize>().ok());
+        counts.borrow_mut().extend(count);
+    };
+    let options = [0, 1].map(|job| SearchOptions {
+        part: Part::WHOLE.subdivide(job, 2),
+        show: &record_count,
+        ..search_options(&subjects, &runners[job])
+    });
+
+    let mut search = Search::new(&options[0], SearchFolder::open(folder.path(), "a").unwrap());
+    let result = search.run_with_jobs(&options[1..]).await.unwrap();
+
+    let counts = counts.borrow();
+    assert!(counts.is_sorted(), "{counts:?}");
+    assert_eq!(counts.last(), Some(&result.passed));
+}
+
 /// Turns the verdict on each fault into lost data.
 fn lose_data(event: &mut Event) {
     if let Event::Judged { judgement, .. } = event

@@ -98,6 +98,7 @@ struct BatchJudge<'a, 's> {
 impl<'a> BatchJudge<'a, '_> {
     fn on_event(&mut self, entry: &EventRecord) -> ControlFlow<()> {
         if let Event::TaskStarted { name, .. } = &entry.event {
+            self.load_results_of_other_jobs();
             self.show_start_of_attempt(name);
         }
         let ended_task = self.log.apply(entry);
@@ -107,6 +108,14 @@ impl<'a> BatchJudge<'a, '_> {
             self.flow = self.on_task_end(&task);
         }
         self.flow
+    }
+
+    /// Without them, the counter in this job's lines of progress would go backwards.
+    fn load_results_of_other_jobs(&mut self) {
+        if let Err(error) = self.search.folder.load_new_journal_lines() {
+            self.error = Some(error);
+            self.flow = ControlFlow::Break(());
+        }
     }
 
     fn show_start_of_attempt(&self, task: &str) {
@@ -219,6 +228,7 @@ impl<'a> BatchJudge<'a, '_> {
         };
 
         self.judged_count += 1;
+        self.search.folder.load_new_journal_lines()?;
         let is_cluster_usable = outcome.leaves_cluster_usable();
         self.record_outcome(outcome, group, tasks)?;
         self.search.progress().write_page()?;
