@@ -68,7 +68,6 @@ fn a_wrong_guess_gets_the_right_command() {
         ("run join", 3, "did you mean join/,"),
         ("run joim/", 3, "did you mean join/,"),
         ("run join/first --retries 2", 2, "--repeat N"),
-        ("run join/first --keep", 2, "--retain"),
         ("explore join --budget 1d", 2, "as in 24h"),
         (
             "explore join v1.37 --image node:v1.35.0 --dry-run",

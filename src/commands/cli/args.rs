@@ -4,8 +4,7 @@ use std::io::IsTerminal;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 
-use clap::builder::UnknownArgumentValueParser;
-use clap::{Arg, ArgAction, ArgGroup, Args, ColorChoice, ValueEnum};
+use clap::{Arg, ArgGroup, Args, ColorChoice, ValueEnum};
 
 use super::UsageError;
 use super::arg_parsers::{Partition, parse_assignment, parse_rounds, parse_seed, parse_version};
@@ -134,7 +133,7 @@ pub(super) struct ExecArgs {
 
 #[derive(Debug, Default, Args)]
 #[command(
-    args = [refused_retries_flag(), refused_keep_flag()],
+    arg = refused_retries_flag(),
     group = ArgGroup::new("preview").args(["list", "dry_run"]),
     after_help = "Examples:\n  joinder run join/first\n  joinder run join/serial --kubeadm ./kubeadm\n  joinder run join/parallel --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --kubernetes v1.37.2\n  joinder run faults/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
 )]
@@ -301,15 +300,6 @@ fn refused_retries_flag() -> Arg {
         .value_name("N")
         .hide(true)
         .value_parser(|_: &str| Err::<String, _>(ADVICE))
-}
-
-/// The name that users guess is too different for clap to suggest the real one.
-fn refused_keep_flag() -> Arg {
-    Arg::new("keep")
-        .long("keep")
-        .hide(true)
-        .action(ArgAction::SetTrue)
-        .value_parser(UnknownArgumentValueParser::suggest_arg("--retain"))
 }
 
 /// The options for a cluster, with those that only `run` and `create cluster` leave to the user.
