@@ -143,3 +143,35 @@ fn a_missing_manifest_comes_from_the_named_backup() {
     assert_eq!(manifest.as_deref(), Some("chosen"));
     assert_cluster_is_untouched(&node);
 }
+
+#[test]
+fn without_a_working_crictl_nothing_is_restored_or_renewed() {
+    for commands in [
+        &["snapshot status", "snapshot restore"][..],
+        &["certs renew"],
+    ] {
+        let node = control_plane_node();
+        node.stub("bin/crictl", "exit 127");
+        node.stub("bin/kubeadm", "");
+
+        let output = paste_blocks(&node, commands, "/root/etcd-2026-01-02-030405.db");
+
+        assert!(!output.status.success(), "{output:?}");
+        assert_cluster_is_untouched(&node);
+        assert!(!node.calls().contains("kubeadm"), "{}", node.calls());
+    }
+}
+
+#[test]
+fn the_data_stays_if_the_running_etcd_cannot_be_listed() {
+    let node = control_plane_node();
+    node.stub("bin/crictl", r#"[ "$1" = info ]"#);
+
+    paste_blocks(
+        &node,
+        &["snapshot status", "snapshot restore"],
+        "/root/etcd-2026-01-02-030405.db",
+    );
+
+    assert_eq!(node.read(DATABASE).as_deref(), Some("live"));
+}

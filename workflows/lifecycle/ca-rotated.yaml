@@ -77,6 +77,7 @@ tasks:
     script: |
       (
       set -e; umask 077
+      crictl info >/dev/null
       [ -e /root/old ] || cp -a /etc/kubernetes /root/old
       cd /etc/kubernetes/pki
       for ca in ca front-proxy-ca etcd/ca; do cat /root/old/pki/$ca.crt /root/new/$ca.crt > $ca.crt; done
@@ -130,6 +131,7 @@ tasks:
     script: |
       (
       set -e; umask 077
+      crictl info >/dev/null
       cd /etc/kubernetes/pki
       for ca in ca front-proxy-ca etcd/ca; do cp /root/new/$ca.key $ca.key; cat /root/new/$ca.crt /root/old/pki/$ca.crt > $ca.crt; done
       cp /root/new/ca.crt signing.crt
@@ -166,6 +168,7 @@ tasks:
     script: |
       (
       set -e; umask 077
+      crictl info >/dev/null
       cd /etc/kubernetes/pki
       for ca in ca front-proxy-ca etcd/ca; do cp /root/new/$ca.crt $ca.crt; done
       sed -i "s/\(certificate-authority-data:\).*/\1 $(base64 -w0 ca.crt)/" ../*.conf

@@ -56,9 +56,13 @@ tasks:
     nodes: cp1
     script: |
       . /root/before-you-begin.sh
+      (
+      set -e
+      crictl info >/dev/null
       kubeadm certs renew all
       crictl --timeout 1m stop --timeout 10 $(crictl ps --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' -q)
       until curl -fsk "https://localhost:$(flag kube-apiserver secure-port)/readyz"; do sleep 2; done
+      )
 - name: save a backup
   exec:
     nodes: cp1
@@ -140,7 +144,8 @@ tasks:
       for program in /run/etcd-image/usr/local/bin/etcdutl /root/etcdutl /run/etcd-image/usr/local/bin/etcdctl; do [ -x $program ] && break; done
       ls -l "$backup" && $program snapshot status "$backup" --write-out table
       (
-      set -e
+      set -eo pipefail
+      crictl info >/dev/null
       : "${backup:?run step 3 first}" "${program:?run step 3 first}"
       manifests=/etc/kubernetes/manifests
       name=$(flag etcd name) url=$(flag etcd initial-advertise-peer-urls) data=$(data_dir) port=$(flag kube-apiserver secure-port)
