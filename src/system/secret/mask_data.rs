@@ -9,10 +9,10 @@ use serde_json::{Map, Value};
 
 use super::known_values::{mask_known_secrets, remember};
 use super::mask_text::mask;
-use super::name_value_pairs::find_named_values;
+use super::name_value_pairs::{find_login_password, find_named_values};
 use super::ordinary_values::is_harmless_value;
 use super::replacement::MASK;
-use super::secret_names::{is_flag, is_in_capitals, is_secret_name};
+use super::secret_names::{is_flag, is_in_capitals, is_secret_name, takes_login};
 
 /// Returns a copy of `data` with its secrets masked, or `None` if nothing was masked. A secret stays where a mask would
 /// make the copy an invalid `T`, as in a date.
@@ -202,7 +202,7 @@ fn find_secret_arguments(arguments: &[Value]) -> Vec<usize> {
     for index in 1..arguments.len() {
         if let Some(previous) = arguments[index - 1].as_str()
             && let Some(argument) = arguments[index].as_str()
-            && expects_secret_argument(previous)
+            && (expects_secret_argument(previous) || is_login_argument(previous, argument))
             && !is_flag(argument)
             && !is_harmless_value(argument)
         {
@@ -210,6 +210,10 @@ fn find_secret_arguments(arguments: &[Value]) -> Vec<usize> {
         }
     }
     indexes
+}
+
+fn is_login_argument(flag: &str, argument: &str) -> bool {
+    takes_login(flag) && find_login_password(argument).is_some()
 }
 
 /// Whether an argument is a flag whose value is secret and stands in the next argument: `--token`, but not `--token=x`.

@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::known_values::mask_known_secrets;
 use super::mask_text::mask;
+use super::name_value_pairs::{find_trailing_name, mask_named_values};
 use super::replacement::MASK;
 use super::secret_formats::{
     PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask_between_key_markers, mask_each_secret_word,
@@ -68,6 +69,7 @@ impl Redactor {
             secrets: &self.secrets,
             pem_block: PemBlock::Outside,
             held_back_text: String::new(),
+            trailing_name: None,
             is_within_masked_secret: false,
             masks_process_secrets: true,
         }
@@ -91,6 +93,8 @@ pub struct LineRedactor<'a> {
     pem_block: PemBlock,
     /// The end of a long line, which may turn out to be part of a secret.
     held_back_text: String,
+    /// The name of a secret with which the last line ended.
+    trailing_name: Option<String>,
     /// Whether the next piece continues a secret that was replaced.
     is_within_masked_secret: bool,
     /// Whether the secrets that the whole process knows, such as the values of secret variables, are replaced too.
@@ -140,7 +144,19 @@ impl LineRedactor<'_> {
         for name in SECRET_FIELDS {
             mask_values_of_field(&mut masked, name);
         }
+        if self.masks_process_secrets {
+            masked = self.mask_value_of_trailing_name(&masked).unwrap_or(masked);
+            self.trailing_name = find_trailing_name(line).map(str::to_owned);
+        }
         masked
+    }
+
+    /// Indented JSON and YAML have a name and its value on separate lines.
+    fn mask_value_of_trailing_name(&self, line: &str) -> Option<String> {
+        let name = self.trailing_name.as_ref()?;
+        let masked = mask_named_values(&format!("{name}\n{line}"))?;
+        let (_name, masked_line) = masked.split_once('\n')?;
+        Some(masked_line.to_owned())
     }
 
     /// Masks the secrets whose values are known beforehand: those that this redactor was created with, and optionally
@@ -468,6 +484,25 @@ mod tests {
             ),
         ] {
             assert_eq!(redact_by_format(&text), expected);
+        }
+    }
+
+    #[test]
+    fn a_value_on_the_line_after_its_name_is_masked() {
+        for (first, second) in [
+            ("- name: DB_PASSWORD", "  value: §"),
+            ("- name: oidc-client-secret", "  value: '§'"),
+            (r#"  "name": "DB_PASSWORD","#, r#"  "value": "§""#),
+            (r#"  "--certificate-key","#, r#"  "§","#),
+            ("- --user", "- root:§"),
+        ] {
+            let redactor = Redactor::default();
+            let mut lines = redactor.lines();
+            let with_secret = second.replace('§', "nextLine4711");
+
+            assert_eq!(lines.redact(first), first);
+            assert_eq!(lines.redact(&with_secret), second.replace('§', MASK));
+            assert_eq!(lines.redact(&with_secret), with_secret);
         }
     }
 

@@ -58,6 +58,15 @@ mod tests {
             ("export MY_PASSWORD='§' x", "by name 2"),
             (r#"{\"password\":\"§\"}"#, "by-name-3"),
             ("login --password § x", "by-name-4"),
+            ("-e ansible_become_pass=§ -v", "by-name-7"),
+            (r#"  password = "§""#, "by name 8"),
+            (r#"{"name":"DB_PASSWORD","value":"§"}"#, "by-name-9"),
+            ("{name: DB_PASSWORD, value: §}", "by-name-10"),
+            (r#"{"auth": "§"}"#, "dXNlcjpwYXNz"),
+            ("-H 'Authorization: Basic §'", "dXNlcjpwYXNz"),
+            ("etcdctl --user root:§ get", "by-name-11"),
+            ("curl -u admin:§", "by-name-12"),
+            (r#"["--certificate-key","§"]"#, HEX),
             ("Authorization: Bearer §", "byname5byname5byname5"),
             ("https://user:§@proxy.example:3128/", "by-name-6"),
             (
@@ -81,6 +90,8 @@ mod tests {
             "failed to get token: connection refused; secret \"bootstrap-token-abcdef\" not found",
             "--token requires a value, as in --token=$TOKEN or --token <value>",
             "ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key USE_TOKEN=true --var 'API_TOKEN=' --case 'a=b c'",
+            "docker run --user www-data:www-data -u 1000:1000; kubectl --user system:kube-scheduler",
+            r#"{"auth": "anonymous"} --client-cert-auth=true, use --token, otherwise ["--token","--v=5678"]"#,
             "topologyKey=kubernetes.io/hostname https://10.213.0.11:2380 ssh://git@example.org",
         ] {
             assert!(matches!(mask(text), Cow::Borrowed(_)), "{}", mask(text));

@@ -25,3 +25,4 @@ pub use mask_data::{mask_data, mask_json, remember_from};
 pub use mask_output::{LineRedactor, Redactor};
 pub use mask_text::mask;
 pub use replacement::MASK;
+pub use secret_names::is_secret_name;

@@ -3,11 +3,17 @@
 
 use std::ops::Range;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
 use super::ordinary_values::is_harmless_value;
 use super::replacement::MASK;
-use super::secret_names::{NAME_HINTS, is_flag, is_in_capitals, is_secret_name};
+use super::secret_names::{NAME_HINTS, is_flag, is_in_capitals, is_secret_name, takes_login};
 
 const QUOTES: [char; 2] = ['"', '\''];
+const BLANKS: [char; 2] = [' ', '\t'];
+/// Quotes, also escaped ones.
+const QUOTING: [char; 3] = ['"', '\'', '\\'];
 /// So many letters and digits in a row are no word, if both occur.
 const MIN_MIXED_RANDOM_LENGTH: usize = 8;
 /// So many are no word in any case.
@@ -85,7 +91,7 @@ fn is_name_char(c: char) -> bool {
 fn may_have_named_value(text: &str) -> bool {
     let has_separator = text
         .bytes()
-        .any(|byte| matches!(byte, b'=' | b':' | b' ' | b'\t'));
+        .any(|byte| matches!(byte, b'=' | b':' | b',' | b' ' | b'\t'));
     if !has_separator {
         return false;
     }
@@ -141,23 +147,73 @@ fn ends_url(c: char) -> bool {
 /// If `name` is the name of a secret, returns the position of that secret in `after_name`, the text that follows the
 /// name. For `TOKEN` and `=s3cr3t and more`, that is the position of `s3cr3t`.
 fn find_secret_value(name: &str, after_name: &str) -> Option<Range<usize>> {
-    // A token follows this word in HTTP's header `Authorization`.
-    let is_bearer = name.eq_ignore_ascii_case("bearer");
-    if !is_secret_name(name) && !is_bearer {
+    if name.to_ascii_lowercase().ends_with("authorization") {
+        return find_http_credentials(after_name);
+    }
+    // A token follows `Bearer`, and `auth` is a login in the configuration of Docker or containerd.
+    let is_common_word = name.eq_ignore_ascii_case("bearer") || name == "auth";
+    if !is_secret_name(name) && !takes_login(name) && !is_common_word {
         return None;
     }
 
     let pair = NameValuePair::parse(name, after_name)?;
-    if !pair.is_assignment() || is_placeholder(pair.value) || is_harmless_value(pair.value) {
+    if takes_login(name) {
+        return Some(shift_range(
+            find_login_password(pair.value)?,
+            pair.value_range.start,
+        ));
+    }
+    let is_ordinary = is_placeholder(pair.value)
+        || is_harmless_value(pair.value)
+        || (name == "auth" && !is_encoded_login(pair.value));
+    (pair.is_assignment() && !is_ordinary).then_some(pair.value_range)
+}
+
+/// The position of `VALUE` in `: Basic VALUE`, which follows the name of the header.
+fn find_http_credentials(after_name: &str) -> Option<Range<usize>> {
+    let from_scheme = after_name.trim_start_matches(|c| ":=[ ".contains(c) || QUOTING.contains(&c));
+    let (scheme, from_value) = from_scheme.split_once(' ')?;
+    if !scheme.eq_ignore_ascii_case("basic") && !scheme.eq_ignore_ascii_case("bearer") {
         return None;
     }
-    Some(pair.value_range)
+
+    let range = find_leading_value(from_value)?;
+    let value = &from_value[range.clone()];
+    let is_ordinary =
+        is_placeholder(value) || is_harmless_value(value) || is_lower_case_word(value);
+    (!is_ordinary).then(|| shift_range(range, after_name.len() - from_value.len()))
+}
+
+fn is_encoded_login(value: &str) -> bool {
+    looks_random(value)
+        || STANDARD
+            .decode(value)
+            .is_ok_and(|login| login.contains(&b':'))
+}
+
+/// The position of the password in `USER:PASSWORD`. Kubernetes' user names and Docker's `USER:GROUP` have the same form.
+pub(super) fn find_login_password(login: &str) -> Option<Range<usize>> {
+    let (user, password) = login.split_once(':')?;
+    let is_other_pair = matches!(user, "system" | "kubeadm") || user == password;
+    let is_ordinary = is_other_pair || is_placeholder(password) || is_harmless_value(password);
+    (!is_ordinary).then(|| login.len() - password.len()..login.len())
+}
+
+/// The end of a line from its last word on, if that names a secret whose value may be on the next line.
+pub(super) fn find_trailing_name(line: &str) -> Option<&str> {
+    let up_to_name = line
+        .trim_end()
+        .trim_end_matches(|c| c == ',' || QUOTING.contains(&c));
+    let start = up_to_name.trim_end_matches(is_name_char).len();
+    let name = &up_to_name[start..];
+    (is_secret_name(name) || takes_login(name)).then(|| line[start..].trim_end())
 }
 
 /// A name and the value that follows it in a text: `NAME=value`, `"name": "value"` or `--name value`.
 struct NameValuePair<'a> {
     name: &'a str,
     is_name_quoted: bool,
+    is_value_quoted: bool,
     separator: Separator,
     value: &'a str,
     /// The position of the value in the text that follows the name.
@@ -168,7 +224,7 @@ impl<'a> NameValuePair<'a> {
     /// Reads a separator and a value from `after_name`, the text that follows the name: `=abc`, `": "abc"` or ` abc`.
     fn parse(name: &'a str, after_name: &'a str) -> Option<Self> {
         // Skip the closing quote of a name in JSON, which may be escaped.
-        let after_quote = after_name.trim_start_matches(['"', '\'', '\\']);
+        let after_quote = after_name.trim_start_matches(QUOTING);
         let (separator, after_separator) = split_separator(after_quote)?;
         let range_after_separator = find_leading_value(after_separator)?;
 
@@ -178,6 +234,7 @@ impl<'a> NameValuePair<'a> {
         Some(Self {
             name,
             is_name_quoted: after_quote.len() < after_name.len(),
+            is_value_quoted: after_separator.starts_with(QUOTING),
             separator,
             value: &after_name[value_range.clone()],
             value_range,
@@ -188,7 +245,11 @@ impl<'a> NameValuePair<'a> {
     /// `invalid token: expired`, so these need more evidence than `=`.
     fn is_assignment(&self) -> bool {
         match self.separator {
-            Separator::Equals => true,
+            Separator::Equals | Separator::ValueKey => true,
+            Separator::SpacedEquals => {
+                self.is_value_quoted || is_in_capitals(self.name) || looks_random(self.value)
+            }
+            Separator::NextItem => is_flag(self.name) && !is_flag(self.value),
             Separator::Colon => {
                 is_in_capitals(self.name) || self.is_name_quoted || looks_random(self.value)
             }
@@ -214,24 +275,44 @@ fn is_secret_in_sentence(word: &str) -> bool {
 /// What stands between a name and its value.
 enum Separator {
     Equals,
+    /// As in TOML.
+    SpacedEquals,
     Colon,
     Blank,
+    /// The key `value`, as in a container's `env` or kubeadm's `extraArgs`.
+    ValueKey,
+    /// Both are items of a list in JSON or YAML.
+    NextItem,
 }
 
-/// Splits off the `=`, `:` or blanks at the beginning of a text, and returns their kind and the text after them. `None` if the text
-/// begins with anything else.
+/// Splits off the separator at the beginning of a text, and returns its kind and the text after it.
 fn split_separator(text: &str) -> Option<(Separator, &str)> {
-    const BLANKS: [char; 2] = [' ', '\t'];
+    let after_blanks = text.trim_start_matches(BLANKS);
+    let next_entry = text.trim_start_matches(',').trim_start();
 
     if let Some(rest) = text.strip_prefix('=') {
         Some((Separator::Equals, rest))
+    } else if let Some(rest) = after_blanks.strip_prefix('=') {
+        Some((Separator::SpacedEquals, rest.trim_start_matches(BLANKS)))
     } else if let Some(rest) = text.strip_prefix(':') {
         Some((Separator::Colon, rest.trim_start_matches(BLANKS)))
-    } else if text.starts_with(BLANKS) {
-        Some((Separator::Blank, text.trim_start_matches(BLANKS)))
+    } else if let Some(rest) = strip_value_key(next_entry) {
+        Some((Separator::ValueKey, rest))
+    } else if text.starts_with(',') && next_entry.starts_with(QUOTING) {
+        Some((Separator::NextItem, next_entry))
+    } else if text.starts_with(['\r', '\n']) {
+        Some((Separator::NextItem, next_entry.strip_prefix("- ")?))
     } else {
-        None
+        text.starts_with(BLANKS)
+            .then_some((Separator::Blank, after_blanks))
     }
+}
+
+/// What follows `value:` or `"value":`.
+fn strip_value_key(text: &str) -> Option<&str> {
+    let after_key = text.trim_start_matches(QUOTING).strip_prefix("value")?;
+    let after_colon = after_key.trim_start_matches(QUOTING).strip_prefix(':')?;
+    Some(after_colon.trim_start_matches(BLANKS))
 }
 
 /// Finds the position of the value with which `text` begins, without its quotes: that of `abc` in `abc def`, in `"abc"`

@@ -30,7 +30,7 @@ const METADATA_WORDS: [&str; 12] = [
     "file", "path", "dir", "url", "name", "id", "ttl", "type", "mode", "hash", "digest", "sha256",
 ];
 /// A quick test skips texts that contain none of these in lower case. A new name in the lists above must contain one too.
-pub(super) const NAME_HINTS: [&str; 9] = [
+pub(super) const NAME_HINTS: [&str; 11] = [
     "token",
     "pass",
     "secret",
@@ -40,6 +40,8 @@ pub(super) const NAME_HINTS: [&str; 9] = [
     "_pat",
     "auth",
     "bearer",
+    "user",
+    "-u",
 ];
 /// In the output of programs, the values of these fields are secret.
 /// They are spelled as in kubeconfigs, kubeadm's configuration, command lines and Secret objects.
@@ -92,12 +94,17 @@ fn has_suffix_like_pass_or_key(words: &[String]) -> bool {
 
 /// Returns whether a flag, a key or a word in a text is the name of a secret. A name in capitals is judged by the rules
 /// for environment variables.
-pub(super) fn is_secret_name(name: &str) -> bool {
+pub fn is_secret_name(name: &str) -> bool {
     if is_in_capitals(name) {
         is_secret_variable(name)
     } else {
         last_words_name_secret(&split_name(name))
     }
+}
+
+/// Whether the value of this flag or variable may be `USER:PASSWORD`, as for etcdctl and curl.
+pub(super) fn takes_login(name: &str) -> bool {
+    matches!(name, "--user" | "-u" | "--proxy-user" | "ETCDCTL_USER")
 }
 
 pub(super) fn is_flag(word: &str) -> bool {
@@ -120,6 +127,7 @@ fn last_words_name_secret(words: &[String]) -> bool {
         "key" => earlier_words
             .last()
             .is_some_and(|kind| SECRET_KEY_KINDS.contains(&kind.as_str())),
+        "pass" | "pwd" => !earlier_words.is_empty(),
         word => is_secret_word(word),
     }
 }
