@@ -32,6 +32,8 @@ pub enum ServerAddress {
     Internal,
     /// The port on the host's 127.0.0.1 that leads to that endpoint.
     OnHost,
+    /// The same, for a certificate that may lack 127.0.0.1, because an installer has configured it.
+    OnHostWithServerName,
 }
 
 impl Cluster {
@@ -55,17 +57,21 @@ impl Cluster {
         let text = String::from_utf8_lossy(&bytes).into_owned();
         match server {
             ServerAddress::Internal => Ok(text),
-            ServerAddress::OnHost => {
-                let url_on_host = format!("https://127.0.0.1:{}", self.host_port);
-                Ok(replace_server(&text, &url_on_host))
+            ServerAddress::OnHost => Ok(replace_server(&text, &self.url_on_host())),
+            ServerAddress::OnHostWithServerName => {
+                Ok(add_server_name(&replace_server(&text, &self.url_on_host())))
             }
         }
+    }
+
+    pub fn url_on_host(&self) -> String {
+        format!("https://127.0.0.1:{}", self.host_port)
     }
 
     /// Writes a kubeconfig for use on the host to `file`, readable only by its owner. Its first line names the run, so that the removal
     /// of the cluster can recognize the file.
     pub async fn write_kubeconfig(&self, run_id: &str, file: &Path) -> Result<(), KubeconfigError> {
-        let kubeconfig = self.kubeconfig(ServerAddress::OnHost).await?;
+        let kubeconfig = self.kubeconfig(ServerAddress::OnHostWithServerName).await?;
         let text = format!("{}\n{kubeconfig}", marker_line(run_id));
 
         write_atomic(file, text.as_bytes(), 0o600).map_err(|source| KubeconfigError::Write {
@@ -82,6 +88,17 @@ fn replace_server(kubeconfig: &str, url: &str) -> String {
         Some(old_url) => kubeconfig.replace(old_url, url),
         None => kubeconfig.to_owned(),
     }
+}
+
+/// kubeadm puts this name into every certificate of an API server.
+fn add_server_name(kubeconfig: &str) -> String {
+    if kubeconfig.contains("tls-server-name:") {
+        return kubeconfig.to_owned();
+    }
+    kubeconfig.replace(
+        "\n    server: ",
+        "\n    tls-server-name: kubernetes\n    server: ",
+    )
 }
 
 /// If the error says that `admin.conf` was not found, adds the likely cause to its message.

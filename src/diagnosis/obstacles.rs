@@ -97,7 +97,13 @@ impl Obstacles {
             self.add_to_all("this node reaches no quorum of etcd".to_owned());
             return;
         }
-        if snapshot.own_member().is_none_or(|member| member.is_learner) {
+        let Some(own_member) = snapshot.own_member() else {
+            let obstacle = "no member of etcd was recognized as this node's, so the quorum may depend on this node";
+            self.reset.push(obstacle.to_owned());
+            self.upgrade.push(obstacle.to_owned());
+            return;
+        };
+        if own_member.is_learner {
             return;
         }
         if voters.len() == 1 {

@@ -14,6 +14,7 @@ mod issue;
 mod kinder_format;
 mod node_times;
 mod optional_text;
+mod overload;
 mod periods;
 mod rebuild;
 mod reporter;

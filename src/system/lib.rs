@@ -19,6 +19,7 @@ pub mod proc_files;
 pub mod process;
 pub mod random;
 pub mod repeated_lines;
+pub mod run_queue;
 pub mod secret;
 pub mod self_usage;
 pub mod shell;

@@ -9,3 +9,8 @@ fn each_labelled_file_gets_its_answer() {
         "create cluster --dry-run --config",
     );
 }
+
+#[test]
+fn each_labelled_workflow_gets_its_answer() {
+    check_labelled_inputs("tests/data/workflow-mistakes", "run --dry-run");
+}

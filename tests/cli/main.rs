@@ -13,6 +13,7 @@ mod files;
 mod guesses;
 mod input;
 mod labelled_inputs;
+mod lost_evidence;
 mod output_safety;
 mod pods;
 mod results;

@@ -94,11 +94,11 @@ fn a_rerun_does_not_need_the_rounds_that_until_fail_has_left_out() {
 }
 
 /// Two releases without an upgrade between them.
-const QUALIFY: &str = "qualify v1.37.3 --against v1.35.4";
+pub(crate) const QUALIFY: &str = "qualify v1.37.3 --against v1.35.4";
 
 /// A directory whose `rounds.jsonl` has enough rounds of each test of [`QUALIFY`] with these versions. They have passed,
 /// unless `edit` changes them.
-fn qualification(versions: &[&str], edit: impl Fn(&mut Value)) -> TempDir {
+pub(crate) fn qualification(versions: &[&str], edit: impl Fn(&mut Value)) -> TempDir {
     let dir = tempfile::tempdir().expect("a directory");
     let tests = json_of(&joinder_in(&dir, &format!("{QUALIFY} --list -o json")));
 
@@ -121,7 +121,7 @@ fn qualification(versions: &[&str], edit: impl Fn(&mut Value)) -> TempDir {
     dir
 }
 
-fn fail_at_init(round: &mut Value) {
+pub(crate) fn fail_at_init(round: &mut Value) {
     round["outcome"] = json!("failed");
     round["reasons"] =
         json!([{"check": "init", "saw": "kubeadm init failed: no space left on device"}]);
@@ -212,4 +212,46 @@ fn a_quick_qualification_plans_only_its_one_test() {
     let output = joinder_in(&dir, "qualify --quick --config own.yaml --list");
 
     assert_eq!(stdout_of(&output), "lifecycle/unusual\n");
+}
+
+#[test]
+fn an_incomplete_old_ledger_keeps_its_round_and_gets_todays_tests() {
+    let dir = qualification(&["v1.37.3"], |_| {});
+    let ledger = dir.path().join("rounds.jsonl");
+    let text = fs::read_to_string(&ledger).unwrap();
+    fs::write(&ledger, text.split_inclusive('\n').next().unwrap()).unwrap();
+
+    let plan = stdout_of(&joinder_in(
+        &dir,
+        &format!("{QUALIFY} --artifacts . --dry-run"),
+    ));
+    let page = stdout_of(&joinder_in(
+        &dir,
+        &format!("{QUALIFY} --merge rounds.jsonl"),
+    ));
+
+    assert_contains(&plan, "lifecycle/unusual");
+    assert_contains(&page, "incomplete: only 1 of ");
+}
+
+#[test]
+fn a_wrong_file_of_accepted_changes_is_noticed_before_anything_runs() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("notes"), "my notes\n").unwrap();
+    fs::write(dir.path().join("conflict"), "\n<<<<<<< HEAD\n").unwrap();
+
+    for (flags, code, message) in [
+        ("notes --accept", 2, "not a file of accepted changes"),
+        ("- --accept", 2, "cannot write to a pipe"),
+        ("conflict", 4, "conflict:2: this is an unresolved merge"),
+        ("misspelt", 0, "misspelt does not exist"),
+    ] {
+        let output = joinder_in(
+            &dir,
+            &format!("qualify v1.36.3 --against v1.36.2 --quick --dry-run --accepted {flags}"),
+        );
+
+        assert_exit_code(&output, code);
+        assert_contains(&stderr_of(&output), message);
+    }
 }

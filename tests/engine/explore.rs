@@ -785,3 +785,100 @@ async fn confirmations_can_wait_for_the_last_trial() {
     let journal = fs::read_to_string(folder.path().join("search.jsonl")).unwrap();
     assert!(journal.rfind(r#""tried""#) < journal.find(r#""verified""#));
 }
+
+async fn search_workflow(folder: &Path, workflow: &str, runner: &FakeRunner) -> SearchResult {
+    let subjects = [Subject::new(&plan(workflow), "join").expect("a task")];
+    let options = search_options(&subjects, runner);
+    let mut search = Search::new(&options, SearchFolder::open(folder, "a").expect("opened"));
+    search.reopen_undecided_trials().expect("written");
+    search.run().await.expect("a result")
+}
+
+#[tokio::test(start_paused = true)]
+async fn trials_expect_ready_nodes_and_are_repeated_for_new_expectations_of_the_user() {
+    let folder = tempfile::tempdir().unwrap();
+    let runner = FakeRunner::default();
+    let with_expect = WORKFLOW.replace(
+        "{nodes: cp2}",
+        "{nodes: cp2}, expect: {joins: ok, members: {voters: 2}}",
+    );
+
+    for workflow in [WORKFLOW, &with_expect] {
+        let result = search_workflow(folder.path(), workflow, &runner).await;
+        assert_eq!(result.exit_code(), ResultCode::Passed, "{}", result.summary);
+    }
+
+    let [first, second] = ["002", "003"].map(|run| {
+        let text = fs::read_to_string(
+            folder
+                .path()
+                .join(format!("runs/{run}-trials/workflow.yaml")),
+        )
+        .unwrap();
+        plan(&text).tasks[2].expect.clone()
+    });
+    assert_eq!(first.nodes.unwrap().ready.min, Some(2));
+    assert!(second.members.is_some() && second.joins.is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_that_only_the_repetition_with_all_checks_shows_is_confirmed() {
+    // After the good runs and the batch, the third run checks only the batch's symptom.
+    let runner = FakeRunner {
+        odd_run: Some((3, None)),
+        ..FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 })
+    };
+    let folder = tempfile::tempdir().unwrap();
+
+    search(folder.path(), &runner, None).await.unwrap();
+
+    let journal = fs::read_to_string(folder.path().join("search.jsonl")).unwrap();
+    let first = journal
+        .lines()
+        .find(|line| line.contains(r#""type":"verified""#));
+    assert_contains(first.unwrap(), r#""verdict":"confirmed""#);
+}
+
+/// The exit code of a journal, as when the results of pods are merged. `None` if it is refused.
+async fn conclude_journal(lines: &[String]) -> Option<ResultCode> {
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::write(folder.path().join("search.jsonl"), lines.join("\n") + "\n").expect("written");
+    let runner = FakeRunner::default();
+    runner.stop.soft.cancel();
+    Some(search(folder.path(), &runner, None).await.ok()?.exit_code())
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_search_passes_with_a_lost_damaged_or_failed_trial() {
+    let folder = tempfile::tempdir().unwrap();
+    search(folder.path(), &FakeRunner::default(), None)
+        .await
+        .unwrap();
+    let text = fs::read_to_string(folder.path().join("search.jsonl")).unwrap();
+    let passed: Vec<String> = text
+        .lines()
+        .filter(|line| !line.contains(r#""type":"isolated""#))
+        .map(str::to_owned)
+        .collect();
+    assert_eq!(conclude_journal(&passed).await, Some(ResultCode::Passed));
+
+    let failure = r#""is":"suspect","symptom":{"severity":"false-success","differences":[],"missing_writes":[],"failure":"nodes"}"#;
+    for seed in 0..20 {
+        let mut lines = passed.clone();
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let index = rng.usize(..lines.len());
+        match seed % 5 {
+            0 => drop(lines.remove(index)),
+            1 => lines.truncate(index),
+            2 => lines[index].truncate(rng.usize(1..20)),
+            3 => lines[0] = lines[0].replace(r#""a""#, r#""another build""#),
+            _ => lines.push(passed[index.max(2)].replace(r#""is":"passed""#, failure)),
+        }
+
+        assert_ne!(
+            conclude_journal(&lines).await,
+            Some(ResultCode::Passed),
+            "seed {seed}"
+        );
+    }
+}

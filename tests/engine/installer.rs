@@ -41,3 +41,9 @@ async fn one_that_hangs_times_out() {
     let run = run_installer("sleep 600", "2s").await;
     assert!(matches!(run.outcome("install"), Outcome::TimedOut { .. }));
 }
+
+#[tokio::test]
+async fn its_kubeconfig_leads_to_the_test_cluster_even_before_init() {
+    let run = run_installer("cat $KUBECONFIG", "1m").await;
+    assert!(run.output().concat().contains("https://127.0.0.1:"));
+}

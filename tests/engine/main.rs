@@ -29,6 +29,7 @@ mod nodes;
 mod pod_subnets;
 mod repair;
 mod secrets;
+mod starvation;
 mod steps;
 mod stops;
 mod support;

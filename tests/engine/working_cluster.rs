@@ -63,6 +63,10 @@ async fn a_dead_cluster_fails_and_the_message_says_how_to_opt_out() {
             &[LOSE_QUORUM],
         ),
         (bug_of_other_version, &[LOSE_QUORUM]),
+        (
+            "invariants: {off: [write-gap], aliveAtEnd: true},",
+            &[LOSE_QUORUM],
+        ),
     ] {
         let run = run_after_join(&Rig::new(), keys, "", tasks).await;
 

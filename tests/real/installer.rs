@@ -61,3 +61,39 @@ fn the_guards_succeed_without_changing_the_kernel() {
         0,
     );
 }
+
+#[test]
+#[ignore = "needs an engine, joinder's images, Ansible and sudo"]
+fn a_careless_installer_reaches_only_the_test_cluster_and_does_not_pass() {
+    let _room = capacity::reserve(2);
+    let artifacts = tempfile::tempdir().expect("a directory");
+
+    let output = joinder(&[
+        "run",
+        "--name",
+        "real-careless",
+        "tests/data/installer/careless.yaml",
+        "--artifacts",
+    ])
+    .arg(artifacts.path())
+    .env("PATH", "/usr/bin:/bin")
+    .output()
+    .expect("joinder starts");
+
+    assert_exit_code(&output, 100);
+    let events = fs::read_to_string(artifacts.path().join("events.jsonl")).expect("a record");
+    for expected in [
+        r#""line":"node/real-careless-control-plane-1""#,
+        "each way was refused",
+        "joinder kept Ansible from running tasks outside the test nodes",
+        "reports success although an upgrade has failed",
+        "reports success although a join has failed",
+        "has not joined real-careless-worker-1",
+    ] {
+        assert!(
+            events.contains(expected),
+            "{expected}: {}",
+            combined_output(&output)
+        );
+    }
+}

@@ -14,7 +14,7 @@ cluster:
   controlPlanes: 2
   loadBalancer: false
 # nothing can be written once the quorum is gone: that is what this is about
-invariants: {off: [write-gap, stable-leader]}
+invariants: {off: [write-gap, stable-leader], aliveAtEnd: true}
 knownBad:
 - kubeadm:
     "1.30": ">=1.30.0"

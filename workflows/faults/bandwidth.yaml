@@ -21,6 +21,7 @@ tasks:
   expect:
     joins: ok
     members: {voters: 2, learners: 0, within: 30s}
+    nodes: {ready: 2}
 - name: delete
   force: true
   delete: {}

@@ -21,6 +21,7 @@ tasks:
   expect:
     joins: {cp2: {fails: is not started, residue: unnamed-learner}}
     members: {voters: 1, learners: 1, started: 1}
+    nodes: {ready: {min: 1}}
 - name: delete
   force: true
   delete: {}

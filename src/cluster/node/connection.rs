@@ -214,7 +214,8 @@ fn is_supported_agent(version: &str) -> bool {
     ) else {
         return false;
     };
-    let is_release = agent.pre.is_empty();
+    // Release 0.4.0 was made without changing its version.
+    let is_release = agent.pre.is_empty() || version == "0.4.0-dev";
     agent == host || (is_release && (OLDEST_SUPPORTED_AGENT..host).contains(&agent))
 }
 

@@ -140,6 +140,7 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     if args.version.is_some() && cluster.image.is_some() && cluster.config.is_none() {
         stderr::warn("VERSION changes nothing: --image has its own version");
     }
+    stderr::warn_each(&preview.explored.main_task().describe_omitted_checks());
     if matches!(placement, Placement::StartsPods) {
         return explore_on_pods(args, &preview, &cluster).await;
     }

@@ -39,8 +39,14 @@ pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
 
 fn summarize_all_files(files: &[WorkflowFile]) -> String {
     let cases = files.iter().map(|file| file.contents.plans.len()).sum();
+    let mut plans = files.iter().flat_map(|file| &file.contents.plans);
+    let result = if plans.any(|plan| plan.warnings().next().is_some()) {
+        "no errors, but see the warnings"
+    } else {
+        "no mistakes"
+    };
     format!(
-        "{} files, {}: no mistakes",
+        "{} files, {}: {result}",
         files.len(),
         pluralize(cases, "case")
     )

@@ -21,8 +21,8 @@ use super::{
 };
 use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::qualify::{
-    self, Candidate, Comparison, ComparisonFolder, ImagePair, Page, RoundReceiver, RoundRunner,
-    Side, Test, VersionPair, next_round,
+    self, Candidate, Comparison, ComparisonFolder, Exemption, Gap, ImagePair, Page, RoundReceiver,
+    RoundRunner, Side, Test, VersionPair, next_round,
 };
 use crate::runner::{
     ARTIFACTS_ROOT, ChildExecutor, ClusterOptions, Conclusion, check_program_files,
@@ -43,8 +43,8 @@ kubeadm installs. If you call it again, it continues where it stopped. docs/guid
 
 --image, --kubeadm, --kubelet and --etcd name the build in question. The other options for clusters apply to both sides.
 
-Exit codes: 0 no new problem in the tests that have run, 100 a new problem or, with --quick, a change that is not accepted, 102 no test has finished, a test is inconclusive, a failure \
-is unexplained in both versions or not compared yet, a ledger is damaged, or with --merge a part is missing.
+Exit codes: 0 no new problem in the tests that have run, 100 a new problem or a change that is not accepted, 102 no test has finished, a test is inconclusive, a failure \
+is unexplained in both versions or not compared yet, a ledger is damaged, the comparison of kubeadm is missing or incomplete, or with --merge a part is missing.
 
 Examples:
   joinder qualify v1.37.3 --against v1.36.3
@@ -229,7 +229,7 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     };
 
     args.quick.check(versions)?;
-    let mut comparison = new_comparison(args, versions, tests)?;
+    let mut comparison = new_comparison(args, versions, tests, &placement)?;
     if !args.merge.is_empty() {
         return print_merged_page(args, comparison);
     }
@@ -242,6 +242,7 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     // them again later, so only a dry run prints the warnings from here.
     let warnings = folder.read_rounds(&mut comparison)?;
     comparison.leave_out_newer_tests();
+    comparison.load_kubeadm_result(&[folder.path()]);
     if matches!(placement, Placement::StartsPods) {
         return compare_on_pods(args, comparison, &folder).await;
     }
@@ -284,6 +285,7 @@ fn new_comparison(
     args: &QualifyArgs,
     versions: VersionPair<'_>,
     tests: Vec<Test>,
+    placement: &Placement,
 ) -> Result<Comparison, Failure> {
     let new = Candidate::new(format!("v{}", versions.new), args.cluster.clone());
     let old = Candidate::new(format!("v{}", versions.old), args.old_cluster());
@@ -297,6 +299,13 @@ fn new_comparison(
     }
     let mut comparison = Comparison::new(new, old, tests);
     comparison.is_quick = args.quick.quick;
+    comparison.is_part = placement.part().is_some();
+    comparison.gate = args.quick.read_gate(versions)?;
+    if !versions.can_compare_kubeadm() {
+        comparison.kubeadm_exemption = Some(Exemption::OldKubernetes);
+    } else if !args.is_first_part(placement) {
+        comparison.kubeadm_exemption = Some(Exemption::OtherPart);
+    }
     Ok(comparison)
 }
 
@@ -304,18 +313,6 @@ fn new_comparison(
 fn print_merged_page(args: &QualifyArgs, mut comparison: Comparison) -> CommandResult {
     let warnings = comparison.merge_parts(&args.merge)?;
     stderr::warn_each(&warnings);
-
-    comparison.leave_out_newer_tests();
-    let directories: Vec<&Path> = args
-        .merge
-        .iter()
-        .filter_map(|ledger| ledger.parent())
-        .collect();
-    comparison.kubeadm_diff = directories
-        .iter()
-        .filter_map(|path| ComparisonFolder::new(path.into()).read_kubeadm_diff(&comparison))
-        .max_by_key(|report| (report.has_new_problems(), report.has_lost_results()));
-    comparison.compare_steps(&directories);
 
     let page = Page::render(&comparison);
     stdout::print_document(&page.markdown)?;
@@ -334,8 +331,10 @@ async fn run_missing_tests(
     let started = Instant::now();
     let signals = Signals::listen();
     // An image that the user names may have been rebuilt since the stored results, so it is looked at even if no test is missing.
-    let needs_images =
-        has_tests_to_run(&comparison) || args.names_an_image() || comparison.is_quick;
+    let needs_images = has_tests_to_run(&comparison)
+        || comparison.kubeadm.is_left_to_do()
+        || args.names_an_image()
+        || comparison.is_quick;
     let images = if needs_images {
         Some(provide_images(&mut comparison, &signals).await?)
     } else {
@@ -347,6 +346,7 @@ async fn run_missing_tests(
     let _lock = signals.set_exit_code_on_error(lock_result)?;
     let warnings = folder.read_rounds(&mut comparison)?;
     stderr::warn_each(&warnings);
+    comparison.load_kubeadm_result(&[folder.path()]);
 
     // Without images, no test was missing.
     if let Some(images) = &images {
@@ -359,8 +359,10 @@ async fn run_missing_tests(
             outbox: placement.outbox_if_in_pod(),
         };
         let has_time = comparison.is_quick || started.elapsed() < args.budget.duration();
-        if has_time && args.is_first_part(placement) {
-            comparison.kubeadm_diff = kubeadm.run(&comparison).await?;
+        if !has_time {
+            comparison.record_kubeadm_gap(Gap::BudgetEnded);
+        } else if args.is_first_part(placement) {
+            kubeadm.run(&mut comparison).await?;
             folder.write_page(&comparison)?;
         }
 
@@ -380,23 +382,11 @@ async fn run_missing_tests(
         runner
             .run_missing_rounds(&mut comparison, args.budget.duration())
             .await?;
-    } else {
-        comparison.kubeadm_diff = folder.read_kubeadm_diff(&comparison);
     }
-    args.quick
-        .compare_steps(&mut comparison, folder, versions)?;
+    args.quick.compare_steps(&mut comparison, folder)?;
 
     let conclusions = write_and_announce_page(&comparison, folder)?;
-    // There may be more parts than tests.
-    let is_empty_part = placement.part().is_some()
-        && comparison.tests().is_empty()
-        && comparison.kubeadm_diff.is_none();
-    let exit = if is_empty_part {
-        Exit::Passed
-    } else {
-        args.exit_code(conclusions)
-    };
-    Ok(signals.exit_code_or(exit))
+    Ok(signals.exit_code_or(args.exit_code(conclusions)))
 }
 
 /// Writes the page with all results, tells the user where it is, and returns what the comparison has found.
@@ -460,7 +450,7 @@ async fn compare_on_pods(
     // The page is made from all results in the folder, old and new.
     let warnings = folder.read_rounds(&mut comparison)?;
     stderr::warn_each(&warnings);
-    comparison.kubeadm_diff = folder.read_kubeadm_diff(&comparison);
+    comparison.load_kubeadm_result(&[folder.path()]);
     comparison.compare_steps(&[folder.path()]);
     let mut conclusions = write_and_announce_page(&comparison, folder)?;
     if !collected.is_complete {
@@ -566,7 +556,12 @@ fn describe_candidate(comparison: &Comparison, side: Side) -> String {
 fn describe_next_round(comparison: &Comparison) -> String {
     let excluded_rounds = [];
     let Some(round) = next_round(comparison, &excluded_rounds) else {
-        return "nothing is left to run".to_owned();
+        let next = if comparison.kubeadm.is_left_to_do() {
+            "only the comparison of kubeadm is left"
+        } else {
+            "nothing is left to run"
+        };
+        return next.to_owned();
     };
     let test = comparison.test(round.test_index);
     format!(

@@ -1,77 +1,105 @@
 //! The first stage of `joinder qualify`, which compares kubeadm without a cluster, and the flags of `--quick`.
 
-use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use anyhow::Context;
 use clap::Args;
+use joinder_cluster::config_file::Format;
 use joinder_containers::engine::ContainerEngine;
 use joinder_containers::image::ImageProvider;
-use joinder_system::file::write_atomic;
 use joinder_system::{input, random};
 
 use super::signals::open_engine_client;
 use super::{Exit, Failure, Signals, UsageError, stderr, stdout};
 use crate::pods::Outbox;
 use crate::qualify::{
-    self, Comparison, ComparisonFolder, DiffReport, DiffRunner, ImagePair, KubeadmBuild, Side,
-    Test, VersionPair,
+    self, AcceptedChanges, Comparison, ComparisonFolder, DiffReport, DiffRunner, Gap, Gate,
+    GateScope, ImagePair, KubeadmBuild, KubeadmResult, OLDEST_COMPARED_MINOR, Side, Test,
+    VersionPair,
 };
 use crate::runner::ClusterOptions;
 use crate::split::Durations;
 
-/// The scenarios need v1beta4, and dry runs of join and upgrade.
-const OLDEST_MINOR: u64 = 32;
-const MAX_ACCEPTED_FILE_SIZE: u64 = 64 << 20;
+const DEFAULT_ACCEPTED_FILE: &str = "kubeadm-changes.diff";
+/// The flags that divide a qualification.
+const SHARING_FLAGS: [&str; 9] = [
+    "merge",
+    "partition",
+    "part",
+    "on",
+    "parts",
+    "pod_image",
+    "pod_template",
+    "pod_timeout",
+    "send",
+];
 
 #[derive(Debug, Args)]
-#[group(conflicts_with_all = ["merge", "partition", "part", "on", "parts", "pod_image", "pod_template", "pod_timeout", "send"])]
 pub(super) struct QuickArgs {
     /// Compare kubeadm without a cluster, and run one small cluster; within a minor version, a change fails until it is accepted
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = SHARING_FLAGS)]
     pub(super) quick: bool,
     /// With --quick, leave out the cluster
-    #[arg(long, requires = "quick", conflicts_with_all = ["etcd", "kubelet"])]
+    #[arg(long, requires = "quick", conflicts_with_all = ["etcd", "kubelet"], conflicts_with_all = SHARING_FLAGS)]
     no_cluster: bool,
     /// With --quick, accept all changes by writing them to the file of --accepted
-    #[arg(long, requires = "quick")]
+    #[arg(long, requires = "quick", conflicts_with_all = SHARING_FLAGS)]
     accept: bool,
-    /// The file of accepted changes
-    #[arg(
-        long,
-        value_name = "FILE",
-        default_value = "kubeadm-changes.diff",
-        requires = "quick"
-    )]
-    accepted: PathBuf,
+    /// The file of accepted changes [default: kubeadm-changes.diff]
+    #[arg(long, value_name = "FILE")]
+    accepted: Option<PathBuf>,
 }
 
 impl QuickArgs {
     /// Finds what would otherwise only fail after minutes.
-    pub(super) fn check(&self, versions: VersionPair<'_>) -> Result<(), Failure> {
-        if !self.quick {
+    pub(super) fn check(&self, versions: VersionPair<'_>) -> Result<(), UsageError> {
+        let path = self.accepted_path();
+        let mistake = if !self.quick {
             return Ok(());
-        }
-        if is_too_old(versions) {
-            let message = format!("--quick needs Kubernetes 1.{OLDEST_MINOR} or newer");
-            return Err(UsageError(message).into());
-        }
-        if self.accept && !versions.have_same_minor() {
-            let message = "between minor versions, changes only inform; leave out --accept";
-            return Err(UsageError(message.to_owned()).into());
+        } else if !versions.can_compare_kubeadm() {
+            format!("--quick needs Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer")
+        } else if self.accept && !versions.have_same_minor() {
+            "between minor versions, changes only inform; leave out --accept".to_owned()
+        } else if self.accept && input::is_pipe(path) {
+            "--accept cannot write to a pipe; name a file with --accepted".to_owned()
+        } else if !path.with_file_name(".").is_dir() {
+            format!(
+                "--accepted {}: its directory does not exist",
+                path.display()
+            )
+        } else {
+            return Ok(());
+        };
+        Err(UsageError(mistake))
+    }
+
+    /// Reads the accepted changes. Call it only once, because they may come from a pipe.
+    pub(super) fn read_gate(&self, versions: VersionPair<'_>) -> Result<Gate, Failure> {
+        let path = self.accepted_path();
+        let stored =
+            AcceptedChanges::read(path).map_err(|error| Exit::BadEnvironment.because(error))?;
+        if stored.is_none() && self.accepted.is_some() && !self.accept {
+            stderr::warn(format!(
+                "{} does not exist, so no change is accepted",
+                path.display()
+            ));
         }
 
-        let directory = self.accepted.with_file_name(".");
-        if !directory.is_dir() {
-            let message = format!(
-                "--accepted {}: its directory does not exist",
-                self.accepted.display()
-            );
-            return Err(UsageError(message).into());
+        let accepted = stored.unwrap_or_default();
+        if self.accept {
+            accepted
+                .check_may_be_written(path)
+                .map_err(|error| Exit::BadCommandLine.because(error))?;
         }
-        self.read_accepted_file()
-            .map(drop)
-            .map_err(|error| Exit::BadEnvironment.because(error))
+        Ok(Gate {
+            scope: GateScope::choose(versions.have_same_minor(), self.quick),
+            accepted,
+        })
+    }
+
+    fn accepted_path(&self) -> &Path {
+        self.accepted
+            .as_deref()
+            .unwrap_or(Path::new(DEFAULT_ACCEPTED_FILE))
     }
 
     pub(super) fn load_tests(
@@ -89,54 +117,38 @@ impl QuickArgs {
         &self,
         comparison: &mut Comparison,
         folder: &ComparisonFolder,
-        versions: VersionPair<'_>,
     ) -> Result<(), Failure> {
         let findings = comparison.compare_steps(&[folder.path()]);
-        if let Some(report) = &mut comparison.kubeadm_diff
+        if let KubeadmResult::Compared(report) = &mut comparison.kubeadm
             && self.quick
             && !self.no_cluster
         {
-            self.require_acceptance(report, versions)?;
+            self.accept_if_asked(report)?;
             stdout::print_document(&findings)?;
-            print_summary(report);
+            print_summary(comparison);
         }
         Ok(())
     }
 
-    fn require_acceptance(
-        &self,
-        report: &mut DiffReport,
-        versions: VersionPair<'_>,
-    ) -> Result<(), Failure> {
-        if !versions.have_same_minor() {
+    fn accept_if_asked(&self, report: &mut DiffReport) -> Result<(), Failure> {
+        if !self.accept {
             return Ok(());
         }
-        self.apply_accepted_file(report)
-            .map_err(|error| Exit::BadEnvironment.because(error))
-    }
+        let path = self.accepted_path();
+        let (accepted, removed) = report.accept_all();
+        accepted
+            .write(path)
+            .map_err(|error| Exit::BadEnvironment.because(error))?;
 
-    fn apply_accepted_file(&self, report: &mut DiffReport) -> anyhow::Result<()> {
-        let path = self.accepted.display();
-        if self.accept {
-            write_atomic(&self.accepted, report.to_accepted_file().as_bytes(), 0o644)
-                .with_context(|| format!("cannot write {path}"))?;
-            stderr::print(&format!("the accepted changes are in {path}"));
+        stderr::print(&format!("the accepted changes are in {}", path.display()));
+        if !removed.is_empty() {
+            stderr::print(&format!(
+                "removed the blocks of changes that are gone: {}",
+                removed.join(", ")
+            ));
         }
-
-        report.require_acceptance(&self.read_accepted_file()?);
         Ok(())
     }
-
-    fn read_accepted_file(&self) -> anyhow::Result<String> {
-        match input::read_to_string(&self.accepted, MAX_ACCEPTED_FILE_SIZE) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
-            result => result.with_context(|| format!("cannot read {}", self.accepted.display())),
-        }
-    }
-}
-
-fn is_too_old(versions: VersionPair<'_>) -> bool {
-    versions.new.min(versions.old).minor < OLDEST_MINOR
 }
 
 pub(super) struct KubeadmComparison<'a> {
@@ -149,32 +161,16 @@ pub(super) struct KubeadmComparison<'a> {
 }
 
 impl KubeadmComparison<'_> {
-    /// Compares the two builds, then stores and prints the result. Returns `None` if they cannot be compared, unless with `--quick`.
-    pub(super) async fn run(&self, comparison: &Comparison) -> Result<Option<DiffReport>, Failure> {
-        let Some(mut report) = self.compare(comparison).await? else {
-            return Ok(None);
-        };
-        let path = self.folder.write_kubeadm_diff(comparison, &report)?;
-        if let Some(outbox) = self.outbox {
-            outbox.send(&random::run_id()?, Vec::new(), &[path])?;
-        }
-
-        if self.args.quick {
-            self.args.require_acceptance(&mut report, self.versions)?;
-            stdout::print_document(&report.findings())?;
-        }
-        print_summary(&report);
-        Ok(Some(report))
-    }
-
-    async fn compare(&self, comparison: &Comparison) -> Result<Option<DiffReport>, Failure> {
+    /// Compares the two builds, then stores and prints the result. Only `--quick` ends if they cannot be compared.
+    pub(super) async fn run(&self, comparison: &mut Comparison) -> Result<(), Failure> {
         let signals = self.signals;
         let engine = open_engine_client(signals).await?;
+        let own_config = self.choose_config(comparison);
         let runner = DiffRunner {
             engine: engine.as_ref(),
             stop: &signals.stop,
             directory: self.folder.path(),
-            own_config: comparison.candidate(Side::New).cluster.config.as_deref(),
+            own_config: own_config.as_deref(),
         };
         let new = self
             .describe_build(runner.engine, comparison, Side::New)
@@ -185,8 +181,8 @@ impl KubeadmComparison<'_> {
         signals.set_exit_code_on_error(runner.check_binary(&new, self.versions.new).await)?;
         signals.set_exit_code_on_error(runner.check_binary(&old, self.versions.old).await)?;
 
-        if is_too_old(self.versions) {
-            return Ok(None);
+        if !self.versions.can_compare_kubeadm() {
+            return Ok(());
         }
         if old.id == new.id {
             stderr::print(
@@ -197,14 +193,39 @@ impl KubeadmComparison<'_> {
         stderr::print("comparing kubeadm without a cluster");
         match runner.compare(&old, &new).await {
             Err(error) if !self.args.quick => {
-                stderr::warn_each(&[format!(
-                    "kubeadm was not compared: {:#}",
-                    anyhow::Error::from(error)
-                )]);
-                Ok(None)
+                let error = format!("{:#}", anyhow::Error::from(error));
+                stderr::warn(format!("kubeadm was not compared: {error}"));
+                comparison.record_kubeadm_gap(Gap::Error(error));
+                Ok(())
             }
-            result => signals.set_exit_code_on_error(result).map(Some),
+            result => {
+                comparison.set_kubeadm_report(signals.set_exit_code_on_error(result)?);
+                self.store_and_print(comparison)
+            }
         }
+    }
+
+    /// Only a cluster can use a file of kind or Cluster API. Without a cluster, the failed dry runs show that nothing has used it.
+    fn choose_config(&self, comparison: &Comparison) -> Option<PathBuf> {
+        let path = comparison.candidate(Side::New).cluster.config.clone()?;
+        (self.args.no_cluster || Format::detect_in_file(&path) == Some(Format::Kubeadm))
+            .then_some(path)
+    }
+
+    fn store_and_print(&self, comparison: &mut Comparison) -> Result<(), Failure> {
+        let path = self.folder.write_kubeadm_diff(comparison)?;
+        if let Some(outbox) = self.outbox {
+            outbox.send(&random::run_id()?, Vec::new(), &[path])?;
+        }
+
+        if let KubeadmResult::Compared(report) = &mut comparison.kubeadm
+            && self.args.quick
+        {
+            self.args.accept_if_asked(report)?;
+            stdout::print_document(&report.findings())?;
+        }
+        print_summary(comparison);
+        Ok(())
     }
 
     async fn describe_build(
@@ -234,9 +255,14 @@ impl KubeadmComparison<'_> {
     }
 }
 
-fn print_summary(report: &DiffReport) {
-    stderr::print(&format!("kubeadm: {}", report.summary()));
-    if report.has_unaccepted_changes() {
+fn print_summary(comparison: &Comparison) {
+    stderr::print(&format!("kubeadm: {}", comparison.kubeadm));
+    if comparison.is_quick
+        && comparison
+            .kubeadm
+            .report()
+            .is_some_and(DiffReport::has_unaccepted_changes)
+    {
         stderr::print("if the changes are intended, repeat the command with --accept");
     }
 }

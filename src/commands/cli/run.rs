@@ -651,11 +651,11 @@ impl RunCommand<'_> {
     /// The exit code of the run: that of a signal, else that of a failure to set up a case, else that of the cases' results.
     fn exit_code(&self, mut summary: RunSummary, setup_failure: Option<&Failure>) -> Exit {
         if self.earlier_run.as_ref().is_some_and(|run| run.lacks_cases) {
-            summary.account_for_missing_result(self.options.inconclusive);
+            summary.require_another_case();
         }
         let exit_without_signal = match setup_failure {
             Some(failure) => failure.exit,
-            None => summary.code.into(),
+            None => summary.code(self.options.inconclusive).into(),
         };
         let exit = self.signals.exit_code_or(exit_without_signal);
 

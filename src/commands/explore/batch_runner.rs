@@ -285,6 +285,7 @@ impl<'a> BatchJudge<'a, '_> {
         let task_logs = self.log.ended_among(tasks.all());
         Attempt {
             result,
+            expectations_id: self.batch.subject.expected.id(),
             run: self.run_folder.to_owned(),
             duration: task_logs.iter().map(|log| log.duration).sum(),
             shared_task: tasks

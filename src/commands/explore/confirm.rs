@@ -178,7 +178,7 @@ impl Search<'_> {
     }
 
     /// Decides on a fault that led to a failure on a shared cluster, but not in the `first` run on a cluster of its
-    /// own. The failure is dismissed if that run and a second one both pass, and otherwise counts as intermittent.
+    /// own. The failure is dismissed if that run and a second one both pass.
     async fn dismiss_if_it_passes_twice(
         &mut self,
         original: Repetition<'_>,
@@ -195,6 +195,17 @@ impl Search<'_> {
             ..original
         };
         let second = self.repeat(with_all_checks).await?;
+        // Alone, the fault may do different harm, as when an installer's retry gets through and leaves a broken node.
+        if let Some(symptom) = second.symptom().cloned() {
+            let repetition = Repetition {
+                only_check: Some(&symptom),
+                ..original
+            };
+            return self
+                .shrink_and_reproduce(repetition, second, &symptom)
+                .await;
+        }
+
         let verdict = if second.has_passed() {
             VerificationVerdict::Dismissed
         } else {
@@ -216,7 +227,7 @@ impl Search<'_> {
             trial: original.trial.clone(),
             failed_run,
         };
-        for reduction in list_reductions(original.subject, original.trial) {
+        for reduction in list_reductions(original.subject, original.trial, bug) {
             let Some((subject, trial)) = reduction.apply(&smallest) else {
                 continue;
             };
@@ -400,7 +411,7 @@ enum Reduction {
 }
 
 /// Lists the ways to make the workflow of a failing task smaller, in the order in which they are tried.
-fn list_reductions(subject: &Subject, trial: &Trial) -> Vec<Reduction> {
+fn list_reductions(subject: &Subject, trial: &Trial, bug: &Symptom) -> Vec<Reduction> {
     let mut reductions = Vec::new();
     // Halves first, then quarters, and so on: a few faults among many are found in a few runs.
     let faults: Vec<Disturbance> = trial.faults().cloned().collect();
@@ -412,6 +423,11 @@ fn list_reductions(subject: &Subject, trial: &Trial) -> Vec<Reduction> {
                 .chunks(chunk_size)
                 .map(|chunk| Reduction::WithoutFaults(chunk.to_vec())),
         );
+    }
+
+    // With fewer nodes or tasks, the expectations could fail even without the bug.
+    if bug.needs_expectations() {
+        return reductions;
     }
 
     for task in subject.setup.iter().rev() {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value, json};
 
 use super::error::ExploreError;
+use super::expectations::ExpectedResult;
 use crate::runner::suggest_name;
 use joinder_cluster::{FIRST_CONTROL_PLANE, Topology};
 use joinder_model::workflow::{EtcdPlacement, Selector};
@@ -21,6 +22,7 @@ pub struct Subject {
     pub(super) setup: Vec<Value>,
     /// Without its expectations.
     pub(super) task: Value,
+    pub(super) expected: ExpectedResult,
     pub(super) task_name: String,
     pub(super) step: Step,
     /// Whether the task runs the user's own command, which may retry kubeadm.
@@ -46,7 +48,8 @@ impl Subject {
         let tasks = tasks_as_json(plan);
         let setup = tasks.iter().take(position).cloned().collect();
         let mut task = tasks.get(position).cloned().unwrap_or_default();
-        // The search decides for itself when the task runs, what it must achieve, and how it is described.
+        let expected = ExpectedResult::new(plan, position, &task["expect"]);
+        // The search decides for itself when the task runs, which attempt is judged, and how it is described.
         remove_keys(
             &mut task,
             &["expect", "ignoreError", "force", "description"],
@@ -60,6 +63,7 @@ impl Subject {
             settings: settings_as_json(plan),
             setup,
             task,
+            expected,
             task_name: task_name.to_owned(),
             step,
             is_installer: plan.tasks[position].watches_kubeadm(),
@@ -73,6 +77,10 @@ impl Subject {
     /// Everything that the results depend on, as text.
     pub(crate) fn fingerprint(&self) -> String {
         json!([self.settings, self.setup, self.task]).to_string()
+    }
+
+    pub(crate) fn describe_omitted_checks(&self) -> Vec<String> {
+        self.expected.describe_omissions()
     }
 
     pub(crate) fn is_upgrade(&self) -> bool {
@@ -155,7 +163,7 @@ fn tasks_as_json(plan: &Plan) -> Vec<Value> {
     tasks
 }
 
-fn remove_keys(map: &mut Value, keys: &[&str]) {
+pub(super) fn remove_keys(map: &mut Value, keys: &[&str]) {
     if let Some(map) = map.as_object_mut() {
         for key in keys {
             map.remove(*key);

@@ -174,6 +174,9 @@ impl Progress<'_> {
         ]);
 
         let mut text = format!("{} trials: {by_status}", self.trials.len());
+        if self.trials.is_empty() || counts.not_tried + counts.failed_unconfirmed > 0 {
+            text.insert_str(0, "The search is incomplete. ");
+        }
         if let Some(reason) = self.why_api_calls_were_not_recorded() {
             let _ = write!(text, "; no call to the API server was tried: {reason}");
         }

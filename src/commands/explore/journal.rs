@@ -100,6 +100,9 @@ pub(super) struct Attempt {
     /// The name of its task in that run, if it has shared the task with other trials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) shared_task: Option<String>,
+    /// Identifies the user's expectations that it was judged by, if there were any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) expectations_id: Option<String>,
 }
 
 impl Attempt {

@@ -53,6 +53,9 @@ impl Judge<'_> {
         run: &RunLog<'_>,
     ) -> Option<TrialResult> {
         let result = self.judge_tasks_in_order(trial, tasks, run);
+        if let Some(reason) = run.starvation.clone() {
+            return result.and(Some(TrialResult::Undecided { reason }));
+        }
 
         // Neither missing evidence nor an earlier, lesser failure may hide a loss.
         let Some(loss) = self.find_loss(trial, tasks, run) else {
@@ -162,7 +165,9 @@ impl Judge<'_> {
         let has_long_gap = log
             .with_verdict(Verdict::Fail)
             .any(|failed| failed.name.is_expectation(ExpectationKey::WriteGap));
-        if self.has_lost_quorum(&facts) || (self.subject.is_installer && has_long_gap) {
+        if self.has_lost_quorum(&facts)
+            || (self.subject.judges_quorum_by_write_gap() && has_long_gap)
+        {
             symptom.severity = Severity::LostQuorum;
         }
         for failed in log.with_verdict(Verdict::Fail) {

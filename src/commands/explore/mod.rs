@@ -10,6 +10,7 @@ mod call_alignment;
 mod case_runner;
 mod confirm;
 mod error;
+mod expectations;
 mod explored_task;
 mod fault_trials;
 mod finding;

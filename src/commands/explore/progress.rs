@@ -11,7 +11,7 @@ use super::fault_trials::{Trial, single_fault_trials};
 use super::finding::{Finding, Suspect, merge_suspects};
 use super::folder::SearchFolder;
 use super::images::ResolvedImages;
-use super::journal::{Comparison, Journal, VerificationVerdict};
+use super::journal::{Attempt, Comparison, Journal, VerificationVerdict};
 use super::judge::TrialResult;
 use super::known_bugs::KnownBug;
 use super::options::SearchOptions;
@@ -167,10 +167,10 @@ impl<'a> Progress<'a> {
         let verification = self.journal().verifications.get(trial);
         let verdict_of_repetition = verification.map(|verification| verification.verdict);
         if verdict_of_repetition == Some(VerificationVerdict::Dismissed) {
-            return Status::Passed;
+            return self.status_of_pass(trial, attempt);
         }
         match &attempt.result {
-            TrialResult::Passed { .. } => Status::Passed,
+            TrialResult::Passed { .. } => self.status_of_pass(trial, attempt),
             TrialResult::Undecided { reason } => Status::Undecided(reason),
             TrialResult::Suspect { symptom } => match verdict_of_repetition {
                 None => Status::Suspect(symptom),
@@ -178,6 +178,16 @@ impl<'a> Progress<'a> {
                 Some(_) => Status::Undecided("it does not go wrong in the same way each time"),
             },
         }
+    }
+
+    fn status_of_pass(&self, trial: &Trial, attempt: &Attempt) -> Status<'a> {
+        let current = self
+            .find_subject(trial)
+            .and_then(|recorded| recorded.subject.expected.id());
+        if current.is_some() && current != attempt.expectations_id {
+            return Status::Undecided("it has passed without the task's current expectations");
+        }
+        Status::Passed
     }
 
     /// Decides whether a finding is new, is known from a workflow in `bugs/`, or also occurs in the other version.
@@ -398,7 +408,7 @@ impl<'a> Progress<'a> {
             || has_unexplained_failure
             || self.unexplored_images().is_some()
         {
-            conclusions.push(Conclusion::Inconclusive);
+            conclusions.push(Conclusion::Missing);
         }
 
         SearchResult {

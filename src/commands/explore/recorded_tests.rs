@@ -11,7 +11,7 @@ use super::fault_trials::{Trial, single_fault_trials};
 use super::finding::{Suspect, merge_suspects};
 use super::fixture::failure;
 use super::grouping::Grouping;
-use super::journal::{Attempt, Entry, Journal, Verification, VerificationVerdict};
+use super::journal::{Attempt, Entry, Journal, SharedFailure, Verification, VerificationVerdict};
 use super::judge::{Judge, TrialResult};
 use super::known_bugs::load_known_bugs;
 use super::options::Method;
@@ -235,6 +235,7 @@ fn join_trial(description: &str) -> Trial {
 
 fn failed_in_batch(trial: &Trial, symptom: Symptom) -> Entry {
     let attempt = Attempt {
+        expectations_id: None,
         result: TrialResult::Suspect { symptom },
         run: "runs/002-trials".to_owned(),
         duration: Duration::ZERO,
@@ -413,6 +414,43 @@ fn the_same_error_of_the_same_call_in_two_places_is_one_finding() {
         assert_eq!(
             merge_suspects(&journal, &trials).findings.len(),
             finding_count
+        );
+    }
+}
+
+#[test]
+fn the_failure_of_one_fault_explains_no_worse_or_other_failure_of_a_shared_run() {
+    let alone = join_trial(CERTS_REFUSED);
+    let combined = Trial {
+        combined_with: vec![join_trial("cp2: list pods, refused").fault],
+        ..alone.clone()
+    };
+
+    for (shared, is_explained) in [
+        (failure(Severity::CleanFailure, REFUSAL), true),
+        (
+            failure(Severity::CleanFailure, "another phase: refused"),
+            false,
+        ),
+        (failure(Severity::FalseSuccess, REFUSAL), false),
+    ] {
+        let mut journal = Journal::default();
+        journal.apply(failed_in_batch(
+            &alone,
+            failure(Severity::CleanFailure, REFUSAL),
+        ));
+        let attempt = Attempt {
+            result: TrialResult::Suspect { symptom: shared },
+            ..journal.attempts[0].1.clone()
+        };
+        journal.shared_failures.push(SharedFailure {
+            combined: combined.clone(),
+            attempt,
+        });
+
+        assert_eq!(
+            journal.unexplained_failure_indexes().is_empty(),
+            is_explained
         );
     }
 }

@@ -236,7 +236,7 @@ impl<'a> Search<'a> {
     }
 
     /// Runs the explored task several times without faults (its "good runs"), on one or more new clusters, and returns
-    /// what was recorded. Returns `None` if the search is stopped.
+    /// what was recorded. Returns `None` if the search is stopped, or the machine is overloaded.
     async fn make_good_runs(
         &self,
         subject: &Subject,
@@ -273,6 +273,10 @@ impl<'a> Search<'a> {
                 self.show(&format!("warning: {warning}"));
             }
 
+            if log.starvation.is_some() {
+                self.show("a good run has timed out because the machine is overloaded; repeat the command when it is less busy");
+                return Ok(None);
+            }
             if let Some(reason) = log.any_failure() {
                 good_runs
                     .folders_of_failed_clusters

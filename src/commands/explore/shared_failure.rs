@@ -19,13 +19,14 @@ impl SharedFailure {
         second_half.any(|fault| *fault == trial.fault)
     }
 
-    /// Whether some of the run's faults are enough to make it fail. Only a loss explains a loss.
+    /// Whether some of the run's faults are enough to make it fail in this way, or worse.
     fn is_explained_by(&self, trial: &Trial, attempt: &Attempt) -> bool {
         let (Some(own), Some(other)) = (self.attempt.symptom(), attempt.symptom()) else {
             return false;
         };
-        let is_as_bad = !own.severity.is_loss() || other.severity <= own.severity;
-        is_as_bad && trial.fault_count() < self.combined.fault_count() && self.includes(trial)
+        other.covers(own)
+            && trial.fault_count() < self.combined.fault_count()
+            && self.includes(trial)
     }
 }
 

@@ -80,6 +80,27 @@ impl Symptom {
         gist(&self.failed_check)
     }
 
+    /// Whether neither kubeadm nor a comparison with the good runs shows it.
+    pub(super) fn needs_expectations(&self) -> bool {
+        self.error.is_none() && self.differences.is_empty() && self.missing_writes.is_empty()
+    }
+
+    /// Whether a report of this symptom leaves nothing to say about the `other` one.
+    pub(super) fn covers(&self, other: &Self) -> bool {
+        if self.severity != other.severity || other.severity.is_loss() {
+            return self.severity <= other.severity;
+        }
+        if other.needs_expectations() {
+            return gist(&self.failed_check) == gist(&other.failed_check);
+        }
+
+        let has_all_differences = other
+            .differences
+            .iter()
+            .all(|difference| self.differences.contains(difference));
+        self.ends_at_same_place(other) && (other.error.is_some() || has_all_differences)
+    }
+
     /// Whether kubeadm was doing the same thing when it failed, or has reported success both times. The last clause of an
     /// error is not compared, because it varies with the fault.
     pub(super) fn ends_at_same_place(&self, other: &Self) -> bool {

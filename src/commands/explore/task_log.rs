@@ -8,6 +8,7 @@ use joinder_model::event::upstream::kubeadm;
 use joinder_model::event::{
     CheckId, ClusterFacts, Event, EventRecord, Evidence, Judgement, KubeadmCall, Outcome, Verdict,
 };
+use joinder_model::state::STARVATION_CHECK;
 use joinder_system::clock::Stamp;
 use joinder_tasks::plan::Plan;
 
@@ -190,6 +191,8 @@ pub(super) struct RunLog<'a> {
     pub(super) why_api_calls_unwatched: Option<String>,
     /// An invariant that was inconclusive at the end of the run, as text.
     pub(super) inconclusive_invariant: Option<String>,
+    /// Set if the run's failures are only timeouts on an overloaded machine.
+    pub(super) starvation: Option<String>,
 }
 
 impl<'a> RunLog<'a> {
@@ -207,6 +210,7 @@ impl<'a> RunLog<'a> {
             warnings: Vec::new(),
             why_api_calls_unwatched: None,
             inconclusive_invariant: None,
+            starvation: None,
         }
     }
 
@@ -219,6 +223,9 @@ impl<'a> RunLog<'a> {
             }
             Event::ApiCallsUnwatched { reason } => {
                 self.why_api_calls_unwatched = Some(reason.clone());
+            }
+            Event::Judged { judgement, .. } if judgement.name.is_invariant(STARVATION_CHECK) => {
+                self.starvation = Some(describe_judgement(judgement));
             }
             Event::Judged { judgement, .. } if is_inconclusive_invariant(judgement) => {
                 self.inconclusive_invariant = Some(describe_judgement(judgement));

@@ -12,12 +12,13 @@ use serde_json::{Value, json};
 
 use super::baseline::Baseline;
 use super::error::ExploreError;
-use super::explored_task::Subject;
+use super::explored_task::{Subject, remove_keys};
 use super::fault_trials::{FaultKind, Trial};
 use super::symptom::{Severity, Symptom};
 use super::trial_group::TrialGroup;
 use super::yaml_text::to_yaml;
 use joinder_cluster::kubeadm::version_rules::VersionRules;
+use joinder_model::event::ExpectationKey;
 use joinder_model::event::cluster_facts::RUNS;
 use joinder_tasks::expect::{Difference, ExpectedState};
 use joinder_tasks::fault::CallSelector;
@@ -165,7 +166,8 @@ impl Subject {
         for number in 1..=count {
             let name = format!("good run {number}");
             let good_run = self.copy_task_with_call_recording(&name);
-            tasks.push(with_keys_set(good_run, json!({"expect": record_state})));
+            let expect = with_keys_set(record_state.clone(), self.expected.to_json());
+            tasks.push(with_keys_set(good_run, json!({"expect": expect})));
             if let Some(undo_step) = &self.undo_step {
                 let undo_name = format!("{name}: undo");
                 let undo_task = json!({"name": undo_name, "expect": record_state});
@@ -361,13 +363,13 @@ impl Subject {
 
         // `calls` expects each write of a fault-free run. An earlier attempt may already have made some of them.
         let mut requirements = requirements.clone();
-        if let Some(expectations) = requirements["expect"].as_object_mut() {
-            expectations.remove("calls");
-        }
+        remove_keys(&mut requirements["expect"], &["calls"]);
         let last_attempt = self.copy_task_with_call_recording(&format!("{label}: again"));
         let last_attempt = with_keys_set(last_attempt, condition);
         tasks.push(with_keys_set(last_attempt, requirements.clone()));
         if group.is_shared() {
+            // These two judge a step, and this task has none.
+            remove_keys(&mut requirements["expect"], &["logs", "changes"]);
             tasks.push(with_keys_set(
                 json!({"name": format!("{label}: result")}),
                 requirements,
@@ -420,9 +422,10 @@ impl Subject {
         task
     }
 
-    /// Expects the state of a good run, each of its writes, and no lost data.
+    /// Expects what the user does, the state of a good run, each of its writes, and no lost data.
     fn complete_expectations(&self, baseline: &Baseline) -> Value {
-        let mut expect = json!({"state": baseline.after});
+        // The good runs have met the user's `state`, so theirs implies it.
+        let mut expect = with_keys_set(self.expected.to_json(), json!({"state": baseline.after}));
         // An installer may reach the same state in another way.
         if !self.is_installer {
             expect_writes(&mut expect, &baseline.writes);
@@ -434,9 +437,13 @@ impl Subject {
         expect
     }
 
+    pub(super) fn judges_quorum_by_write_gap(&self) -> bool {
+        self.is_installer && !self.expected.has_own(ExpectationKey::WriteGap)
+    }
+
     /// The state afterwards does not show a quorum that an installer has lost and restored.
     fn expect_lasting_quorum(&self, expect: &mut Value) {
-        if self.is_installer && self.has_load {
+        if self.judges_quorum_by_write_gap() && self.has_load {
             expect["writeGap"] = json!({"max": MAX_GAP_WITH_QUORUM});
         }
     }
@@ -452,6 +459,9 @@ impl Subject {
             any_state()
         };
         let mut expect = json!({"state": state});
+        if symptom.needs_expectations() {
+            expect = with_keys_set(expect, self.expected.to_json());
+        }
 
         // Require the writes to the API server that have not succeeded because of the fault.
         let mut required_writes = baseline.writes.clone();
@@ -487,7 +497,11 @@ impl Subject {
             "invariants": {"failFast": false, "off": disabled},
             "tasks": Value::Array(tasks),
         });
-        with_keys_set(self.settings.clone(), replaced_keys)
+        let mut workflow = with_keys_set(self.settings.clone(), replaced_keys);
+        if let Some(alive_at_end) = self.settings.pointer("/invariants/aliveAtEnd") {
+            workflow["invariants"]["aliveAtEnd"] = alive_at_end.clone();
+        }
+        workflow
     }
 }
 

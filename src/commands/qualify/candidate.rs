@@ -133,6 +133,11 @@ impl Candidates {
         self.chosen_contents(side)?.etcd_version()
     }
 
+    /// The ID of the image whose rounds count, if that is a custom build.
+    pub(super) fn image_id(&self, side: Side) -> Option<String> {
+        self.chosen_contents(side)?.custom_id.clone()
+    }
+
     /// Whether the options and all images of a recorded round count for this side.
     pub(super) fn ran_with(&self, side: Side, round: &LedgerEntry) -> bool {
         self.get(side).has_options_of(round)

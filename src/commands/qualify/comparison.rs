@@ -5,16 +5,18 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::candidate::{Candidate, Candidates, Side, reclassify_known_bugs};
-use super::kubeadm_diff::{DiffReport, steps_path};
+use super::kubeadm_diff::{DiffReport, Gate, steps_path};
+use super::kubeadm_result::{Exemption, Gap, Identity, KubeadmResult};
 use super::results::{TestResults, failure_reasons};
 use super::test_definition::{Compared, Test};
-use super::test_list::is_added_after;
+use super::test_list::{is_added_after, predates_kubeadm_diff};
 use crate::runner::{ClusterOptions, Conclusion};
 use joinder_model::event::UsedImage;
 use joinder_model::ledger::file::{self, LedgerContents, LedgerEntry};
 use joinder_model::ledger::statistics::RoundOutcome;
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Comparison {
     candidates: Candidates,
     tests: Vec<Test>,
@@ -25,9 +27,13 @@ pub(crate) struct Comparison {
     is_merged: bool,
     /// Whether merged ledgers have several builds under one name, so that the one in question is not known.
     pub(super) mixes_builds: bool,
-    /// What the two builds of kubeadm write, if that was compared.
-    pub(crate) kubeadm_diff: Option<DiffReport>,
-    /// With `--quick`, an undecided `kubeadm_diff` is no pass.
+    /// What the two builds of kubeadm write.
+    pub(crate) kubeadm: KubeadmResult,
+    /// Why this process does not compare kubeadm.
+    pub(crate) kubeadm_exemption: Option<Exemption>,
+    pub(crate) gate: Gate,
+    /// Whether other processes have the remaining tests.
+    pub(crate) is_part: bool,
     pub(crate) is_quick: bool,
     /// Tests that the ledger need not have, because they are newer than the joinder that wrote it.
     pub(super) newer_tests: Vec<Test>,
@@ -43,7 +49,10 @@ impl Comparison {
             attempts_without_result: BTreeSet::new(),
             is_merged: false,
             mixes_builds: false,
-            kubeadm_diff: None,
+            kubeadm: KubeadmResult::Missing(Gap::NotStored),
+            kubeadm_exemption: None,
+            gate: Gate::default(),
+            is_part: false,
             is_quick: false,
             newer_tests: Vec::new(),
         }
@@ -77,37 +86,94 @@ impl Comparison {
     /// Like [`Self::read_ledgers`], for ledgers that together must have each test with each version.
     pub(crate) fn merge_parts(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
         self.is_merged = true;
-        self.read_ledgers(ledgers)
+        let warnings = self.read_ledgers(ledgers)?;
+        self.leave_out_newer_tests();
+
+        let directories: Vec<&Path> = ledgers
+            .iter()
+            .filter_map(|ledger| ledger.parent())
+            .collect();
+        self.load_kubeadm_result(&directories);
+        self.compare_steps(&directories);
+        Ok(warnings)
     }
 
     /// Keeps a ledger complete that was complete for the joinder which wrote it. This changes the indexes of tests.
     pub(crate) fn leave_out_newer_tests(&mut self) {
-        let rounds = &self.ledger.entries;
-        if self.is_quick || rounds.is_empty() {
-            return;
+        if self.was_complete_for_its_writer() {
+            let tests = std::mem::take(&mut self.tests);
+            (self.newer_tests, self.tests) = tests
+                .into_iter()
+                .partition(|test| self.is_newer_than_ledger(test));
         }
-        let is_newer = |test: &mut Test| {
-            rounds.iter().all(|round| {
-                is_added_after(test, &round.joinder_version) && round.workflow != test.workflow
-            })
-        };
-        self.newer_tests.extend(self.tests.extract_if(.., is_newer));
     }
 
-    /// Names both sides with the contents of their binaries, so that a stored result is not taken for that of others.
-    pub(super) fn identity(&self) -> [(String, Option<String>); 2] {
+    /// Takes the worst result that is stored in the directories of the ledgers. Those must have been read.
+    pub(crate) fn load_kubeadm_result(&mut self, directories: &[&Path]) {
+        let stored = directories
+            .iter()
+            .map(|path| KubeadmResult::read(path, &self.identity(), &self.image_ids(), &self.gate))
+            .max_by_key(KubeadmResult::rank)
+            .unwrap_or(KubeadmResult::Missing(Gap::NotStored));
+
+        let old_ledger = self
+            .has_complete_old_ledger()
+            .then_some(Exemption::OldLedger);
+        self.kubeadm = match self.kubeadm_exemption.or(old_ledger) {
+            Some(exemption) if !stored.was_stored() => KubeadmResult::NotApplicable(exemption),
+            _ => stored,
+        };
+    }
+
+    pub(crate) fn set_kubeadm_report(&mut self, mut report: DiffReport) {
+        report.gate = self.gate.clone();
+        report.image_ids = self.image_ids();
+        self.kubeadm = KubeadmResult::Compared(Box::new(report));
+    }
+
+    /// Notes why this call has not compared kubeadm. What an earlier call has stored still counts.
+    pub(crate) fn record_kubeadm_gap(&mut self, gap: Gap) {
+        if self.kubeadm.is_left_to_do() && !self.kubeadm.was_stored() {
+            self.kubeadm = KubeadmResult::Missing(gap);
+        }
+    }
+
+    fn has_complete_old_ledger(&self) -> bool {
+        let mut rounds = self.ledger.entries.iter();
+        rounds.all(|round| predates_kubeadm_diff(&round.joinder_version))
+            && self.was_complete_for_its_writer()
+    }
+
+    fn was_complete_for_its_writer(&self) -> bool {
+        let has_run = |test: &Test| self.round_count(test, test.only_side.unwrap_or(Side::New)) > 0;
+        !self.is_quick
+            && self.tests.iter().any(has_run)
+            && self
+                .tests
+                .iter()
+                .all(|test| has_run(test) || self.is_newer_than_ledger(test))
+    }
+
+    fn is_newer_than_ledger(&self, test: &Test) -> bool {
+        let mut rounds = self.ledger.entries.iter();
+        rounds.all(|round| {
+            is_added_after(test, &round.joinder_version) && round.workflow != test.workflow
+        })
+    }
+
+    pub(super) fn image_ids(&self) -> [Option<String>; 2] {
+        Side::BOTH.map(|side| self.candidates.image_id(side))
+    }
+
+    pub(super) fn identity(&self) -> Identity {
         Side::BOTH
             .map(|side| self.candidate(side))
             .map(|candidate| (candidate.label(), candidate.ledger_key.inputs_id.clone()))
     }
 
-    /// Adds to `kubeadm_diff` what the builds have written in the tests that both have passed. That is stored in the
+    /// Adds to `kubeadm` what the builds have written in the tests that both have passed. That is stored in the
     /// `directories` of the ledgers. Returns the additional changes in Markdown.
     pub(crate) fn compare_steps(&mut self, directories: &[&Path]) -> String {
-        let Some(mut report) = self.kubeadm_diff.take() else {
-            return String::new();
-        };
-
         let mut markdown = String::new();
         for test in self
             .tests
@@ -116,11 +182,11 @@ impl Comparison {
         {
             if let Some(old) = self.find_steps(test, Side::Old, directories)
                 && let Some(new) = self.find_steps(test, Side::New, directories)
+                && let KubeadmResult::Compared(report) = &mut self.kubeadm
             {
                 markdown += &report.add_steps(&test.name(), &old, &new);
             }
         }
-        self.kubeadm_diff = Some(report);
         markdown
     }
 
@@ -136,17 +202,9 @@ impl Comparison {
         paths.max_by_key(|path| path.exists())
     }
 
-    /// Whether only kubeadm is compared, without a cluster.
+    /// Whether no test is required: with `--no-cluster`, or if there are more parts than tests.
     pub(super) fn is_without_cluster(&self) -> bool {
-        self.tests.is_empty() && self.kubeadm_diff.is_some()
-    }
-
-    /// What `kubeadm_diff` adds to the exit code.
-    pub(super) fn conclude_kubeadm_diff(&self) -> Option<Conclusion> {
-        let report = self.kubeadm_diff.as_ref()?;
-        let conclusion = report.conclusion();
-        (self.is_quick || report.has_lost_results() || conclusion == Conclusion::Failed)
-            .then_some(conclusion)
+        self.tests.is_empty() && (self.is_part || self.kubeadm.report().is_some())
     }
 
     pub(super) fn record_attempt_without_result(&mut self, test_index: usize, side: Side) {
@@ -154,14 +212,14 @@ impl Comparison {
             .insert((self.tests[test_index].name(), side));
     }
 
-    /// The result of each test, and one more if the ledgers as a whole are no evidence.
+    /// The result of each test and of the comparison of kubeadm, and one more if the ledgers as a whole are no evidence.
     pub(super) fn conclusions(&self) -> Vec<Conclusion> {
         let mut conclusions: Vec<Conclusion> =
             self.tests.iter().map(|test| self.conclude(test)).collect();
         let has_attempted_nothing = conclusions
             .iter()
             .all(|conclusion| *conclusion == Conclusion::NotAttempted);
-        conclusions.extend(self.conclude_kubeadm_diff());
+        conclusions.push(self.kubeadm.conclusion());
         if (has_attempted_nothing && !self.is_without_cluster()) || self.mixes_builds {
             conclusions.push(Conclusion::Inconclusive);
         }
@@ -196,7 +254,7 @@ impl Comparison {
 
         if new.fully_judged_count() == 0 {
             new.conclude_without_result()
-        } else if self.is_quick && lacks_old_result {
+        } else if self.is_quick && old.passed == 0 {
             // The steps were not compared.
             Conclusion::Inconclusive
         } else if !new.has_failures() {

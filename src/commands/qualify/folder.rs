@@ -8,7 +8,8 @@ use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 
 use super::comparison::Comparison;
 use super::error::QualifyError;
-use super::kubeadm_diff::{DiffReport, StepRecorder};
+use super::kubeadm_diff::StepRecorder;
+use super::kubeadm_result::KUBEADM_DIFF_FILE;
 use super::page::Page;
 use super::test_definition::Test;
 use joinder_model::event::UsedImage;
@@ -40,38 +41,18 @@ impl ComparisonFolder {
         self.path.join("qualify.md")
     }
 
-    fn kubeadm_diff_path(&self) -> PathBuf {
-        self.path.join("kubeadm-diff.json")
-    }
-
     /// Stores the comparison of kubeadm for later calls and for `--merge`. Returns the path of the file.
     pub(crate) fn write_kubeadm_diff(
         &self,
         comparison: &Comparison,
-        report: &DiffReport,
     ) -> Result<PathBuf, QualifyError> {
-        let path = self.kubeadm_diff_path();
-        let json = serde_json::json!([comparison.identity(), report]).to_string();
+        let path = self.path.join(KUBEADM_DIFF_FILE);
+        let json =
+            serde_json::json!([comparison.identity(), comparison.kubeadm.report()]).to_string();
         match write_atomic(&path, json.as_bytes(), 0o644) {
             Ok(()) => Ok(path),
             Err(source) => Err(QualifyError::WriteFile { path, source }),
         }
-    }
-
-    /// The stored comparison of kubeadm, if it is about the same two sides.
-    pub(crate) fn read_kubeadm_diff(&self, comparison: &Comparison) -> Option<DiffReport> {
-        let path = self.kubeadm_diff_path();
-        if !path.exists() {
-            return None;
-        }
-
-        let json = std::fs::read(&path).unwrap_or_default();
-        let Ok((identity, report)) =
-            serde_json::from_slice::<([(String, Option<String>); 2], _)>(&json)
-        else {
-            return Some(DiffReport::lost(&path));
-        };
-        (identity == comparison.identity()).then_some(report)
     }
 
     /// Stores what the steps of a round have written, if its test records that. Returns the path of the file.

@@ -6,6 +6,7 @@ mod error;
 mod folder;
 mod images;
 mod kubeadm_diff;
+mod kubeadm_result;
 mod next_round;
 mod on_pods;
 mod page;
@@ -21,7 +22,10 @@ pub(crate) use comparison::Comparison;
 pub(crate) use error::QualifyError;
 pub(crate) use folder::ComparisonFolder;
 pub(crate) use images::ImagePair;
-pub(crate) use kubeadm_diff::{DiffError, DiffReport, DiffRunner, KubeadmBuild};
+pub(crate) use kubeadm_diff::{
+    AcceptedChanges, DiffError, DiffReport, DiffRunner, Gate, GateScope, KubeadmBuild,
+};
+pub(crate) use kubeadm_result::{Exemption, Gap, KubeadmResult, OLDEST_COMPARED_MINOR};
 pub(crate) use next_round::next_round;
 pub(crate) use on_pods::RoundReceiver;
 pub(crate) use page::Page;

@@ -45,15 +45,15 @@ impl Page {
         }
         markdown += &writer.warnings();
         markdown += &writer.losses_section();
-        markdown.extend(comparison.kubeadm_diff.as_ref().map(DiffReport::findings));
+        markdown.extend(comparison.kubeadm.report().map(DiffReport::findings));
         markdown += &writer.test_sections();
         markdown += &writer.times_section(&times);
-        markdown.extend(comparison.kubeadm_diff.as_ref().map(DiffReport::background));
+        markdown.extend(comparison.kubeadm.report().map(DiffReport::background));
 
         let [new, old] = Side::BOTH.map(|side| comparison.candidate(side).label());
         Self {
             markdown,
-            headline: writer.headline(&new, &old),
+            headline: writer.headline(&new, &old) + &writer.describe_open_work(),
             conclusions: comparison.conclusions(),
         }
     }
@@ -159,6 +159,8 @@ impl<'a> PageWriter<'a> {
             format!("Inconclusive: some tests have run with {new}, but gave no result.")
         } else if !without_result.is_empty() || self.count_tests_of_missing_parts() > 0 {
             "Too few tests have run to rule out a new problem.".to_owned()
+        } else if comparison.kubeadm.conclusion() == Conclusion::Missing {
+            "Inconclusive: the comparison of kubeadm is missing.".to_owned()
         } else {
             "No new problem was found.".to_owned()
         }
@@ -166,17 +168,44 @@ impl<'a> PageWriter<'a> {
 
     /// `None` unless the comparison of kubeadm keeps the new version from passing.
     fn kubeadm_headline(&self, new: &str) -> Option<String> {
-        let has_new_problems = self.comparison.kubeadm_diff.as_ref()?.has_new_problems();
-        match self.comparison.conclude_kubeadm_diff()? {
+        let report = self.comparison.kubeadm.report()?;
+        match report.conclusion() {
             Conclusion::Passed => None,
-            Conclusion::Failed if has_new_problems => {
+            Conclusion::Failed if report.has_new_problems() => {
                 Some(format!("kubeadm has a new problem in {new}."))
             }
-            Conclusion::Failed => Some(format!(
+            Conclusion::Failed if self.comparison.is_quick => Some(format!(
                 "kubeadm has changes in {new} that are not accepted."
+            )),
+            Conclusion::Failed => Some(format!(
+                "Commands of kubeadm have stopped working in {new}. If that is intended, copy their blocks into the file of --accepted."
             )),
             _ => Some("Inconclusive: some scenarios of kubeadm gave no result.".to_owned()),
         }
+    }
+
+    /// The sentence that follows the headline if work is left, with a space before it.
+    fn describe_open_work(&self) -> String {
+        let comparison = self.comparison;
+        let total = comparison.tests().len();
+        let with_result = total - self.tests_in(Section::NoResult).len();
+        let lacks_old_round = |test: &&Test| {
+            test.needs_old_result()
+                && test.is_assigned_to_this_machine(Side::Old)
+                && comparison.round_count(test, Side::Old) == 0
+        };
+        let without_old_round = comparison.tests().iter().filter(lacks_old_round).count();
+
+        let open_work = if with_result < total {
+            format!("only {with_result} of {total} tests have a result")
+        } else if without_old_round > 0 {
+            format!("{without_old_round} of {total} tests have not run with the old version")
+        } else if comparison.kubeadm.conclusion() == Conclusion::NotAttempted {
+            format!("all {total} tests have a result, but kubeadm was not compared")
+        } else {
+            return String::new();
+        };
+        format!(" The qualification is incomplete: {open_work}.")
     }
 
     fn awaits_old_result(&self, test: &Test) -> bool {
@@ -214,19 +243,11 @@ impl<'a> PageWriter<'a> {
     /// The top of the page: the title, the headline, the number of tests in each section, and a summary of the times.
     fn overview(&self, headline: &str, times: &[TimedOperation]) -> String {
         let mut text = format!(
-            "# Kubernetes {} compared with {}\n\n**{headline}**",
-            self.new_name, self.old_name
+            "# Kubernetes {} compared with {}\n\n**{headline}**{}\n\n",
+            self.new_name,
+            self.old_name,
+            self.describe_open_work()
         );
-
-        let total = self.comparison.tests().len();
-        let with_result = total - self.tests_in(Section::NoResult).len();
-        if with_result < total {
-            let _ = write!(
-                text,
-                " **Incomplete:** only {with_result} of {total} tests have a result."
-            );
-        }
-        text += "\n\n";
 
         for (section, tests) in &self.sections {
             let _ = writeln!(text, "- {}: {}", self.heading(*section), tests.len());
@@ -234,16 +255,8 @@ impl<'a> PageWriter<'a> {
         if !self.comparison.is_quick {
             let _ = writeln!(text, "- Times: {}", summarize_times(times));
         }
-        let kubeadm = self
-            .comparison
-            .kubeadm_diff
-            .as_ref()
-            .map(DiffReport::summary);
-        let _ = writeln!(
-            text,
-            "- What kubeadm writes: {}",
-            kubeadm.as_deref().unwrap_or("not compared")
-        );
+        let kubeadm = escape_markdown(&self.comparison.kubeadm.to_string());
+        let _ = writeln!(text, "- What kubeadm writes: {kubeadm}");
         let newer_tests = self.comparison.newer_tests.iter();
         let names: Vec<String> = newer_tests.map(|test| code_span(&test.name())).collect();
         if !names.is_empty() {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use semver::Version;
 
+use super::kubeadm_result::OLDEST_COMPARED_MINOR;
 use super::test_definition::{Compared, Test};
 use super::timing::MAX_TIMED_ROUNDS;
 use crate::runner::{
@@ -114,6 +115,10 @@ pub(crate) struct VersionPair<'a> {
 }
 
 impl VersionPair<'_> {
+    pub(crate) fn can_compare_kubeadm(self) -> bool {
+        self.new.min(self.old).minor >= OLDEST_COMPARED_MINOR
+    }
+
     pub(crate) fn have_same_minor(self) -> bool {
         (self.new.major, self.new.minor) == (self.old.major, self.old.minor)
     }
@@ -188,6 +193,10 @@ pub(super) fn is_added_after(test: &Test, joinder: &str) -> bool {
     TESTS
         .iter()
         .any(|(workflow, _, since)| test.workflow == *workflow && version < *since)
+}
+
+pub(super) fn predates_kubeadm_diff(joinder: &str) -> bool {
+    Version::parse(joinder).is_ok_and(|version| (version.major, version.minor) < V0_4)
 }
 
 fn applies_to(versions: VersionPair<'_>, plan: &Plan, setup: Setup, since: JoinderVersion) -> bool {

@@ -9,7 +9,9 @@ use tokio::time::sleep;
 use super::case_facts::UnhealedFault;
 use super::decision::{CaseResult, Decision, decide_case};
 use super::declared_outage::DeclaredOutage;
+use super::images::{has_version_from_config_file, version_begins_with};
 use super::invariant_monitor::{InvariantMonitor, invariant_event};
+use super::starvation;
 use super::task::{self, RunningCase, TaskResult, stop_for_cleanup};
 use joinder_cluster::Cluster;
 use joinder_model::event::{Event, ExpectationKey, Outcome};
@@ -45,6 +47,7 @@ pub async fn run_case(
     for warning in plan.warnings() {
         context.events.warn(warning.clone());
     }
+    warn_if_image_has_other_version(plan, context);
 
     let sequence = TaskSequence {
         plan,
@@ -73,6 +76,20 @@ pub async fn run_case(
     facts.record_signal_if_any(stop);
 
     publish_final_verdicts(decide_case(plan, &facts), &context.events)
+}
+
+/// An image that is named takes precedence over any version, also over one in the name of the case.
+fn warn_if_image_has_other_version(plan: &Plan, context: &CaseContext) {
+    if let Some(named) = &plan.cluster.kubernetes
+        && let Some(image) = &context.images.used
+        && !has_version_from_config_file(plan)
+        && !version_begins_with(&image.kubernetes, named)
+    {
+        context.events.warn(format!(
+            "this tests Kubernetes {}, not {named}, because the image {} has that version",
+            image.kubernetes, image.name
+        ));
+    }
 }
 
 /// What the tasks of a case have left behind.
@@ -400,6 +417,9 @@ async fn clean_up(context: &mut CaseContext, stop: &Stop) -> Result<(), StepErro
 fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
     for invariant in decision.invariants {
         events.publish(invariant_event(invariant.judgement));
+    }
+    if decision.has_timed_out_by_starvation {
+        events.publish(invariant_event(starvation::inconclusive_verdict()));
     }
     for bug in decision.absent_bugs {
         events.publish(Event::Judged {

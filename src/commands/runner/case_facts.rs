@@ -11,8 +11,8 @@ pub(super) struct CaseFacts {
     /// The tasks that ran, in the order of their ends. Those of a group come before the group.
     pub(super) tasks: Vec<TaskFacts>,
     pub(super) unhealed_faults: Vec<UnhealedFault>,
-    /// The first invariant that was reported as violated while the tasks ran.
-    pub(super) first_violation_during_tasks: Option<String>,
+    /// The invariants that were reported as violated while the tasks ran, in order.
+    pub(super) violations_during_tasks: Vec<InvariantVerdict>,
     /// The verdicts on invariants that have waited for the end of the case.
     pub(super) invariant_verdicts: Vec<InvariantVerdict>,
     /// How many tasks had ended when a signal was noticed.
@@ -98,7 +98,11 @@ impl StepResult {
 impl From<Outcome> for StepResult {
     fn from(outcome: Outcome) -> Self {
         let failures = match outcome.reason() {
-            Some(reason) => vec![StepFailure { node: None, reason }],
+            Some(reason) => vec![StepFailure {
+                node: None,
+                reason,
+                is_timeout: matches!(outcome, Outcome::TimedOut { .. }),
+            }],
             None => Vec::new(),
         };
         Self {

@@ -1,20 +1,24 @@
 //! The results of cases, tests and trials, and the exit code that they add up to. `run`, `qualify` and `explore` each
-//! say what has come of their work, and only [`decide_exit_code`] says what passes.
+//! list what they must have seen, and give every item a [`Conclusion`]. Only [`decide_exit_code`] says what passes.
 
 use joinder_model::event::{CheckId, ExpectationKey};
 
-/// What has come of one piece of work: a case of `run`, a test of `qualify`, or a trial of `explore`.
+/// What has come of one required item: a case of `run`, a test of `qualify` or its comparison of kubeadm, or a trial of `explore`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Conclusion {
     Passed,
     /// It has failed with the symptom of a known bug.
     Known,
+    /// It is not required of these versions, or of this part of the work.
+    NotApplicable,
     /// It was never attempted, and the budget excuses that.
     NotAttempted,
     /// Something could not be removed.
     Leftovers,
     /// Its evidence shows neither a pass nor a failure of the version in question.
     Inconclusive,
+    /// Its evidence is absent, unreadable, or of another build.
+    Missing,
     /// It was stopped, or its result is lost.
     Unfinished,
     Failed,
@@ -38,28 +42,30 @@ pub enum ResultCode {
     Failed,
 }
 
-/// The exit code of a command whose work has these results. The worst one decides.
+/// The exit code of a command whose work has these results. The worst one decides, and no result at all is no pass.
 pub(crate) fn decide_exit_code(
     conclusions: impl IntoIterator<Item = Conclusion>,
     policy: InconclusivePolicy,
 ) -> ResultCode {
-    use Conclusion::{Failed, Inconclusive, Known, Leftovers, NotAttempted, Passed, Unfinished};
+    use Conclusion::{
+        Failed, Inconclusive, Known, Leftovers, Missing, NotApplicable, NotAttempted, Passed,
+        Unfinished,
+    };
     use InconclusivePolicy::{CountAsFailed, CountAsPassed};
 
     let codes = conclusions
         .into_iter()
         .map(|conclusion| match (conclusion, policy) {
-            (Failed, _) | (NotAttempted | Inconclusive | Unfinished, CountAsFailed) => {
+            (Failed, _) | (NotAttempted | Inconclusive | Missing | Unfinished, CountAsFailed) => {
                 ResultCode::Failed
             }
             // `--inconclusive pass` is not meant for work that has broken off.
-            (Passed | Known | NotAttempted, _) | (Inconclusive, CountAsPassed) => {
-                ResultCode::Passed
-            }
-            (Inconclusive | Unfinished, _) => ResultCode::Inconclusive,
+            (Passed | Known | NotApplicable | NotAttempted, _)
+            | (Inconclusive | Missing, CountAsPassed) => ResultCode::Passed,
+            (Inconclusive | Missing | Unfinished, _) => ResultCode::Inconclusive,
             (Leftovers, _) => ResultCode::Leftovers,
         });
-    codes.max().unwrap_or_default()
+    codes.max().unwrap_or(ResultCode::Inconclusive)
 }
 
 /// Damage that is reported even if it was seen only once.
@@ -93,6 +99,8 @@ mod tests {
 
         for (conclusion, expected) in [
             (Conclusion::Known, [Passed; 3]),
+            (Conclusion::NotApplicable, [Passed; 3]),
+            (Conclusion::Missing, [Inconclusive, Passed, Failed]),
             (Conclusion::NotAttempted, [Passed, Passed, Failed]),
             (Conclusion::Leftovers, [Leftovers; 3]),
             (Conclusion::Inconclusive, [Inconclusive, Passed, Failed]),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::case_facts::{CaseFacts, TaskFacts};
 use super::conclusion::Conclusion;
+use super::starvation;
 use joinder_model::event::{Judgement, Outcome, Verdict};
 use joinder_tasks::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad, TaskPass};
 use joinder_tasks::invariant::{Invariant, InvariantVerdict};
@@ -22,10 +23,15 @@ pub struct CaseResult {
 }
 
 impl CaseResult {
-    /// All that keeps the case from being a plain pass.
+    /// Whether the case has failed, and all else that keeps it from being a plain pass.
     pub(crate) fn conclusions(&self) -> impl Iterator<Item = Conclusion> {
+        let verdict = if self.first_failure.is_some() {
+            Conclusion::Failed
+        } else {
+            Conclusion::Passed
+        };
         [
-            self.first_failure.is_some().then_some(Conclusion::Failed),
+            Some(verdict),
             self.stopped.then_some(Conclusion::Unfinished),
             self.inconclusive.then_some(Conclusion::Inconclusive),
             self.has_leftovers.then_some(Conclusion::Leftovers),
@@ -42,6 +48,8 @@ pub(super) struct Decision<'plan> {
     /// The verdicts on invariants, with those violations marked as known that belong to a known failure.
     pub(super) invariants: Vec<InvariantVerdict>,
     pub(super) absent_bugs: Vec<AbsentBug<'plan>>,
+    /// Whether it is inconclusive instead of failed, because the machine was overloaded.
+    pub(super) has_timed_out_by_starvation: bool,
 }
 
 /// The verdict on a known failure that did not happen.
@@ -108,9 +116,14 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         judge_absent_bugs(&plan.known_bad, &tasks)
     };
 
+    let has_timed_out_by_starvation =
+        failure.is_some() && starvation_explains_all_failures(plan, facts, &tasks, &invariants);
+    let failure = failure.filter(|_| !has_timed_out_by_starvation);
+
     let result = CaseResult {
         first_failure: failure.or_else(|| first_task_that_should_have_failed(&absent_bugs)),
-        inconclusive: is_case_inconclusive(&tasks, facts, &invariants),
+        inconclusive: has_timed_out_by_starvation
+            || is_case_inconclusive(&tasks, facts, &invariants),
         has_leftovers: facts.has_leftovers,
         stopped,
     };
@@ -118,7 +131,36 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         result,
         invariants,
         absent_bugs,
+        has_timed_out_by_starvation,
     }
+}
+
+fn starvation_explains_all_failures(
+    plan: &Plan,
+    facts: &CaseFacts,
+    tasks: &[DecidedTask<'_, '_>],
+    final_invariants: &[InvariantVerdict],
+) -> bool {
+    let mut has_step_timed_out = false;
+    for task in tasks
+        .iter()
+        .filter(|task| task.decision.failure == TaskFailure::FailsCase)
+    {
+        if !starvation::explains_task(task.planned, task.facts, &unexpected_failures(task.facts)) {
+            return false;
+        }
+        has_step_timed_out |= task.facts.step.has_failed();
+    }
+    if task_of_failed_unhealed_fault(plan, facts).is_some() && !has_step_timed_out {
+        return false;
+    }
+
+    facts
+        .violations_during_tasks
+        .iter()
+        .chain(final_invariants)
+        .filter(|verdict| fails_case(verdict))
+        .all(|violation| starvation::explains_violation(violation, has_step_timed_out))
 }
 
 /// The name of the task or the invariant whose failure makes the case fail, if there is one.
@@ -134,8 +176,8 @@ fn find_first_failure(
     if let Some(task) = task_of_failed_unhealed_fault(plan, facts) {
         return Some(task.name.clone());
     }
-    if let Some(invariant) = &facts.first_violation_during_tasks {
-        return Some(invariant.clone());
+    if let Some(violation) = facts.violations_during_tasks.first() {
+        return Some(violation.judgement.name.to_string());
     }
 
     // The invariants that are judged at the end of the case do not fail it after a signal such as
@@ -350,7 +392,7 @@ fn signal_came_before_any_failure(
     };
     // A failed fault or a violated invariant is ignored after a signal. If one is recorded, it therefore came first.
     if task_of_failed_unhealed_fault(plan, facts).is_some()
-        || facts.first_violation_during_tasks.is_some()
+        || !facts.violations_during_tasks.is_empty()
     {
         return false;
     }
@@ -372,13 +414,14 @@ fn task_of_failed_unhealed_fault<'plan>(
     find_task(plan, failed_fault.task_index)
 }
 
-/// The name of the first violated invariant. `NothingLeft` is passed over, because objects that the
-/// cleanup leaves behind have their own exit code and do not fail the case.
 fn first_violation_at_end(invariants: &[InvariantVerdict]) -> Option<String> {
-    let failed = invariants.iter().find(|verdict| {
-        verdict.judgement.verdict == Verdict::Fail && verdict.invariant != Invariant::NothingLeft
-    })?;
+    let failed = invariants.iter().find(|verdict| fails_case(verdict))?;
     Some(failed.judgement.name.to_string())
+}
+
+/// Objects that the cleanup leaves behind have their own exit code, and do not fail the case.
+fn fails_case(verdict: &InvariantVerdict) -> bool {
+    verdict.judgement.verdict == Verdict::Fail && verdict.invariant != Invariant::NothingLeft
 }
 
 /// The name of the first task that passed although a known bug should have made it fail.

@@ -58,7 +58,7 @@ impl<'a> DeclaredOutage<'a> {
         if let Some(fault) = state.active_fault() {
             return Some(format!("the fault {fault:?} was active"));
         }
-        if invariants.accepts_violation_of(Invariant::WriteGap) {
+        if invariants.accepts_violation_of(Invariant::WriteGap) && !invariants.alive_at_end {
             return Some("the workflow does not require write-gap".into());
         }
         if invariants.accepts_violation_of(Invariant::NoAlarm) && has_alarm(state) {
@@ -138,10 +138,7 @@ fn declares_outage(task: &Task) -> bool {
 }
 
 fn calls_cluster(command: &ExecCommand) -> bool {
-    let text = match command {
-        ExecCommand::Command(argv) => argv.join(" "),
-        ExecCommand::Script(script) => script.clone(),
-    };
+    let text = command.to_text();
     ["etcdctl", "kubectl", "curl"]
         .iter()
         .any(|client| text.contains(client))

@@ -155,7 +155,7 @@ fn ends_passed_case(event: &Event) -> bool {
     recorded_result(event).is_some_and(|result| {
         result
             .conclusions()
-            .all(|conclusion| conclusion == Conclusion::Leftovers)
+            .all(|conclusion| matches!(conclusion, Conclusion::Passed | Conclusion::Leftovers))
     })
 }
 

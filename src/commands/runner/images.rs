@@ -215,7 +215,7 @@ async fn find_cluster_image(
     provider.node_image(kubernetes, etcd).await
 }
 
-fn has_version_from_config_file(plan: &Plan) -> bool {
+pub(super) fn has_version_from_config_file(plan: &Plan) -> bool {
     plan.config
         .as_ref()
         .is_some_and(|config| config.has_chosen_version)
@@ -426,7 +426,7 @@ fn check_upgrade_image(
 
 /// Whether `version` begins with `prefix`, comparing only whole numbers: `v1.37.2` begins with `v1.37`, but not with
 /// `v1.3`. A leading `v` is ignored.
-fn version_begins_with(version: &str, prefix: &str) -> bool {
+pub(super) fn version_begins_with(version: &str, prefix: &str) -> bool {
     let version = version.trim_start_matches('v');
     let prefix = prefix.trim_start_matches('v');
     match version.strip_prefix(prefix) {

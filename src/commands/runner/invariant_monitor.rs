@@ -38,8 +38,8 @@ struct MonitorState {
     fail_fast_token: Option<CancellationToken>,
     /// Does the workflow list known failures?
     workflow_has_known_bugs: bool,
-    /// The first invariant that was reported as violated before any signal.
-    first_violation_during_tasks: Option<String>,
+    /// The invariants that were reported as violated before any signal.
+    violations_during_tasks: Vec<InvariantVerdict>,
     /// The invariant whose violation has stopped the tasks.
     fatal_violation: Option<String>,
     /// Violations that a known failure may explain; their verdicts are published when the case ends.
@@ -74,11 +74,11 @@ impl InvariantMonitor {
     }
 
     /// Stops checking events, and gives the final verdict on each invariant that has not been
-    /// reported yet. The verdicts and the first violation are written into `facts`.
+    /// reported yet. The verdicts and the violations are written into `facts`.
     pub(super) fn finish(self, facts: &mut CaseFacts) {
         let mut shared = lock(&self.shared);
         let checker = shared.checker.take();
-        facts.first_violation_during_tasks = shared.first_violation_during_tasks.take();
+        facts.violations_during_tasks = std::mem::take(&mut shared.violations_during_tasks);
         facts.invariant_verdicts = std::mem::take(&mut shared.postponed_verdicts);
         // The bus locks `shared` while it holds its own lock. Taking the two in the opposite order could deadlock.
         drop(shared);
@@ -104,7 +104,7 @@ impl MonitorState {
             signal_token: run_stop.soft.clone(),
             fail_fast_token,
             workflow_has_known_bugs: !plan.known_bad.is_empty(),
-            first_violation_during_tasks: None,
+            violations_during_tasks: Vec::new(),
             fatal_violation: None,
             postponed_verdicts: Vec::new(),
         }
@@ -137,7 +137,7 @@ impl MonitorState {
         Some(events)
     }
 
-    /// Remembers the first violation of the case. If the workflow has `failFast` and the invariant
+    /// Remembers a violation. If the workflow has `failFast` and the invariant
     /// is one after whose violation the case cannot go on, also ends the running tasks.
     fn record_violation(&mut self, violation: &InvariantVerdict) {
         let name = &violation.judgement.name;
@@ -145,8 +145,7 @@ impl MonitorState {
         // case.
         let has_seen_signal = self.signal_token.is_cancelled();
         if !has_seen_signal {
-            self.first_violation_during_tasks
-                .get_or_insert_with(|| name.to_string());
+            self.violations_during_tasks.push(violation.clone());
         }
 
         if violation.invariant.info().ends_tasks {

@@ -101,7 +101,6 @@ struct SharedState<'a> {
     progress: RefCell<Progress>,
 }
 
-#[derive(Default)]
 struct Progress {
     waiting: VecDeque<ScheduledCase>,
     summary: RunSummary,
@@ -138,8 +137,9 @@ impl Run<'_> {
             outbox,
             activities,
             progress: RefCell::new(Progress {
+                summary: RunSummary::requiring(&schedule),
                 waiting: schedule.into(),
-                ..Progress::default()
+                first_error: None,
             }),
         };
         let all_jobs = std::iter::once(Job::First).chain(extra_jobs.iter().map(Job::Extra));

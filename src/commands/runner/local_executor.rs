@@ -99,7 +99,7 @@ impl LocalExecutor<'_> {
         // Errors are returned only after the run's record has got its last event, with the exit code and the duration.
         let code = match ended.setup_error {
             Some(_) => ResultCode::Inconclusive,
-            None => ended.summary.code,
+            None => ended.summary.code(InconclusivePolicy::Report),
         };
         let exit_code = (self.exit_code)(code);
         let duration = Stamp::now().since(started);

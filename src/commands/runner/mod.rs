@@ -32,6 +32,7 @@ mod run_folder;
 mod run_spec;
 mod schedule;
 mod setup_error;
+mod starvation;
 mod step_images;
 mod task;
 mod task_expectations;

@@ -53,12 +53,12 @@ impl Run<'_> {
             run_folder: &folder,
             activities,
             merged_case_numbers: BTreeSet::new(),
-            summary: RunSummary::default(),
+            summary: RunSummary::requiring(schedule),
         };
 
         let setup_error = job.collect(inbox, &mut merger, self.stop).await.err();
         if setup_error.is_none() {
-            merger.account_for_missing_cases();
+            merger.warn_of_missing_cases();
         }
         Ok(EndedRun {
             summary: merger.summary,
@@ -87,17 +87,15 @@ impl<'a> CaseMerger<'a> {
         self.schedule.get(index)
     }
 
-    /// Warns if some cases got no result from any pod, and keeps the run from passing. Cases are rightly missing if
+    /// Warns if some cases got no result from any pod. Cases are rightly missing if
     /// `--until-fail` or a stop has ended the run early.
-    fn account_for_missing_cases(&mut self) {
+    fn warn_of_missing_cases(&self) {
         let missing = self.schedule.len() - self.merged_case_numbers.len();
         if missing > 0 && !self.run.should_end_early(self.summary) {
             self.warn(&format!(
                 "{missing} of {} cases have no result",
                 self.schedule.len()
             ));
-            self.summary
-                .account_for_missing_result(self.run.options.inconclusive);
         }
     }
 }

@@ -611,6 +611,7 @@ fn split_failure_by_node(step: &mut StepResult, assessment: &Assessment) {
 
     step.failures = failed_nodes
         .map(|node| StepFailure {
+            is_timeout: false,
             node: Some(node.clone()),
             reason: reason.clone(),
         })

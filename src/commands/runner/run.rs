@@ -17,6 +17,7 @@ use super::recording::{CaseStart, Recording, case_finished_event};
 use super::run_folder::{CreateRootError, RunFolder};
 use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
+use super::starvation::record_starvation_during;
 use crate::pods::PodsError;
 use joinder_cluster::ClusterImages;
 use joinder_containers::engine::label::Lifetime;
@@ -64,27 +65,44 @@ pub(crate) struct EndedRun {
     pub(crate) recording: Recording,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct RunSummary {
     /// The worst of all cases that ran.
-    pub(crate) code: ResultCode,
+    worst: ResultCode,
+    /// How many of the scheduled cases have no result yet.
+    missing_count: usize,
     /// Regardless of what an inconclusive case counts as.
     pub(crate) has_inconclusive_case: bool,
 }
 
 impl RunSummary {
+    /// A run only passes once each of these cases has a result.
+    pub(super) fn requiring(schedule: &[ScheduledCase]) -> Self {
+        Self {
+            worst: ResultCode::Passed,
+            missing_count: schedule.len(),
+            has_inconclusive_case: false,
+        }
+    }
+
+    pub(crate) fn require_another_case(&mut self) {
+        self.missing_count += 1;
+    }
+
     pub(super) fn add(&mut self, result: &CaseResult, policy: InconclusivePolicy) {
-        self.code = self
-            .code
+        self.worst = self
+            .worst
             .max(decide_exit_code(result.conclusions(), policy));
+        self.missing_count = self.missing_count.saturating_sub(1);
         self.has_inconclusive_case |= result.inconclusive;
     }
 
-    /// Counts a case that should have a result, but has none.
-    pub(crate) fn account_for_missing_result(&mut self, policy: InconclusivePolicy) {
-        self.code = self
-            .code
-            .max(decide_exit_code([Conclusion::Unfinished], policy));
+    pub(crate) fn code(self, policy: InconclusivePolicy) -> ResultCode {
+        if self.missing_count == 0 {
+            return self.worst;
+        }
+        self.worst
+            .max(decide_exit_code([Conclusion::Unfinished], policy))
     }
 }
 
@@ -104,7 +122,7 @@ impl Run<'_> {
         let recording = self.start_recording(&folder, ledger.as_deref())?;
         self.collect_garbage().await;
 
-        let mut summary = RunSummary::default();
+        let mut summary = RunSummary::requiring(&schedule);
         let setup_error = self.run_cases(&schedule, &folder, &mut summary).await.err();
         Ok(EndedRun {
             summary,
@@ -265,7 +283,7 @@ impl Run<'_> {
 
     /// Whether the run has `--until-fail`, and a case has failed.
     pub(super) fn has_found_wanted_failure(&self, summary: RunSummary) -> bool {
-        self.options.rounds.until_fail && summary.code == ResultCode::Failed
+        self.options.rounds.until_fail && summary.worst == ResultCode::Failed
     }
 
     pub(super) async fn run_one_case(
@@ -316,6 +334,13 @@ impl Run<'_> {
             self.stop,
             keeps_cluster,
         ));
+        let running_case = Box::pin(async {
+            if case.plan.creates_nodes() {
+                record_starvation_during(self.events, running_case).await
+            } else {
+                running_case.await
+            }
+        });
         // Neighbours are other clusters on the same engine, which compete with this one for the machine.
         let WithNeighbours { result, neighbours } = engine
             .count_neighbours_during(&case.plan.topology.name, running_case)

@@ -65,7 +65,13 @@ impl NodeSnapshot {
             .etcd
             .as_ref()
             .is_some_and(|etcd| etcd.name == member.name);
-        self.facts.has_member(member) && (has_own_name || !member.has_started())
+        // A peer URL with a DNS name does not show whose it is.
+        let has_own_id = self
+            .facts
+            .etcd_status
+            .as_ref()
+            .is_ok_and(|status| status.id == member.id);
+        has_own_id || (self.facts.has_member(member) && (has_own_name || !member.has_started()))
     }
 
     pub fn own_member(&self) -> Option<&Member> {

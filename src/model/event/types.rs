@@ -53,6 +53,13 @@ pub enum Event {
     NeighboursCounted {
         clusters: usize,
     },
+    /// Since `began`, far more threads have wanted a CPU than the machine has, or joinder itself could not run.
+    MachineStarved {
+        began: Stamp,
+        /// The average number of threads that ran or waited for a CPU.
+        runnable: u32,
+        cpus: u32,
+    },
     /// A case begins: one workflow with one combination of its matrix.
     CaseStarted {
         /// Counts from 1.

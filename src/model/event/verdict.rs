@@ -56,6 +56,9 @@ pub struct StepFailure {
     /// The node, if kubeadm failed on one.
     pub node: Option<String>,
     pub reason: String,
+    /// Whether something took too long, as opposed to giving a wrong result.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_timeout: bool,
 }
 
 /// The verdict on an expectation or an invariant.

@@ -120,6 +120,7 @@ impl ClusterState {
                 self.measurements
                     .record_usage(node, component, *observed_at, usage);
             }
+            Event::MachineStarved { .. } => self.measurements.starvation.apply(entry),
             Event::JoinSpan {
                 node,
                 kind,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::explained_verdict::EvidenceLog;
-use super::{ExplainedVerdict, KubeadmFailure, TaskRecord};
+use super::{ExplainedVerdict, KubeadmFailure, STARVATION_CHECK, Starvation, TaskRecord};
 use crate::event::{
     Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Operation, TaskPlan,
     UsedImage, Verdict,
@@ -66,6 +66,7 @@ pub struct Case {
     pub kubeadm_failures: Vec<KubeadmFailure>,
     /// How many other clusters have run next to its own; `None` if that is not known.
     pub neighbours: Option<usize>,
+    pub starvation: Starvation,
     /// Resources that could not be removed.
     pub leftovers: Vec<String>,
     /// `None` until it has ended.
@@ -174,6 +175,8 @@ impl Case {
 
         if recorded_end.stopped {
             CaseStatus::Stopped
+        } else if self.has_timed_out_by_starvation() {
+            CaseStatus::Inconclusive
         } else if has_failed {
             CaseStatus::Failed
         } else if has_unfinished_task {
@@ -186,6 +189,12 @@ impl Case {
         } else {
             CaseStatus::Passed
         }
+    }
+
+    /// Whether its failures do not count, because they are only timeouts on an overloaded machine.
+    pub fn has_timed_out_by_starvation(&self) -> bool {
+        self.invariants_with(Verdict::Inconclusive)
+            .any(|check| check.judgement.name.is_invariant(STARVATION_CHECK))
     }
 
     fn is_inconclusive(&self) -> bool {
@@ -305,6 +314,7 @@ impl Case {
                     facts: facts.clone(),
                 });
             }
+            Event::MachineStarved { .. } => self.starvation.apply(entry),
             Event::NeighboursCounted { clusters } => self.neighbours = Some(*clusters),
             Event::Cleaned { leftovers, .. } => self.leftovers.clone_from(leftovers),
             Event::OperationFinished {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::Starvation;
 use super::time_series::Series;
 use crate::event::{EtcdMetrics, EtcdSample, ResourceUsage};
 use joinder_system::clock::{Stamp, human_duration};
@@ -47,6 +48,7 @@ pub struct Measurements {
     latest_usage: BTreeMap<String, BTreeMap<String, LatestUsage>>,
     /// By node.
     sample_counts: BTreeMap<String, SampleCounts>,
+    pub starvation: Starvation,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -296,8 +298,15 @@ impl Measurements {
     }
 
     /// joinder samples etcd at a fixed rate, and misses samples if the machine is too busy. Durations measured then are unreliable
-    /// ("noisy"). Describes the first node on which too many samples were missed during `range`; `None` if there is no such node.
+    /// ("noisy"). Describes the starvation during `range`, or else the first node that has missed too many samples.
     pub fn detect_busy_machine(&self, range: TimeRange) -> Option<Noise> {
+        if self.starvation.is_severe_during(range) {
+            return Some(Noise {
+                description: self.starvation.describe(),
+                slow_disk: false,
+            });
+        }
+
         for (node, counts) in &self.sample_counts {
             let missed = counts.missed_in(range);
             let total = missed + counts.taken_in(range);

@@ -25,6 +25,7 @@ mod member_tracking;
 mod nodes;
 mod open_time_range;
 mod run;
+mod starvation;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -49,4 +50,5 @@ pub use nodes::{Activity, CurrentActivity, NodeMilestone, NodeState, RecordedSpa
 pub use open_time_range::OpenTimeRange;
 pub use run::RunState;
 pub use run::{Note, RunEnd};
+pub use starvation::{STARVATION_CHECK, Starvation};
 pub use task::{TaskRecord, TaskState};

@@ -158,6 +158,15 @@ fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
         testcases.push(invariant_testcase(case, verdict));
     }
 
+    if case.has_timed_out_by_starvation() {
+        for testcase in &mut testcases {
+            if let TestResult::Failure(message) = &testcase.result {
+                let reason = case.starvation.describe();
+                testcase.result =
+                    TestResult::Error(format!("inconclusive, because {reason}: {message}"));
+            }
+        }
+    }
     if !case.leftovers.is_empty() {
         testcases.push(Testcase {
             name: "nothing is left".into(),

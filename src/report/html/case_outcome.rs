@@ -7,6 +7,7 @@ use super::findings::has_failed_subtask;
 use crate::case_queries::{
     invariant_names, is_ignored_failure, join_task_names, task_verdicts, was_interrupted,
 };
+use crate::overload::describe_overload;
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
 use joinder_model::event::Verdict;
 use joinder_model::state::{Case, CaseStatus, TaskRecord};
@@ -36,6 +37,9 @@ impl CaseOutcome {
         };
 
         let mut parts = Vec::from_iter(damage.map(str::to_owned));
+        parts.extend(
+            describe_overload(case).map(|lines| format!("Overloaded: {}.", lines.join("; "))),
+        );
         parts.push(describe_result(case));
         let expected = join_task_names(case, has_failed_as_expected);
         if !expected.is_empty() {

@@ -12,6 +12,7 @@ use crate::case_queries::{
 };
 use crate::causes::explain_failure_causes;
 use crate::node_times::NodeTimes;
+use crate::overload::describe_overload;
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
 use joinder_diagnosis::Row;
 use joinder_model::event::{CheckId, Outcome, Verdict};
@@ -58,6 +59,7 @@ pub(crate) fn render_summary(
         lines: Vec::new(),
     };
 
+    summary.add_overload();
     summary.add_node_times();
     summary.add_cases();
     if let Some(artifacts) = artifacts {
@@ -115,6 +117,9 @@ impl Summary<'_> {
 
     /// Explains each of kubeadm's failures in a case in its own paragraph.
     fn add_causes(&mut self, case: &Case) {
+        if case.has_timed_out_by_starvation() {
+            return;
+        }
         for rows in explain_failure_causes(case) {
             self.end_paragraph();
             for row in &rows {
@@ -133,6 +138,26 @@ impl Summary<'_> {
                 Tone::Plain
             };
             self.add_line(tone, label, line);
+        }
+    }
+
+    /// Of several cases, this describes the one that has suffered most.
+    fn add_overload(&mut self) {
+        let cases = self.run.finished_cases.iter();
+        let worst = cases.max_by_key(|case| {
+            (
+                case.has_timed_out_by_starvation(),
+                case.starvation.duration(),
+            )
+        });
+        if let Some(case) = worst
+            && let Some(mut lines) = describe_overload(case)
+        {
+            if self.has_several_cases {
+                lines[0] = format!("{}: {}", case.name, lines[0]);
+            }
+            self.add_line(Tone::Warning, "overloaded", &lines.join("\n"));
+            self.end_paragraph();
         }
     }
 

@@ -3,6 +3,7 @@
 use super::Component;
 use crate::fault::Fault;
 use crate::step::Join;
+use joinder_cluster::node::Role;
 use joinder_cluster::{EmptySelection, Topology, check_selector};
 use joinder_model::workflow::{
     Bounds, Comparable, Findings, KeyPath, Load, Selector, SelectorTerm,
@@ -32,6 +33,8 @@ pub struct CheckContext<'a, 'f> {
     /// Faults from earlier tasks that are still active.
     pub(crate) earlier_faults: &'a [Fault],
     pub(crate) topology: &'a Topology,
+    /// Whether Cluster API adds nodes that `topology` lacks.
+    pub(crate) has_unplanned_nodes: bool,
     pub(crate) load: &'a Load,
     pub(crate) path: KeyPath,
     pub(crate) findings: &'a mut Findings<'f>,
@@ -72,6 +75,30 @@ impl<'f> CheckContext<'_, 'f> {
     ) {
         if let Some(mistake) = bounds.and_then(|bounds| bounds.invalid_reason()) {
             self.at_key(key).report(mistake);
+        }
+    }
+
+    /// Warns if the count at `key` needs more nodes than the cluster has. `counts` says which roles count.
+    pub(super) fn warn_of_too_few_nodes(
+        &mut self,
+        key: &'static str,
+        count: Option<Bounds<usize>>,
+        counts: fn(Role) -> bool,
+    ) {
+        let max = self
+            .topology
+            .nodes
+            .iter()
+            .filter(|node| counts(node.role))
+            .count();
+        if let Some(min) = count.and_then(|count| count.equals.or(count.min))
+            && min > max
+            && !self.has_unplanned_nodes
+        {
+            let message = format!(
+                "`{key}` expects {min}, but this cluster has nodes for only {max}; lower it, or add nodes in `cluster`"
+            );
+            self.findings.warn(&self.path.key(key), message);
         }
     }
 

@@ -130,6 +130,8 @@ macro_rules! expectations {
                 let mut assessment = Assessment {
                     residues: context.residues(),
                     kubeadm_nodes: context.kubeadm_nodes(),
+                    nodes_with_definite_error: context.nodes_with_definite_error(),
+                    was_starved: context.state.measurements.starvation.is_severe_during(context.window),
                     ..Assessment::default()
                 };
                 if let Some(joins) = &self.joins {

@@ -61,4 +61,8 @@ pub struct Assessment {
     pub residues: Residues,
     /// The nodes on which kubeadm ran during the task.
     pub kubeadm_nodes: BTreeSet<String>,
+    /// Where kubeadm has failed with something else than a timeout.
+    pub nodes_with_definite_error: BTreeSet<String>,
+    /// Whether the machine was severely overloaded during the task.
+    pub was_starved: bool,
 }

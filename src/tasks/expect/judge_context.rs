@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use joinder_cluster::Topology;
+use joinder_model::event::upstream::timeout::reports_timeout;
 use joinder_model::event::{CheckId, Evidence, ExpectationKey};
 use joinder_model::state::{ClusterState, NodeState, Noise};
 use joinder_model::workflow::{SelectorTerm, When};
@@ -101,6 +102,24 @@ impl<'a> JudgeContext<'a> {
         let mut names = BTreeSet::new();
         for (name, node) in &self.state.nodes {
             if self.has_started_kubeadm_on(node) {
+                names.insert(name.clone());
+            }
+        }
+        names
+    }
+
+    /// The nodes on which the task's last kubeadm has exited with an error that is not a timeout.
+    pub(super) fn nodes_with_definite_error(&self) -> BTreeSet<String> {
+        let mut names = BTreeSet::new();
+        for (name, node) in &self.state.nodes {
+            let mut runs = node.kubeadm_runs.iter();
+            if let Some(run) = runs.rfind(|run| self.window.contains(run.began))
+                && run.exit_code.is_some()
+                && run
+                    .error
+                    .as_deref()
+                    .is_some_and(|error| !reports_timeout(error))
+            {
                 names.insert(name.clone());
             }
         }

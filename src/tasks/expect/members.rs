@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT};
+use joinder_cluster::node::Role;
 use joinder_cluster::{EmptySelection, check_selector};
 use joinder_model::event::{
     Evidence, ExpectationKey, Judgement, Member, NotCollected, Verdict, describe_members,
@@ -199,6 +200,11 @@ impl Expectation for Members {
 
         for (key, count) in self.counts_by_key() {
             context.check_bounds(key, count);
+        }
+        // A learner needs no node, and an external etcd may have its own.
+        if context.topology.spec.etcd.external.is_none() {
+            context.warn_of_too_few_nodes("voters", self.voters, Role::has_member);
+            context.warn_of_too_few_nodes("started", self.started, Role::has_member);
         }
         if let Some(nodes) = &self.on {
             check_nodes_to_ask(nodes, &mut context.at_key("on"));

@@ -81,6 +81,7 @@ impl Expectation for NodesReady {
             context.report("there are no Node objects, because this cluster has only etcd");
         }
         context.check_bounds("ready", Some(self.ready));
+        context.warn_of_too_few_nodes("ready", Some(self.ready), |_| true);
     }
 
     fn describe(&self) -> String {

@@ -1,8 +1,14 @@
 //! All invariants of a case: each event is applied once, and each invariant gets one verdict.
 
+use std::time::Duration;
+
 use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::{EventRecord, Judgement, Verdict};
 use joinder_model::state::{ClusterState, UnwatchedMember};
+use joinder_system::time_range::TimeRange;
+
+/// The longest time for which an invariant tolerates a wrong state.
+const STARVATION_WINDOW: Duration = Duration::from_secs(10);
 
 /// A verdict names at most this many events: the first ones and the last.
 const MAX_EVIDENCE: usize = 8;
@@ -24,6 +30,8 @@ pub struct InvariantVerdict {
     pub node: Option<String>,
     /// The verdict as it is published.
     pub judgement: Judgement,
+    /// Whether the machine was severely overloaded just before an event violated the invariant.
+    pub was_starved: bool,
 }
 
 impl InvariantChecker {
@@ -54,7 +62,12 @@ impl InvariantChecker {
             let may_be_misled =
                 invariant.info().needs_kubeadm_events && state.last_unseen_kubeadm.is_some();
             if !may_be_misled && let Err(violation) = rule.check_event(record, &context) {
-                violated.push(InvariantVerdict::from_violation(*invariant, violation));
+                let recent_past =
+                    TimeRange::new(record.time.before(STARVATION_WINDOW), record.time);
+                violated.push(InvariantVerdict {
+                    was_starved: state.measurements.starvation.is_severe_during(recent_past),
+                    ..InvariantVerdict::from_violation(*invariant, violation)
+                });
             }
         }
 
@@ -151,6 +164,7 @@ impl InvariantVerdict {
             evidence: shorten_evidence(evidence),
         };
         Self {
+            was_starved: false,
             invariant,
             node: None,
             judgement,

@@ -21,6 +21,9 @@ pub struct Invariants {
     /// Invariants that must be violated at some time: the case fails if one of them holds.
     #[serde(default)]
     pub violated: Vec<Invariant>,
+    /// Check `alive-at-end` even though `write-gap` is off or expected to be violated.
+    #[serde(default)]
+    pub alive_at_end: bool,
 }
 
 fn default_fail_fast() -> bool {
@@ -33,6 +36,7 @@ impl Default for Invariants {
             fail_fast: true,
             off: Vec::new(),
             violated: Vec::new(),
+            alive_at_end: false,
         }
     }
 }
@@ -44,6 +48,7 @@ impl Invariants {
             fail_fast: false,
             off: Invariant::ALL.to_vec(),
             violated: Vec::new(),
+            alive_at_end: false,
         }
     }
 

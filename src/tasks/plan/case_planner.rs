@@ -11,15 +11,18 @@ use super::cluster_planner::{
 };
 use super::{
     Language, Plan, Step, Task, UnsupportedPlan, client_load, cluster_checks, faults,
-    ignored_settings, known_bad, task_checker,
+    ignored_settings, installers, known_bad, task_checker,
 };
 use crate::expect::KnownBad;
-use crate::invariant::Invariants;
+use crate::invariant::{Invariant, Invariants};
+use crate::step::kubernetes_minor;
 use joinder_cluster::Topology;
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_containers::image::version::VersionRequest;
-use joinder_model::workflow::file::{Problem, YamlNode, decode};
-use joinder_model::workflow::{ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar};
+use joinder_model::workflow::file::{Problem, Sources, YamlNode, decode};
+use joinder_model::workflow::{
+    ARTIFACTS_PLACEHOLDER, ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar,
+};
 
 /// A workflow of joinder: which cluster is created, what is done to it, and what is expected.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -58,6 +61,7 @@ pub struct Workflow {
 /// The name of a case, and inputs that are not in its YAML.
 pub(super) struct CaseInputs<'a> {
     pub(super) file: &'a std::path::Path,
+    pub(super) sources: &'a Sources,
     pub(super) matrix_values: &'a [(String, String)],
     pub(super) cluster: ClusterInputs<'a>,
     /// The file's environment for `cmd` tasks.
@@ -113,6 +117,7 @@ pub(super) fn plan_case(
 
     number_all_tasks(&mut workflow.tasks, &mut findings);
     faults::assign_default_ids(&mut workflow.tasks);
+    installers::set_optional_roles(&mut workflow.tasks);
     // The remaining checks need the cluster's nodes.
     let Some(ClusterPlan {
         mut topology,
@@ -126,6 +131,15 @@ pub(super) fn plan_case(
         workflow.load.lower_default_rate();
     }
     check_tasks_and_selectors(&workflow, &topology, &mut findings);
+    warn_of_other_version_in_image(&workflow.cluster, &topology.spec, &mut findings);
+    warn_of_lost_upgrade(&workflow, &topology.spec, &mut findings);
+    if !inputs
+        .env
+        .iter()
+        .any(|(name, value)| name == "KUBECONFIG" && !value.is_empty())
+    {
+        warn_of_foreign_cluster(&workflow.tasks, &KeyPath::default(), &mut findings);
+    }
     cluster_checks::warn_of_missing_mount_sources(&mut topology);
     cluster_checks::warn_of_shared_hostnames(&mut topology);
 
@@ -133,7 +147,7 @@ pub(super) fn plan_case(
         Some(report) => report.warnings.clone(),
         None => Vec::new(),
     };
-    line_warnings.extend(faults::unknown_phase_warnings(inputs.file, &workflow.tasks));
+    line_warnings.extend(findings.format_warnings(inputs.sources));
 
     let plan = Plan {
         workflow: standalone_workflow(root, &workflow.cluster, &topology.spec),
@@ -183,6 +197,66 @@ fn check_tasks_and_selectors(
     task_checker::check_tasks(tasks, topology, &topology.spec, &workflow.load, findings);
 }
 
+/// Only the tag is known here. The run also compares the image's contents.
+fn warn_of_other_version_in_image(
+    written: &ClusterSpec,
+    planned: &ClusterSpec,
+    findings: &mut Findings<'_>,
+) {
+    if written.image == planned.image
+        && let (Some(image), Some(version)) = (&planned.image, &planned.kubernetes)
+        && let Some(tag) = image.split([':', '@']).find(|part| part.starts_with("v1."))
+        && kubernetes_minor(tag) != kubernetes_minor(version)
+    {
+        let message = format!(
+            "the image decides the version, and its tag says {tag}, not {version}; remove one of the two"
+        );
+        findings.warn(&KeyPath::default().key("cluster").key("image"), message);
+    }
+}
+
+/// A flag can give the cluster the very version that the workflow upgrades to.
+fn warn_of_lost_upgrade(workflow: &Workflow, planned: &ClusterSpec, findings: &mut Findings<'_>) {
+    let (Some(written), Some(planned)) = (&workflow.cluster.kubernetes, &planned.kubernetes) else {
+        return;
+    };
+    let minor = kubernetes_minor(planned);
+    if minor == kubernetes_minor(written) {
+        return;
+    }
+
+    for (index, task) in workflow.tasks.iter().enumerate() {
+        if let Step::Upgrade(upgrade) = &task.step
+            && kubernetes_minor(&upgrade.to) == minor
+        {
+            let message = format!(
+                "this upgrades from {planned} to {}, not from {written}: the version on the command line is the one that the cluster starts with",
+                upgrade.to
+            );
+            findings.warn(
+                &KeyPath::default().key("tasks").index(index).key("upgrade"),
+                message,
+            );
+        }
+    }
+}
+
+fn warn_of_foreign_cluster(tasks: &[Task], parent: &KeyPath, findings: &mut Findings<'_>) {
+    for (index, task) in tasks.iter().enumerate() {
+        let path = parent.key("tasks").index(index);
+        if let Step::Cmd(cmd) = &task.step
+            && let Some(client) = cmd.find_client_without_kubeconfig()
+        {
+            let message = format!(
+                "this {client} names no kubeconfig, so it reaches your own cluster; for the test cluster, give it the argument \
+                 \"--kubeconfig={ARTIFACTS_PLACEHOLDER}/kubeconfig\""
+            );
+            findings.warn(&path.key("cmd"), message);
+        }
+        warn_of_foreign_cluster(task.group_tasks(), &path.key("group"), findings);
+    }
+}
+
 /// Converts the case's YAML tree into a workflow that needs no other files, and no flags except `--fast`. `vars` and
 /// `env` are left out, because the templates are already evaluated.
 ///
@@ -222,6 +296,14 @@ fn without_nulls(value: Value) -> Value {
 /// Reports each invariant that the workflow expects to be `violated`, but also switches `off`, so that it is never
 /// checked.
 fn check_violated_are_judged(invariants: &Invariants, findings: &mut Findings<'_>) {
+    if invariants.alive_at_end && invariants.accepts_violation_of(Invariant::AliveAtEnd) {
+        findings.report_with_help(
+            &KeyPath::default().key("invariants").key("aliveAtEnd"),
+            "`alive-at-end` is also in `off` or `violated`",
+            "remove one of the two",
+        );
+    }
+
     let path = KeyPath::default().key("invariants").key("violated");
     for (index, invariant) in invariants.violated.iter().enumerate() {
         if invariants.off.contains(invariant) {
@@ -378,7 +460,7 @@ fn plan_and_check_cluster(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use joinder_model::workflow::file::{Dialect, Sources};
+    use joinder_model::workflow::file::Dialect;
 
     /// Each problem as `MESSAGE | HELP`.
     fn decoding_problems(text: &str) -> Vec<String> {

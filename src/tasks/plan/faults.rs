@@ -1,10 +1,12 @@
 //! What the planner does with the faults of all tasks: it names those without an `id`, and warns of doubtful triggers.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use super::{Step, Task};
 use crate::fault::{Fault, TriggerCause, explain_unknown_phase};
+use joinder_cluster::Topology;
+use joinder_cluster::node::Role;
+use joinder_model::workflow::{Findings, KeyPath};
 
 /// Names each fault without an `id` after its action: `kill`, `kill-2`, and so on.
 pub(super) fn assign_default_ids(tasks: &mut [Task]) {
@@ -36,19 +38,38 @@ fn all_faults_mut(tasks: &mut [Task]) -> Vec<&mut Fault> {
     faults
 }
 
-pub(super) fn unknown_phase_warnings(file: &Path, tasks: &[Task]) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for task in tasks.iter().flat_map(Task::with_group_tasks) {
-        for fault in task.injected_faults() {
-            if let Some(TriggerCause::Phase(phase)) = &fault.on.cause
-                && let Some(reason) = explain_unknown_phase(phase, task.step.key())
-            {
-                warnings.push(format!(
-                    "{}: fault {:?} of task {:?} may never be triggered: {reason}; use a top-level phase from kubeadm's help, or `line`",
-                    file.display(), fault.id, task.name
-                ));
-            }
+pub(super) fn warn_of_unknown_phases(
+    task: &Task,
+    topology: &Topology,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) {
+    for fault in task.injected_faults() {
+        if let Some(TriggerCause::Phase(phase)) = &fault.on.cause
+            && let Some(reason) = explain_unknown_phase(
+                phase,
+                task.step.key(),
+                awaits_only_workers(fault, task, topology),
+            )
+        {
+            let message = format!(
+                "fault {:?} of task {:?} may never be triggered: {reason}; use a top-level phase from kubeadm's help, or `line`",
+                fault.id, task.name
+            );
+            findings.warn(&path.key("faults"), message);
         }
     }
-    warnings
+}
+
+fn awaits_only_workers(fault: &Fault, task: &Task, topology: &Topology) -> bool {
+    let nodes = match &fault.on.node {
+        Some(selector) => topology.select(selector).certain_nodes(),
+        None => task
+            .step
+            .kubeadm_activity(topology)
+            .and_then(|activity| activity.kubeadm_nodes),
+    };
+    nodes.is_some_and(|nodes| {
+        !nodes.is_empty() && nodes.iter().all(|node| node.role == Role::Worker)
+    })
 }

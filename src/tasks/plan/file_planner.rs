@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use super::Step;
 use super::case_planner::{CaseInputs, NoPlan, plan_case};
 use super::cluster_planner::ClusterInputs;
 use super::cluster_values::find_cluster_values;
 use super::options::{PlanOptions, VERSION_VAR};
 use super::types::Plan;
+use super::unused_values::VariableUse;
 use joinder_cluster::config_file::{Format, VersionSource};
 use joinder_model::workflow::expand::{
     self, CaseFilter, Combination, FlattenedFile, RawText, ResolveOptions, TemplateValues,
@@ -177,8 +179,9 @@ fn plan_workflow(
     let matrix = remove_key(&mut workflow.root, "matrix");
     let var_names = settable_var_names(&workflow, matrix.as_ref());
     let var_overrides = select_var_overrides(options, &var_names);
+    let variable_use = VariableUse::find(&workflow, matrix.as_ref());
     if options.cluster.kubernetes.is_some()
-        && !var_names.contains(VERSION_VAR)
+        && !(var_names.contains(VERSION_VAR) && variable_use.reads_version())
         && let Some(matrix) = &matrix
     {
         problems.extend(check_matrix_leaves_version_open(&workflow, matrix).err());
@@ -197,6 +200,8 @@ fn plan_workflow(
     }
 
     let planner = MatrixPlanner {
+        warnings: variable_use.list_warnings(&workflow, matrix.as_ref(), sources),
+        variable_use,
         path,
         workflow,
         options,
@@ -231,7 +236,9 @@ fn check_matrix_leaves_version_open(
         if let Some(value) = value
             && let Some(template) = value.as_scalar()
         {
-            let names = workflow.names_used_by(&template.text);
+            let names = workflow
+                .names_used_by(vec![&template.text])
+                .unwrap_or_default();
             let mut axes = matrix.entries().iter().map(|entry| &entry.key);
             if let Some(axis) = axes.find(|axis| names.contains(*axis)) {
                 let message = format!(
@@ -290,6 +297,9 @@ struct MatrixPlanner<'a> {
     sources: &'a Sources,
     var_overrides: BTreeMap<String, RawText>,
     case_size: CaseSize,
+    variable_use: VariableUse,
+    /// Those that all cases have.
+    warnings: Vec<String>,
 }
 
 impl MatrixPlanner<'_> {
@@ -391,7 +401,8 @@ impl MatrixPlanner<'_> {
             options: self.options,
             folder: self.path.parent().unwrap_or(Path::new("")),
             version_source: self.version_source(matrix_values),
-            has_version_variable: self.var_overrides.contains_key(VERSION_VAR),
+            has_version_variable: self.var_overrides.contains_key(VERSION_VAR)
+                && self.variable_use.reads_version(),
             needs_addresses: expand::uses_cluster_values(&self.workflow.root),
         };
         let root = self.render_case(template_values, &cluster, case_problems);
@@ -403,12 +414,27 @@ impl MatrixPlanner<'_> {
         let is_tree_complete = self.workflow.is_complete && case_problems.is_empty();
         let inputs = CaseInputs {
             file: self.path,
+            sources: self.sources,
             matrix_values,
             cluster,
             env: self.env_of_file(template_values),
             is_tree_complete,
         };
-        plan_case(&root, inputs, case_problems)
+        let mut plan = plan_case(&root, inputs, case_problems)?;
+        plan.line_warnings.extend_from_slice(&self.warnings);
+        self.warn_if_nodes_ignore_version(&mut plan);
+        Ok(plan)
+    }
+
+    fn warn_if_nodes_ignore_version(&self, plan: &mut Plan) {
+        let upgrades = plan
+            .all_tasks()
+            .any(|task| matches!(task.step, Step::Upgrade(_) | Step::Capi(_)));
+        if self.variable_use.reads_version_only_in_tasks() && plan.creates_nodes() && !upgrades {
+            plan.topology.warnings.push(format!(
+                "only tasks read the variable `{VERSION_VAR}`, so the nodes do not get that version; use it in `cluster.kubernetes` too"
+            ));
+        }
     }
 
     /// Decides whether the version of Kubernetes comes from the workflow or from the file of `--config`. The file

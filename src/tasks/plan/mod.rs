@@ -9,12 +9,14 @@ mod external_etcd;
 mod faults;
 mod file_planner;
 mod ignored_settings;
+mod installers;
 mod known_bad;
 mod options;
 mod suggest;
 mod task;
 mod task_checker;
 mod types;
+mod unused_values;
 
 pub use case_planner::Workflow;
 pub use cluster_checks::is_valid_mount;

@@ -139,7 +139,7 @@ impl Task {
     }
 
     /// Whether the run can go on although this task has failed, or was skipped by `when` or `ifFailed`.
-    pub(super) fn may_fail_or_be_skipped(&self) -> bool {
+    pub fn may_fail_or_be_skipped(&self) -> bool {
         self.ignore_error
             || !self.faults.is_empty()
             || self.when.is_some()

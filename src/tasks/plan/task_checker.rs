@@ -1,7 +1,7 @@
 //! Checks the tasks of a case against each other, and what they expect.
 
 use super::suggest::suggest_name;
-use super::{Step, Task, external_etcd};
+use super::{Step, Task, external_etcd, faults};
 use crate::expect::{CheckContext, Joins};
 use crate::fault::{Fault, FaultChecker, StepActivity};
 use crate::step::{PlannedCluster, Prerequisite};
@@ -62,6 +62,7 @@ impl TaskChecker<'_> {
         external_etcd::check_task(task, &self.cluster.topology, path, findings);
         self.track_unhealed_faults(&task.step, &step_path, findings);
         self.check_faults(task, path, findings);
+        faults::warn_of_unknown_phases(task, &self.cluster.topology, path, findings);
         self.check_expectations(task, &path.key("expect"), findings);
     }
 
@@ -289,6 +290,7 @@ impl TaskChecker<'_> {
                 earlier_faults: &self.unhealed_faults,
                 topology: &self.cluster.topology,
                 load: self.load,
+                has_unplanned_nodes: self.cluster.is_managed_by_cluster_api(),
                 path: path.key(key.as_str()),
                 findings,
             });

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::command_output::OutputPublisher;
+use super::shell_words::{LocalCall, Words, assigns, split_commands};
 use super::{CaseContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext};
 use crate::fault::{EtcdMethod, StepActivity};
 use joinder_cluster::Topology;
@@ -17,6 +18,16 @@ use joinder_system::shell;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
+const CLUSTER_CLIENTS: [&str; 2] = ["kubectl", "helm"];
+/// These of their commands contact no cluster.
+const OFFLINE_COMMANDS: [&str; 6] = [
+    "kustomize",
+    "lint",
+    "template",
+    "repo",
+    "dependency",
+    "package",
+];
 
 /// Runs a command on the machine where joinder runs.
 ///
@@ -28,6 +39,8 @@ const GRACE_PERIOD: Duration = Duration::from_secs(10);
 ///
 /// The command has joinder's environment, the `env` of the file, and `ARTIFACTS`: the directory of the case's artifacts. `{{ .env.ARTIFACTS
 /// }}` is the same directory. There is no shell and no standard input. The output goes to `task-NN-NAME-log.txt` in the artifacts.
+///
+/// Without `--kubeconfig`, `kubectl` and `helm` reach **your own cluster**; joinder warns of that.
 ///
 /// Fails with any exit code except 0. Processes that the command leaves in the background are killed, with a warning.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -72,21 +85,49 @@ impl RunStep for Cmd {
     }
 
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
-        self.run_with_env(context, task, &[]).await
+        self.run_with_env(context, task, &context.env).await
     }
 }
 
 impl Cmd {
+    /// The program and its arguments, among which may be a shell script.
+    pub(crate) fn unquoted_line(&self) -> String {
+        format!("{} {}", self.program, self.args.join(" "))
+    }
+
+    pub(super) fn simple_commands(&self) -> Vec<Words> {
+        split_commands(
+            [&self.program]
+                .into_iter()
+                .chain(&self.args)
+                .cloned()
+                .collect(),
+        )
+    }
+
+    /// `kubectl` or `helm`, if the command calls it on this machine without naming a kubeconfig.
+    pub(crate) fn find_client_without_kubeconfig(&self) -> Option<String> {
+        let exports_kubeconfig = |words: &Words| {
+            words.iter().any(|word| word == "export") && assigns(words, "KUBECONFIG")
+        };
+
+        self.simple_commands()
+            .iter()
+            .take_while(|words| !exports_kubeconfig(words))
+            .filter_map(|words| LocalCall::find(words, &CLUSTER_CLIENTS))
+            .find(reaches_default_cluster)
+            .map(|call| call.program.to_owned())
+    }
+
     /// Runs the program on this machine, and publishes each line of its output as an event, without secrets. Warns of processes
-    /// that the program has left running in the background. The workflow's `env` overrides `extra_env`.
+    /// that the program has left running in the background. `env` is added to joinder's own environment.
     pub(super) async fn run_with_env(
         &self,
         context: &CaseContext,
         task: &TaskContext<'_>,
-        extra_env: &[(String, String)],
+        env: &[(String, String)],
     ) -> Result<()> {
-        let mut program = self.program_with_artifacts_dir(context);
-        program.env = [extra_env, &program.env].concat();
+        let program = self.program_with_artifacts_dir(context, env);
         let redactor = context.redactor();
         // The program runs on this machine, so its output belongs to no node.
         let node_name = "";
@@ -113,12 +154,16 @@ impl Cmd {
     }
 
     /// The program to run. If the case has a folder for artifacts (its logs and reports), the program is told where that is.
-    fn program_with_artifacts_dir(&self, context: &CaseContext) -> Program {
+    fn program_with_artifacts_dir(
+        &self,
+        context: &CaseContext,
+        env: &[(String, String)],
+    ) -> Program {
         let mut program = Program {
             program: self.program.clone(),
             args: self.args.clone(),
             dir: self.dir.clone(),
-            env: context.env.clone(),
+            env: env.to_vec(),
             merge_streams: false,
         };
         if let Some(dir) = context.artifacts_dir()
@@ -128,6 +173,20 @@ impl Cmd {
         }
         program
     }
+}
+
+fn reaches_default_cluster(call: &LocalCall<'_>) -> bool {
+    let names_kubeconfig = assigns(call.launcher, "KUBECONFIG")
+        || call
+            .arguments
+            .iter()
+            .any(|word| word.starts_with("--kubeconfig"));
+    let needs_cluster = match call.arguments {
+        [] => false,
+        [command, flag, ..] if command == "version" => !flag.starts_with("--client"),
+        [command, ..] => !OFFLINE_COMMANDS.contains(&command.as_str()),
+    };
+    needs_cluster && !names_kubeconfig
 }
 
 /// Tells a program the folder for artifacts, which was not known yet when the workflow was planned. The folder replaces its placeholder

@@ -9,8 +9,9 @@ use joinder_cluster::agent_client::AgentError;
 use joinder_cluster::kubeadm::KubeadmError;
 use joinder_cluster::node::NodeError;
 use joinder_cluster::{ApiError, CreateError, EtcdQueryError, KubeconfigError, SelectError};
-use joinder_containers::engine::EngineError;
+use joinder_containers::engine::{EngineError, EngineErrorKind};
 use joinder_model::event::StepFailure;
+use joinder_model::event::upstream::timeout::reports_timeout;
 use joinder_system::wait::WaitError;
 
 /// The result of a step, or of a part of it.
@@ -114,7 +115,24 @@ impl StepError {
             _ => vec![StepFailure {
                 node: self.kubeadm_node(),
                 reason: self.to_string(),
+                is_timeout: self.is_timeout(),
             }],
+        }
+    }
+
+    fn is_timeout(&self) -> bool {
+        match self {
+            Self::Wait(error) => matches!(error, WaitError::TimedOut { .. }),
+            Self::Node(error)
+            | Self::Create(CreateError::Node(error))
+            | Self::Kubeadm(KubeadmError::Node(error)) => is_node_timeout(error),
+            Self::Create(CreateError::Engine(error)) => error.has_kind(EngineErrorKind::TimedOut),
+            Self::EtcdQuery(EtcdQueryError::Agent(AgentError::TimedOut { .. })) => true,
+            Self::Joins { failures, .. } | Self::Nodes { failures, .. } => {
+                failures.iter().all(Self::is_timeout)
+            }
+            // These quote kubeadm, etcd or a command.
+            _ => reports_timeout(&self.to_string()),
         }
     }
 
@@ -128,11 +146,24 @@ impl StepError {
     }
 }
 
+fn is_node_timeout(error: &NodeError) -> bool {
+    match error {
+        NodeError::Wait(wait) | NodeError::Boot { wait, .. } => {
+            matches!(wait, WaitError::TimedOut { .. })
+        }
+        NodeError::Engine(error) => error.has_kind(EngineErrorKind::TimedOut),
+        NodeError::Agent(AgentError::TimedOut { .. }) => true,
+        NodeError::Agent(AgentError::Refused { reason, .. }) => reports_timeout(reason),
+        _ => false,
+    }
+}
+
 /// One entry for each of the errors of single nodes. Each reason begins with the `headline` that they have in common.
 fn failures_with_headline(headline: &str, errors: &[StepError]) -> Vec<StepFailure> {
     errors
         .iter()
         .map(|error| StepFailure {
+            is_timeout: error.is_timeout(),
             node: error.kubeadm_node(),
             reason: format!("{headline}: {error}"),
         })

@@ -67,6 +67,16 @@ pub enum ExecCommand {
     Script(String),
 }
 
+impl ExecCommand {
+    /// For searching it; arguments are not quoted.
+    pub fn to_text(&self) -> String {
+        match self {
+            Self::Command(argv) => argv.join(" "),
+            Self::Script(script) => script.clone(),
+        }
+    }
+}
+
 /// Requirements for the output (both streams together).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -34,6 +34,7 @@ mod restart;
 mod restore;
 mod scale;
 mod selected_nodes;
+mod shell_words;
 mod step_trait;
 mod upgrade;
 mod versions;

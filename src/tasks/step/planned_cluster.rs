@@ -90,7 +90,7 @@ impl PlannedCluster {
         self.joined.clear();
     }
 
-    pub(super) fn is_managed_by_cluster_api(&self) -> bool {
+    pub(crate) fn is_managed_by_cluster_api(&self) -> bool {
         self.stage == Stage::ManagedByClusterApi
     }
 

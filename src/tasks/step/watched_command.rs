@@ -12,7 +12,7 @@ use super::{CaseContext, KubeadmContext, Result};
 use joinder_agent::kubeadm_watch::config_copy_path;
 use joinder_cluster::kubeadm::KubeadmError;
 use joinder_cluster::kubeadm::watch::{EndedRun, KubeadmWatch, WatchEvent};
-use joinder_cluster::node::{Node, path};
+use joinder_cluster::node::{Node, Role, path};
 use joinder_cluster::observe::LoadSettings;
 use joinder_cluster::{Cluster, NodeSetup, Secrets};
 use joinder_model::event::Operation;
@@ -26,6 +26,10 @@ pub struct WatchedCommand {
     pub(super) last_attempts: Vec<SetupAttempt>,
     /// Whether the first control plane has the administrator's kubeconfig afterwards.
     pub(super) is_initialized: bool,
+    /// The error of a node whose last `kubeadm upgrade` has failed.
+    pub(super) failed_upgrade: Option<KubeadmError>,
+    /// The nodes that neither this command nor an earlier task has set up.
+    pub(super) skipped_nodes: Vec<(String, Role)>,
 }
 
 pub(super) struct SetupAttempt {
@@ -73,8 +77,14 @@ pub async fn watch_command(
     let (result, histories) = tokio::join!(run, follow);
 
     let mut last_attempts = Vec::new();
+    let mut failed_upgrade = None;
+    let mut skipped_nodes = Vec::new();
     for history in histories {
         history.finish_setup_by_phases(&kubeadm, &cluster).await?;
+        if history.was_skipped(context, began).await {
+            skipped_nodes.push((history.node.name.clone(), history.node.role));
+        }
+        failed_upgrade = failed_upgrade.or(history.failed_upgrade.map(|failed| failed.error));
         last_attempts.extend(history.last_attempt);
     }
 
@@ -86,6 +96,8 @@ pub async fn watch_command(
         result,
         last_attempts,
         is_initialized,
+        failed_upgrade,
+        skipped_nodes,
     })
 }
 
@@ -178,6 +190,7 @@ impl<'a> NodeFollower<'a> {
                 node,
                 progress,
                 last_attempt: None,
+                failed_upgrade: None,
             },
         })
     }
@@ -240,6 +253,13 @@ struct NodeHistory<'a> {
     node: &'a Node,
     progress: Progress,
     last_attempt: Option<SetupAttempt>,
+    failed_upgrade: Option<FailedUpgrade>,
+}
+
+struct FailedUpgrade {
+    /// `None` if it was the whole upgrade.
+    phase: Option<String>,
+    error: KubeadmError,
 }
 
 enum Progress {
@@ -257,14 +277,18 @@ impl NodeHistory<'_> {
         if args.is_reset() && ended.result(self.node).is_ok() {
             self.progress = Progress::Untouched;
         }
+        if args.subcommand() == Some("upgrade") {
+            self.record_upgrade(args.single_phase(), ended.result(self.node));
+        }
         let operation = args.setup()?;
-        // Such as `init phase upload-certs`, or a second `init` that the preflight checks refuse.
-        if matches!(self.progress, Progress::SetUp) {
+        let is_whole = args.runs_all_essential_phases();
+        let was_set_up = matches!(self.progress, Progress::SetUp);
+        // Such as `init phase upload-certs`.
+        if was_set_up && args.single_phase().is_some() {
             return None;
         }
 
         // A single phase does not make up for a failed command.
-        let is_whole = args.runs_all_essential_phases();
         if !is_whole
             && self
                 .last_attempt
@@ -279,7 +303,7 @@ impl NodeHistory<'_> {
             is_whole,
             result: ended.result(self.node),
         });
-        if attempt.result.is_err() {
+        if attempt.result.is_err() || was_set_up {
             return None;
         }
 
@@ -299,6 +323,33 @@ impl NodeHistory<'_> {
         }
         self.progress = Progress::Partial(setup);
         None
+    }
+
+    /// Only the same phase, or the whole upgrade, makes up for a failure.
+    fn record_upgrade(&mut self, phase: Option<&str>, result: Result<(), KubeadmError>) {
+        let earlier = self.failed_upgrade.as_ref();
+        if phase.is_none() || earlier.is_none_or(|failed| failed.phase.as_deref() == phase) {
+            let phase = phase.map(str::to_owned);
+            self.failed_upgrade = result.err().map(|error| FailedUpgrade { phase, error });
+        }
+    }
+
+    /// Whether the node has never been set up. One that was reset later does not count.
+    async fn was_skipped(&self, context: &CaseContext, command_began: Stamp) -> bool {
+        let has_whole_attempt = self
+            .last_attempt
+            .as_ref()
+            .is_some_and(|attempt| attempt.is_whole);
+        let has_earlier_attempt = context.events.read_state(|state| {
+            let node = state.cluster.nodes.get(&self.node.name);
+            let mut runs = node.into_iter().flat_map(|node| &node.kubeadm_runs);
+            runs.any(|run| run.command == "join" && run.began < command_began)
+        });
+
+        matches!(self.node.role, Role::ControlPlane | Role::Worker)
+            && !has_whole_attempt
+            && !has_earlier_attempt
+            && !matches!(has_file(self.node, path::KUBELET_CONF).await, Ok(true))
     }
 
     /// Which phase was the last one only shows when the command has ended. The node then counts as set up if it has registered.

@@ -315,3 +315,8 @@
   answer: An unknown error, and what to collect.
   has: '(?m)^next .*--live'
   exitCode: 102
+
+- files: [facts-peer-url-is-a-name.json]
+  answer: "The node has the only voter, although its peer URL has no IP address."
+  has: 'a reset destroys the cluster'
+  lacks: 'reset +no known obstacle'

@@ -56,6 +56,8 @@ pub(crate) struct Rig {
     pub(crate) nodes: Nodes,
     /// Whether the node image is the user's own build.
     pub(crate) has_own_image: bool,
+    /// Whether the machine is overloaded all the time.
+    pub(crate) is_starved: bool,
 }
 
 impl Rig {
@@ -72,6 +74,7 @@ impl Rig {
             engine,
             nodes,
             has_own_image: false,
+            is_starved: false,
         }
     }
 
@@ -178,6 +181,9 @@ impl Rig {
     /// Runs a plan and collects its events. Asserts what holds of every run: it ends, and each task finishes exactly once.
     async fn run_with(&self, plan: &Plan, options: RunOptions<'_>) -> FinishedRun {
         let bus = Bus::new();
+        if self.is_starved {
+            starve(&bus);
+        }
         let mut subscription = bus.subscribe();
         let artifacts = tempfile::tempdir().expect("a folder");
         let mut context = self.case_context(plan, options.run_id, &bus, artifacts.path());
@@ -290,4 +296,17 @@ fn image_files(version: &str) -> Vec<(String, Vec<u8>)> {
 
 pub(crate) fn image_file(path: &str, text: &str) -> (String, Vec<u8>) {
     (path.to_owned(), text.as_bytes().to_vec())
+}
+
+/// Publishes a period of starvation before each task is judged.
+fn starve(events: &Bus) {
+    events.add_watcher(Box::new(|record, _| {
+        let is_evidence = matches!(record.event, Event::Evidence { .. });
+        let starved = Event::MachineStarved {
+            began: record.time.before(Duration::from_hours(1)),
+            runnable: 78,
+            cpus: 2,
+        };
+        Some(Vec::from_iter(is_evidence.then_some(starved)))
+    }));
 }

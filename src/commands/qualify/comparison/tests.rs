@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::qualify::folder::ComparisonFolder;
+use crate::qualify::kubeadm_diff::DiffReport;
 use crate::qualify::next_round::{PRIORITY_TESTS, Round, next_round, next_round_during};
 use crate::qualify::page::Page;
 use crate::qualify::test_definition::Compared;
@@ -195,6 +196,8 @@ fn compare(new: Candidate, old: Candidate, in_use: Option<&UsedImage>, ledger: &
         example_test(UPGRADE, "An upgrade"),
     ];
     let mut comparison = Comparison::new(new, old, tests);
+    comparison.kubeadm_exemption = Some(Exemption::OtherPart);
+    comparison.load_kubeadm_result(&[]);
     if let Some(image) = in_use {
         comparison.use_image(Side::New, image);
     }
@@ -216,6 +219,7 @@ impl Page {
         [
             Conclusion::Failed,
             Conclusion::Unfinished,
+            Conclusion::Missing,
             Conclusion::Inconclusive,
             Conclusion::NotAttempted,
         ]
@@ -744,7 +748,10 @@ fn a_part_with_one_version_of_a_test_leaves_the_comparison_to_the_merge() {
             ..example_test(BUG_ONE, "")
         }];
 
-        assert_eq!(comparison.conclusions(), [conclusion]);
+        assert_eq!(
+            comparison.conclusions(),
+            [conclusion, Conclusion::NotApplicable]
+        );
     }
 }
 
@@ -789,16 +796,37 @@ fn a_merge_of_two_builds_under_one_name_does_not_pass() {
 }
 
 #[test]
-fn a_damaged_comparison_of_kubeadm_is_no_pass() {
+fn a_stored_comparison_of_kubeadm_outlasts_the_budget_but_not_a_rebuilt_image() {
     let dir = tempfile::tempdir().expect("a directory");
-    std::fs::write(dir.path().join("kubeadm-diff.json"), "[[").expect("written");
-    let mut comparison = compare_releases("");
+    let with_image = |id| {
+        let mut comparison = compare(own_candidate(), release(OLD), Some(&own_image(id)), "");
+        comparison.kubeadm_exemption = None;
+        comparison.load_kubeadm_result(&[dir.path()]);
+        comparison
+    };
+    let mut first = with_image("first");
+    first.set_kubeadm_report(DiffReport::default());
+    ComparisonFolder::new(dir.path().into())
+        .write_kubeadm_diff(&first)
+        .expect("written");
 
-    comparison.kubeadm_diff =
-        ComparisonFolder::new(dir.path().into()).read_kubeadm_diff(&comparison);
+    let mut same = with_image("first");
+    same.record_kubeadm_gap(Gap::BudgetEnded);
+
+    assert_eq!(same.kubeadm.conclusion(), Conclusion::Inconclusive);
+    assert_eq!(
+        with_image("rebuilt").kubeadm.conclusion(),
+        Conclusion::Missing
+    );
+}
+
+#[test]
+fn a_quick_qualification_needs_the_steps_of_the_old_build() {
+    let mut comparison = compare_releases(&ledger(&[(JOIN, NEW, Passes), (JOIN, OLD, Fails)]));
+    comparison.is_quick = true;
 
     assert_eq!(
-        comparison.conclude_kubeadm_diff(),
-        Some(Conclusion::Inconclusive)
+        comparison.conclude(comparison.test(0)),
+        Conclusion::Inconclusive
     );
 }

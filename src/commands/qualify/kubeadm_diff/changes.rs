@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use joinder_containers::image::cache_key;
-use joinder_system::secret::mask;
+use joinder_model::event::upstream::timeout::reports_timeout;
+use joinder_system::secret::{MASK, is_secret_name, mask};
 use joinder_system::terminal::make_printable;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,7 @@ use super::requests::deletion;
 use super::scenario::flag_name;
 
 const ID_DIGITS: usize = 12;
+const SCENARIO_SET_DIGITS: usize = 8;
 const MAX_SHOWN_VARIANTS: usize = 3;
 const MAX_SHOWN_SUBJECTS: usize = 4;
 const MAX_MESSAGE_CHARS: usize = 400;
@@ -31,8 +33,46 @@ pub(super) struct Change {
     /// A hash of all its edits and their subjects, also of those that `diff` has no room for.
     pub(super) id: String,
     pub(super) diff: String,
+    /// Without secrets.
     #[serde(default)]
-    pub(super) edits: Vec<Edit>,
+    edits: Vec<LocatedEdit>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct LocatedEdit {
+    #[serde(flatten)]
+    edit: Edit,
+    /// Files are without their node. Empty in the results of joinder 0.4.
+    #[serde(default)]
+    subjects: BTreeSet<Subject>,
+}
+
+impl Change {
+    /// Whether the `listed` changes make each of its edits to the same files and objects.
+    pub(super) fn repeats(&self, listed: &[Self]) -> bool {
+        self.edits.iter().all(|own| {
+            let same_edits = listed
+                .iter()
+                .flat_map(|change| &change.edits)
+                .filter(|other| other.edit == own.edit);
+            let subjects: BTreeSet<&Subject> =
+                same_edits.flat_map(|other| &other.subjects).collect();
+            // An edit of a whole file or command says too little to be taken for an earlier one.
+            !own.edit.field.is_empty()
+                && own
+                    .subjects
+                    .iter()
+                    .all(|subject| subjects.contains(subject))
+        })
+    }
+
+    /// Whether a command has stopped working.
+    pub(super) fn is_new_failure(&self) -> bool {
+        let success = [Outcome::Exited(0).to_string()];
+        self.edits
+            .iter()
+            .any(|located| located.edit.field.is_empty() && located.edit.removed == success)
+    }
 }
 
 /// One edit, with the smallest scenario that shows it.
@@ -115,7 +155,49 @@ pub(super) fn compare(old: &Observation, new: &Observation) -> Vec<(Subject, Edi
             edits.push((subject.clone(), edit));
         }
     }
+    if edits.is_empty() && matches!(new.outcome, Outcome::Exited(1..)) {
+        let edit = compare_errors(&old.message, &new.message);
+        edits.extend(edit.map(|edit| (Subject::Exit(new.command.clone()), edit)));
+    }
     edits
+}
+
+/// An error that was only reworded, or wrapped in more context, keeps at least half of the words of its cause.
+fn compare_errors(old: &str, new: &str) -> Option<Edit> {
+    let has_cause_of = |error: &str, other: &str| {
+        let mut clauses = other.rsplit(": ").map(plain_words);
+        let cause = clauses.find(|words| !words.is_empty()).unwrap_or_default();
+        cause
+            .intersection(&plain_words(&error.replace(':', " ")))
+            .count()
+            * 2
+            >= cause.len()
+    };
+    // A wait reports its last attempt, which the deadline may or may not have cut short.
+    let is_same_wait = (reports_timeout(old) || reports_timeout(new))
+        && old.split(": ").next() == new.split(": ").next();
+    if is_same_wait || has_cause_of(old, new) || has_cause_of(new, old) {
+        return None;
+    }
+
+    let [removed, added] = [old, new].map(|error| vec![without_variable_parts(error)]);
+    Some(Edit {
+        field: "error".to_owned(),
+        removed,
+        added,
+    })
+}
+
+/// Temporary paths and ports would give the change another ID in each run.
+fn without_variable_parts(error: &str) -> String {
+    let words = error.split_whitespace().map(|word| {
+        if word.contains(|c: char| c.is_ascii_digit() || c == '/') {
+            "…"
+        } else {
+            word
+        }
+    });
+    words.collect::<Vec<_>>().join(" ")
 }
 
 fn compare_documents(subject: &Subject, old: Option<&Fields>, new: Option<&Fields>) -> Vec<Edit> {
@@ -177,6 +259,20 @@ fn compare_values(path: &str, old: &[String], new: &[String]) -> Vec<Edit> {
 }
 
 impl Edit {
+    fn without_secrets(&self) -> Self {
+        let mask_all = |values: &[String]| {
+            values
+                .iter()
+                .map(|value| mask_value(&self.field, value))
+                .collect()
+        };
+        Self {
+            field: self.field.clone(),
+            removed: mask_all(&self.removed),
+            added: mask_all(&self.added),
+        }
+    }
+
     fn of_subject(old: &str, new: &str) -> Self {
         Self {
             field: String::new(),
@@ -253,7 +349,12 @@ impl<'a> Group<'a> {
         let mut id = cache_key(&contents);
         id.truncate(ID_DIGITS);
 
-        let mut diff = format!("@@ {id} @@ in {} of the scenarios\n", self.scenarios.len());
+        let names: Vec<&str> = self.scenarios.iter().copied().collect();
+        let mut diff = format!(
+            "@@ {id} @@ in {} of the scenarios, set {}\n",
+            names.len(),
+            &cache_key(&names)[..SCENARIO_SET_DIGITS]
+        );
         diff.extend(
             self.variants
                 .iter()
@@ -273,7 +374,10 @@ impl<'a> Group<'a> {
             edits: self
                 .variants
                 .iter()
-                .map(|variant| variant.edit.clone())
+                .map(|variant| LocatedEdit {
+                    edit: variant.edit.without_secrets(),
+                    subjects: variant.subjects.iter().map(Subject::without_node).collect(),
+                })
                 .collect(),
         }
     }
@@ -289,7 +393,7 @@ impl Variant<'_> {
                     diff,
                     "{sign}   {}{separator}{}",
                     self.edit.field,
-                    mask(value)
+                    mask_value(&self.edit.field, value)
                 );
             }
         }
@@ -304,6 +408,17 @@ impl Variant<'_> {
         }
         diff
     }
+}
+
+/// In `env[DB_PASSWORD].value`, only the field shows that the value is a secret.
+fn mask_value(field: &str, value: &str) -> String {
+    let name = field
+        .strip_suffix("].value")
+        .and_then(|item| item.rsplit('[').next());
+    if name.is_some_and(is_secret_name) {
+        return MASK.to_owned();
+    }
+    mask(value).into_owned()
 }
 
 fn list_subjects(subjects: &BTreeSet<Subject>) -> String {

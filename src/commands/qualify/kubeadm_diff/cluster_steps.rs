@@ -247,11 +247,42 @@ mod tests {
         );
         assert_eq!(report.conclusion(), Conclusion::Failed);
 
-        report.require_acceptance(&report.to_accepted_file());
+        report.accept_all();
         assert_eq!(report.conclusion(), Conclusion::Passed);
 
         report.add_steps("third", &old, &lost);
-        assert!(report.has_lost_results());
         assert_eq!(report.conclusion(), Conclusion::Inconclusive);
+    }
+
+    #[test]
+    fn a_listed_change_only_hides_the_same_change_of_the_same_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let [old, new] = ["old", "new"].map(|run| steps_path(directory.path(), run));
+        let with_mode = |file: &str, mode: &str| {
+            let fields = Fields::from([("(mode)".to_owned(), vec![mode.to_owned()])]);
+            let observation = Observation {
+                outcome: Outcome::Exited(0),
+                documents: vec![(Subject::File(file.to_owned()), fields)],
+                ..Observation::default()
+            };
+            BuildResults {
+                observations: [("init".to_owned(), observation)].into(),
+                ..BuildResults::default()
+            }
+        };
+        let mut report = DiffReport::new(
+            &with_mode("/etcd.yaml", "0600"),
+            &with_mode("/etcd.yaml", "0644"),
+        );
+
+        for (file, is_listed) in [("cp1:/etcd.yaml", false), ("cp1:/ca.key", true)] {
+            store::save(&old, &with_mode(file, "0600").observations).unwrap();
+            store::save(&new, &with_mode(file, "0644").observations).unwrap();
+            assert_eq!(
+                report.add_steps("test", &old, &new).contains(file),
+                is_listed,
+                "{file}"
+            );
+        }
     }
 }

@@ -4,6 +4,7 @@
 //! which becomes an observation without keys, times and versions. The observations of both builds give a report. Start at `run.rs`.
 //! `cluster_steps.rs` adds observations from real clusters.
 
+mod accepted;
 mod changes;
 mod cluster_steps;
 mod error;
@@ -25,8 +26,9 @@ mod suite;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use accepted::AcceptedChanges;
 pub(super) use cluster_steps::{StepRecorder, steps_path};
 pub(crate) use error::DiffError;
-pub(crate) use report::DiffReport;
+pub(crate) use report::{DiffReport, Gate, GateScope};
 pub(crate) use run::DiffRunner;
 pub(crate) use session::KubeadmBuild;

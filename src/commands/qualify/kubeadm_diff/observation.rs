@@ -25,6 +25,16 @@ pub(super) enum Subject {
 }
 
 impl Subject {
+    /// In a real cluster, a file is named `NODE:PATH`.
+    pub(super) fn without_node(&self) -> Self {
+        if let Self::File(name) = self
+            && let Some((_node, path)) = name.split_once(":/")
+        {
+            return Self::File(format!("/{path}"));
+        }
+        self.clone()
+    }
+
     pub(super) fn is_stored(&self) -> bool {
         matches!(self, Self::File(_) | Self::Object(_))
     }
@@ -82,7 +92,7 @@ pub(super) struct Observation {
     pub(super) scenario_size: usize,
     pub(super) relations: Relations,
     pub(super) outcome: Outcome,
-    /// Explains an outcome other than success. Its wording is not compared.
+    /// Explains an outcome other than success.
     pub(super) message: String,
     pub(super) documents: Vec<(Subject, Fields)>,
     /// What a dry run has really changed.
@@ -108,6 +118,9 @@ pub(super) struct BuildResults {
     pub(super) observations: Observations,
     /// Commands and flags of its `--help` that no scenario has.
     pub(super) untried: BTreeSet<String>,
+    /// The dry runs with the user's `--config`, by name.
+    #[serde(skip)]
+    pub(super) own_dry_runs: Vec<String>,
 }
 
 pub(super) fn smallest_first(observations: &Observations) -> Vec<(&String, &Observation)> {

@@ -10,8 +10,8 @@ use super::observation::{Observation, Observations, Outcome, Subject, smallest_f
 /// kubeadm stores its input there, which does not show that it has used it.
 const STORED_CONFIG: &str = "configmaps kube-system/kubeadm-config";
 
-/// Each describes the problem that an observation has, given all observations of its build.
-const CHECKS: [fn(&Observation, &Observations) -> Option<String>; 5] = [
+/// Each describes the problems that an observation has, given all observations of its build.
+const CHECKS: [fn(&Observation, &Observations) -> Vec<String>; 5] = [
     find_panic,
     find_dry_run_effect,
     find_invalid_json,
@@ -47,16 +47,10 @@ pub(super) fn find_problems(old_build: &Observations, new_build: &Observations) 
         }
 
         for check in CHECKS {
-            let problem = match (
-                old.and_then(|old| check(old, old_build)),
-                check(new, new_build),
-            ) {
-                (None, None) => continue,
-                (None, Some(description)) => (Affected::New, description),
-                (Some(description), None) => (Affected::Old, description),
-                (Some(_), Some(description)) => (Affected::Both, description),
-            };
-            found.entry(problem).or_default().push(scenario.clone());
+            let of_old = old.map(|old| check(old, old_build)).unwrap_or_default();
+            if let Some(problem) = attribute(&of_old, &check(new, new_build)) {
+                found.entry(problem).or_default().push(scenario.clone());
+            }
         }
         if let Some(description) =
             old.and_then(|old| find_lost_effect(&effect(old, old_build)?, &effect(new, new_build)?))
@@ -77,25 +71,47 @@ pub(super) fn find_problems(old_build: &Observations, new_build: &Observations) 
         .collect()
 }
 
-fn find_panic(observation: &Observation, _: &Observations) -> Option<String> {
-    (observation.outcome == Outcome::Panicked).then(|| observation.message.clone())
+/// Picks the problem to report. One of the old build only excuses the same one.
+fn attribute(of_old: &[String], of_new: &[String]) -> Option<(Affected, String)> {
+    // A panic may name an index, an address, or a numbered closure.
+    let without_digits = |text: &String| text.replace(|c: char| c.is_ascii_digit(), "");
+    let known: BTreeSet<String> = of_old.iter().map(without_digits).collect();
+
+    if let Some(problem) = of_new
+        .iter()
+        .find(|problem| !known.contains(&without_digits(problem)))
+    {
+        return Some((Affected::New, problem.clone()));
+    }
+    match of_new.first() {
+        Some(problem) => Some((Affected::Both, problem.clone())),
+        None => Some((Affected::Old, of_old.first()?.clone())),
+    }
 }
 
-fn find_dry_run_effect(observation: &Observation, _: &Observations) -> Option<String> {
-    let subject = observation.dry_run_effects.first()?;
-    Some(format!("a dry run has an effect: {subject}"))
+fn find_panic(observation: &Observation, _: &Observations) -> Vec<String> {
+    Vec::from_iter((observation.outcome == Outcome::Panicked).then(|| observation.message.clone()))
 }
 
-fn find_invalid_json(observation: &Observation, _: &Observations) -> Option<String> {
-    observation
-        .has_invalid_json
-        .then(|| "the output is not JSON".to_owned())
+fn find_dry_run_effect(observation: &Observation, _: &Observations) -> Vec<String> {
+    let subjects = observation.dry_run_effects.iter();
+    subjects
+        .map(|subject| format!("a dry run has an effect: {subject}"))
+        .collect()
 }
 
-fn find_lost_value(observation: &Observation, _: &Observations) -> Option<String> {
+fn find_invalid_json(observation: &Observation, _: &Observations) -> Vec<String> {
+    Vec::from_iter(
+        observation
+            .has_invalid_json
+            .then(|| "the output is not JSON".to_owned()),
+    )
+}
+
+fn find_lost_value(observation: &Observation, _: &Observations) -> Vec<String> {
     let expected = &observation.relations.arrives;
     if expected.is_empty() || !observation.has_succeeded() {
-        return None;
+        return Vec::new();
     }
     let has_arrived = observation
         .documents
@@ -103,7 +119,9 @@ fn find_lost_value(observation: &Observation, _: &Observations) -> Option<String
         .filter(|(subject, _)| !matches!(subject, Subject::Object(name) if name == STORED_CONFIG))
         .flat_map(|(_, fields)| fields.values())
         .any(|values| contains_in_order(&values.join(" "), expected));
-    (!has_arrived).then(|| format!("no file or object gets {}", expected.join(", then ")))
+    Vec::from_iter(
+        (!has_arrived).then(|| format!("no file or object gets {}", expected.join(", then "))),
+    )
 }
 
 fn contains_in_order(text: &str, parts: &[String]) -> bool {
@@ -113,16 +131,22 @@ fn contains_in_order(text: &str, parts: &[String]) -> bool {
         .is_some()
 }
 
-fn find_unequal_flag(with_field: &Observation, build: &Observations) -> Option<String> {
-    let with_flag = build.get(with_field.relations.same_effect_as.as_ref()?)?;
-    let field_effect = effect(with_field, build)?;
-    let flag_effect = effect(with_flag, build)?;
+fn find_unequal_flag(with_field: &Observation, build: &Observations) -> Vec<String> {
+    let flag_scenario = with_field.relations.same_effect_as.as_ref();
+    let flag_effect = flag_scenario.and_then(|name| effect(build.get(name)?, build));
+    let Some((flag_effect, field_effect)) = flag_effect.zip(effect(with_field, build)) else {
+        return Vec::new();
+    };
 
-    let (subject, edit) = field_effect.symmetric_difference(&flag_effect).next()?;
-    Some(format!(
-        "a field and its flag differ in their effect on {subject} {}",
-        edit.field
-    ))
+    field_effect
+        .symmetric_difference(&flag_effect)
+        .map(|(subject, edit)| {
+            format!(
+                "a field and its flag differ in their effect on {subject} {}",
+                edit.field
+            )
+        })
+        .collect()
 }
 
 fn find_lost_effect(old: &Effect, new: &Effect) -> Option<String> {

@@ -1,4 +1,4 @@
-//! The result of comparing two builds: its part of the page, what it means for the exit code, and the file of accepted changes.
+//! The result of comparing two builds: its part of the page, and what it means for the exit code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -7,14 +7,49 @@ use std::path::Path;
 use joinder_model::text::markdown::{code_block, code_span};
 use serde::{Deserialize, Serialize};
 
-use super::changes::{Change, Edit, find_changes};
-use super::observation::{BuildResults, Observations, Outcome};
+use super::accepted::AcceptedChanges;
+use super::changes::{Change, find_changes};
+use super::observation::{BuildResults, Observation, Observations, Outcome};
 use super::problems::{Affected, Problem, find_problems};
 use super::store;
 use crate::runner::Conclusion;
 
 const LOST_FILE: &str = "a file kubeadm-* next to the ledger is missing or damaged";
-const ACCEPTED_FILE_HEADER: &str = "# Intended changes of kubeadm, written by `joinder qualify --quick --accept`. Only the IDs between @@ are read.\n";
+
+/// Which changes fail unless they are accepted.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Gate {
+    pub(crate) scope: GateScope,
+    pub(crate) accepted: AcceptedChanges,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum GateScope {
+    /// Between minor versions, changes only inform.
+    #[default]
+    Nothing,
+    /// Commands that have stopped working.
+    NewFailures,
+    AllChanges,
+}
+
+impl GateScope {
+    pub(crate) fn choose(has_same_minor: bool, is_quick: bool) -> Self {
+        match (has_same_minor, is_quick) {
+            (false, _) => Self::Nothing,
+            (true, false) => Self::NewFailures,
+            (true, true) => Self::AllChanges,
+        }
+    }
+
+    fn includes(self, change: &Change) -> bool {
+        match self {
+            Self::Nothing => false,
+            Self::NewFailures => change.is_new_failure(),
+            Self::AllChanges => true,
+        }
+    }
+}
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct DiffReport {
@@ -26,14 +61,19 @@ pub(crate) struct DiffReport {
     /// The scenarios without a result, by the reason.
     undecided: BTreeMap<String, Vec<String>>,
     untried: BTreeSet<String>,
-    /// The IDs of the accepted changes; `None` if changes only inform.
+    /// The IDs of the new and the old image, if they are custom builds. Absent in the results of joinder 0.4.
+    #[serde(default)]
+    pub(in crate::qualify) image_ids: [Option<String>; 2],
+    /// The scenarios and steps that this process has compared.
     #[serde(skip)]
-    accepted: Option<BTreeSet<String>>,
+    compared_names: BTreeSet<String>,
+    #[serde(skip)]
+    pub(in crate::qualify) gate: Gate,
 }
 
 impl DiffReport {
     pub(super) fn new(old: &BuildResults, new: &BuildResults) -> Self {
-        let mut compared_count = 0;
+        let mut compared_names = BTreeSet::new();
         let mut undecided: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for (scenario, with_new) in &new.observations {
             let with_old = old.observations.get(scenario);
@@ -46,83 +86,67 @@ impl DiffReport {
                     .entry(unknown.message.clone())
                     .or_default()
                     .push(scenario.clone()),
-                None => compared_count += usize::from(with_old.is_some()),
+                None => compared_names.extend(with_old.map(|_| scenario.clone())),
             }
+        }
+        if let Some(error) = find_config_error(old).and(find_config_error(new)) {
+            compared_names.retain(|name| !new.own_dry_runs.contains(name));
+            undecided.insert(
+                format!("no dry run works with the file of --config: {error}"),
+                new.own_dry_runs.clone(),
+            );
         }
 
         Self {
-            compared_count,
-            step_count: 0,
+            compared_count: compared_names.len(),
+            compared_names,
             changes: find_changes(&old.observations, &new.observations),
             problems: find_problems(&old.observations, &new.observations),
             undecided,
             untried: new.untried.clone(),
-            accepted: None,
-        }
-    }
-
-    /// Stands for a stored report that cannot be read, and may have had a problem.
-    pub(in crate::qualify) fn lost(path: &Path) -> Self {
-        Self {
-            undecided: [(LOST_FILE.to_owned(), vec![path.display().to_string()])].into(),
             ..Self::default()
         }
     }
 
     /// Compares the stored steps of a test's two rounds. Returns the diff of the changes that were not listed yet.
     pub(in crate::qualify) fn add_steps(&mut self, test: &str, old: &Path, new: &Path) -> String {
-        let (Ok(old), Ok(new)) = (
-            store::load::<Observations>(old),
-            store::load::<Observations>(new),
-        ) else {
+        let Some((old, new)) = load_steps(old, new) else {
             self.undecided
                 .entry(LOST_FILE.to_owned())
                 .or_default()
                 .push(test.to_owned());
             return String::new();
         };
-        self.step_count += new.keys().filter(|step| old.contains_key(*step)).count();
+        self.step_count += new.len();
+        self.compared_names.extend(new.keys().cloned());
 
         let mut changes = find_changes(&old, &new);
-        changes.retain(|change| !change.edits.iter().all(|edit| self.lists_edit(edit)));
+        changes.retain(|change| !change.repeats(&self.changes));
         let diff = diff_block(changes.iter().filter(|change| !self.is_accepted(change)));
         self.changes.extend(changes);
         section(&format!("Changes of kubeadm in {test}"), &diff)
     }
 
-    /// An edit of a whole file or command says too little to be taken for an earlier one.
-    fn lists_edit(&self, edit: &Edit) -> bool {
-        !edit.field.is_empty()
-            && self
-                .changes
-                .iter()
-                .any(|change| change.edits.contains(edit))
+    /// Accepts all changes. Returns what to store, and the IDs of the accepted changes that are gone.
+    pub(crate) fn accept_all(&mut self) -> (&AcceptedChanges, Vec<String>) {
+        let removed = self
+            .gate
+            .accepted
+            .update(&self.changes, &self.compared_names);
+        (&self.gate.accepted, removed)
     }
 
-    pub(crate) fn has_lost_results(&self) -> bool {
-        self.undecided.contains_key(LOST_FILE)
-    }
-
-    /// From now on, each change fails unless this text of a file of accepted changes has it.
-    pub(crate) fn require_acceptance(&mut self, accepted_file: &str) {
-        let ids = accepted_file
-            .lines()
-            .filter_map(|line| line.strip_prefix("@@ ")?.split(' ').next());
-        self.accepted = Some(ids.map(str::to_owned).collect());
-    }
-
-    /// The text of a file that accepts all changes.
-    pub(crate) fn to_accepted_file(&self) -> String {
-        format!("{ACCEPTED_FILE_HEADER}\n{}", join_diffs(&self.changes))
+    pub(in crate::qualify) fn is_complete(&self) -> bool {
+        self.compared_count > 0 && self.undecided.is_empty()
     }
 
     pub(crate) fn conclusion(&self) -> Conclusion {
         if self.has_new_problems() || self.has_unaccepted_changes() {
             Conclusion::Failed
-        } else if self.compared_count == 0 || !self.undecided.is_empty() {
-            Conclusion::Inconclusive
-        } else {
+        } else if self.is_complete() {
             Conclusion::Passed
+        } else {
+            Conclusion::Inconclusive
         }
     }
 
@@ -131,7 +155,13 @@ impl DiffReport {
     }
 
     pub(crate) fn has_unaccepted_changes(&self) -> bool {
-        self.accepted.is_some() && self.open_changes().next().is_some()
+        self.count_unaccepted_changes() > 0
+    }
+
+    fn count_unaccepted_changes(&self) -> usize {
+        self.open_changes()
+            .filter(|change| self.gate.scope.includes(change))
+            .count()
     }
 
     pub(crate) fn summary(&self) -> String {
@@ -145,8 +175,12 @@ impl DiffReport {
             self.problems_of(Affected::New).count(),
             self.changes.len()
         );
-        if self.accepted.is_some() && !self.changes.is_empty() {
-            let _ = write!(text, "; not accepted: {}", self.open_changes().count());
+        if self
+            .changes
+            .iter()
+            .any(|change| self.gate.scope.includes(change))
+        {
+            let _ = write!(text, "; not accepted: {}", self.count_unaccepted_changes());
         }
         if !self.undecided.is_empty() {
             let _ = write!(
@@ -202,9 +236,7 @@ impl DiffReport {
     }
 
     fn is_accepted(&self, change: &Change) -> bool {
-        self.accepted
-            .as_ref()
-            .is_some_and(|ids| ids.contains(&change.id))
+        self.gate.accepted.accepts(change)
     }
 
     fn open_changes(&self) -> impl Iterator<Item = &Change> {
@@ -224,6 +256,25 @@ impl DiffReport {
             .map(|problem| list_item(&problem.description, &problem.scenarios))
             .collect()
     }
+}
+
+/// The first error, if the user has given a configuration and all of its dry runs have failed.
+fn find_config_error(build: &BuildResults) -> Option<&str> {
+    let mut dry_runs = build
+        .own_dry_runs
+        .iter()
+        .filter_map(|name| build.observations.get(name));
+    if dry_runs.clone().any(Observation::has_succeeded) {
+        return None;
+    }
+    Some(&dry_runs.next()?.message)
+}
+
+/// `None` unless both files can be read and have the same steps.
+fn load_steps(old: &Path, new: &Path) -> Option<(Observations, Observations)> {
+    let old: Observations = store::load(old).ok()?;
+    let new: Observations = store::load(new).ok()?;
+    old.keys().eq(new.keys()).then_some((old, new))
 }
 
 fn section(heading: &str, body: &str) -> String {

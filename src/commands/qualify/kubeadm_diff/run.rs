@@ -22,6 +22,9 @@ use super::session::{KubeadmBuild, SCRIPTS, Session, SessionSpec};
 use super::store;
 use super::suite::{self, INPUTS, Inputs, OWN_CONFIG_SUITES, SUITE_FILES};
 
+/// The last version of joinder that has changed how a record becomes an observation. Stored results of older ones do not count.
+const OBSERVER_VERSION: &str = "0.4.0-dev";
+
 pub(crate) struct DiffRunner<'a> {
     pub(crate) engine: &'a dyn ContainerEngine,
     pub(crate) stop: &'a Stop,
@@ -98,9 +101,12 @@ impl DiffRunner<'_> {
                 inputs: &inputs,
                 commands: &Commands::new(),
             };
+            let scenarios = expander.expand_file(OWN_CONFIG_SUITES)?;
             results
                 .observations
-                .extend(run_in_container(&spec, &expander.expand_file(OWN_CONFIG_SUITES)?).await?);
+                .extend(run_in_container(&spec, &scenarios).await?);
+            let dry_runs = scenarios.iter().filter(|scenario| scenario.is_dry_run());
+            results.own_dry_runs = dry_runs.map(Scenario::name).collect();
         }
         Ok(results)
     }
@@ -109,7 +115,7 @@ impl DiffRunner<'_> {
     async fn results_path(&self, build: &KubeadmBuild) -> Result<PathBuf, DiffError> {
         let engine = self.engine.info().await?;
         let mut parts = vec![
-            env!("CARGO_PKG_VERSION"),
+            OBSERVER_VERSION,
             &build.id,
             &engine.host.kernel,
             &engine.cgroup_version,
@@ -161,6 +167,7 @@ async fn run_built_in_scenarios(
     Ok(BuildResults {
         observations,
         untried: expander.list_untried(&scenarios),
+        own_dry_runs: Vec::new(),
     })
 }
 

@@ -1,15 +1,20 @@
 //! From records to reports. `tests/real` runs the scripts and the real kubeadm.
 
+use std::fs;
+use std::path::Path;
+
 use semver::Version;
 use serde_json::json;
 
+use super::accepted::AcceptedChanges;
 use super::expand::Expander;
 use super::help::{CommandHelp, Commands};
 use super::observation::BuildResults;
 use super::observe::Observer;
 use super::record::{File, Record};
-use super::report::DiffReport;
+use super::report::{DiffReport, Gate, GateScope};
 use super::scenario::{EMPTY_STATE, Scenario};
+use super::store;
 use super::suite::{self, INPUTS, OWN_CONFIG_SUITES, SUITE_FILES};
 use crate::runner::Conclusion;
 
@@ -28,6 +33,15 @@ Flags:
 Global Flags:
       --rootfs string        The path to the 'real' host root filesystem.
 "#;
+
+impl DiffReport {
+    pub(super) fn require_acceptance(&mut self, file: &str) {
+        self.gate = Gate {
+            scope: GateScope::AllChanges,
+            accepted: AcceptedChanges::parse(file),
+        };
+    }
+}
 
 fn with_expander<T>(work: impl FnOnce(&Expander<'_>) -> T) -> T {
     let commands = Commands::from([("init phase etcd local".to_owned(), CommandHelp::parse(HELP))]);
@@ -190,9 +204,10 @@ fn a_change_is_reported_once_with_its_smallest_scenario() {
     );
 
     assert_finds(&report, "\n@@ ");
+    assert_finds(&report, "in 2 of the scenarios");
     assert_finds(
         &report,
-        "in 2 of the scenarios\n# kubeadm reset\n  /etcd.yaml\n-   containers[etcd].command[--a]: --a=1\n+   containers[etcd].command[--a]: --a=3\n",
+        "\n# kubeadm reset\n  /etcd.yaml\n-   containers[etcd].command[--a]: --a=1\n+   containers[etcd].command[--a]: --a=3\n",
     );
 }
 
@@ -268,7 +283,7 @@ fn a_change_fails_until_exactly_it_is_accepted() {
     first.require_acceptance("");
     assert_eq!(first.conclusion(), Conclusion::Failed);
 
-    let accepted = first.to_accepted_file();
+    let accepted = first.accept_all().0.to_text();
     first.require_acceptance(&accepted);
     second.require_acceptance(&accepted);
     assert_eq!(first.conclusion(), Conclusion::Passed);
@@ -290,7 +305,8 @@ fn a_problem_fails_only_if_it_is_new_and_cannot_be_accepted() {
     ];
     for (args, bad, expected) in cases {
         let mut new = report_of(args, printed(""), bad.clone());
-        new.require_acceptance(&new.to_accepted_file());
+        new.require_acceptance("");
+        new.accept_all();
         assert_finds(&new, expected);
         assert_eq!(new.conclusion(), Conclusion::Failed);
 
@@ -336,5 +352,193 @@ fn a_scenario_without_a_result_is_inconclusive() {
         );
         report.require_acceptance("");
         assert_eq!(report.conclusion(), Conclusion::Inconclusive);
+    }
+}
+
+/// Of three commands that have worked, these fail with the new build.
+fn report_of_new_failures(fails: [bool; 3]) -> DiffReport {
+    let new = fails.map(|fails| {
+        if fails {
+            failed("1", "error: invalid")
+        } else {
+            printed("")
+        }
+    });
+    report(
+        &expand("- run: [init, init --a, init --bb]"),
+        &[""; 3].map(printed),
+        &new,
+    )
+}
+
+#[test]
+fn an_accepted_change_does_not_spread_to_other_scenarios() {
+    let accepted = report_of_new_failures([true, true, false])
+        .accept_all()
+        .0
+        .to_text();
+    let (as_released, _) = accepted.split_once(", set ").expect("a header");
+
+    for (file, fails, expected) in [
+        (&*accepted, [true, true, false], Conclusion::Passed),
+        (&accepted, [true, true, true], Conclusion::Failed),
+        (&accepted, [true, false, true], Conclusion::Failed),
+        (
+            &as_released.replace(" of the scen", "x of the scen"),
+            [true, true, false],
+            Conclusion::Failed,
+        ),
+        (as_released, [true, true, false], Conclusion::Passed),
+        (as_released, [true, true, true], Conclusion::Failed),
+    ] {
+        let mut report = report_of_new_failures(fails);
+        report.require_acceptance(file);
+        assert_eq!(report.conclusion(), expected, "{fails:?} with {file}");
+    }
+}
+
+#[test]
+fn a_full_qualification_of_a_patch_fails_only_for_commands_that_stop_working() {
+    for (mut report, expected) in [
+        (report_of_new_failures([true; 3]), Conclusion::Failed),
+        (
+            report_of("init", failed("1", ""), printed("")),
+            Conclusion::Passed,
+        ),
+        (
+            report_of("init", wrote_flags("--a"), wrote_flags("--b")),
+            Conclusion::Passed,
+        ),
+    ] {
+        report.gate.scope = GateScope::choose(true, false);
+        assert_eq!(report.conclusion(), expected);
+    }
+}
+
+#[test]
+fn accepting_keeps_comments_and_the_blocks_that_were_not_compared() {
+    let kept = "# Agreed in the review.\n\n@@ 0123456789ab @@ in 1 of the scenarios\n# lifecycle/unusual; task: reset\n";
+    let mut report = report_of_new_failures([true; 3]);
+    report.require_acceptance(&format!(
+        "{kept}\n@@ ffffffffffff @@ in 1 of the scenarios\n# kubeadm init\n"
+    ));
+
+    let (accepted, removed) = report.accept_all();
+
+    assert!(accepted.to_text().starts_with(kept), "{accepted:?}");
+    assert_eq!(removed, ["ffffffffffff"]);
+    assert_eq!(report.conclusion(), Conclusion::Passed);
+}
+
+#[test]
+fn another_error_is_a_change_but_a_reworded_one_is_not() {
+    let old = failed(
+        "1",
+        "error: error execution phase certs: the key /tmp/a1 is not valid",
+    );
+    let compare_with = |error| report_of("init", old.clone(), failed("1", error));
+
+    assert_eq!(
+        compare_with("error: cannot load: key /tmp/b2 is invalid").findings(),
+        ""
+    );
+    assert_finds(
+        &compare_with("error: error execution phase certs: unknown field"),
+        "+   error: ",
+    );
+}
+
+#[test]
+fn the_last_attempt_of_a_wait_is_not_a_change_but_a_timeout_in_another_phase_is() {
+    let error = |text| failed("1", &format!("error: error execution phase {text}"));
+    let compare_with = |text| {
+        report_of(
+            "join",
+            error("kubelet-wait: connection refused"),
+            error(text),
+        )
+    };
+
+    assert_eq!(
+        compare_with("kubelet-wait: context deadline exceeded").findings(),
+        ""
+    );
+    assert_finds(
+        &compare_with("preflight: context deadline exceeded"),
+        "+   error: ",
+    );
+}
+
+#[test]
+fn a_problem_of_the_old_build_excuses_no_other_one() {
+    let panic_in = |function| {
+        failed(
+            "2",
+            &format!(
+                "panic: nil\n\ngoroutine 1 [running]:\nk8s.io/kubernetes/cmd/kubeadm/app.{function}(0x1)\n"
+            ),
+        )
+    };
+    let mut writes_more = wrote("/etc/a", "");
+    writes_more.after.extend(wrote("/etc/b", "").after);
+
+    assert!(report_of("init", panic_in("Run"), panic_in("Load")).has_new_problems());
+    assert!(report_of("init --dry-run", wrote("/etc/a", ""), writes_more).has_new_problems());
+}
+
+#[test]
+fn a_configuration_with_which_no_dry_run_works_is_not_compared() {
+    let scenario = expand("- run: [init --dry-run]").remove(0);
+    let observation = Observer::new(Version::new(1, 36, 1))
+        .observe(&scenario, &failed("1", "error: unknown kind"));
+    let build = BuildResults {
+        observations: [(scenario.name(), observation)].into(),
+        own_dry_runs: vec![scenario.name()],
+        ..BuildResults::default()
+    };
+
+    let report = DiffReport::new(&build, &build);
+
+    assert_eq!(report.conclusion(), Conclusion::Inconclusive);
+    assert_finds(&report, "no dry run works");
+}
+
+#[test]
+fn a_stored_report_has_no_secret() {
+    let with_secrets = wrote(
+        "/etcd.yaml",
+        "kind: Pod\ncontainers: [{name: etcd, command: [--oidc-client-secret=madeUp4711], env: [{name: DB_PASSWORD, value: madeUp4712}]}]",
+    );
+
+    let stored = json!(report_of("init", with_secrets, wrote_flags("--a"))).to_string();
+
+    assert!(
+        stored.contains("DB_PASSWORD") && !stored.contains("madeUp"),
+        "{stored}"
+    );
+}
+
+#[test]
+fn the_results_and_the_accepted_changes_of_a_release_still_count() {
+    let directory =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released/870258d0/qualify");
+    let read = |name: &str| fs::read_to_string(directory.join(name)).expect(name);
+    let [old, new] = ["kubeadm-old.json.gz", "kubeadm-new.json.gz"]
+        .map(|name| store::load(&directory.join(name)).expect(name));
+    let (_identity, stored): (serde_json::Value, DiffReport) =
+        serde_json::from_str(&read("kubeadm-diff.json")).expect("a comparison");
+
+    for mut report in [stored, DiffReport::new(&old, &new)] {
+        report.require_acceptance("");
+        assert_eq!(report.conclusion(), Conclusion::Failed);
+        assert!(report.findings().contains("X-Remote-Grope"));
+
+        report.require_acceptance(&read("kubeadm-changes.diff"));
+        assert_eq!(
+            report.conclusion(),
+            Conclusion::Passed,
+            "{}",
+            report.findings()
+        );
     }
 }

@@ -8,6 +8,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::qualify::test_list::load_tests;
+use crate::qualify::{Exemption, KubeadmResult};
 use crate::runner::{Conclusion, OnEvent, assignments};
 use crate::split::Durations;
 use joinder_model::event::UsedImage;
@@ -86,6 +87,7 @@ async fn qualify(directory: &TempDir, kubeadm: &str, budget: Duration) -> Qualif
     let mut comparison = Comparison::new(Candidate::new(VERSION.into(), cluster), old, tests);
     let folder = ComparisonFolder::new(directory.path().to_owned());
     folder.read_rounds(&mut comparison).unwrap();
+    comparison.kubeadm = KubeadmResult::NotApplicable(Exemption::OtherPart);
 
     let image = UsedImage {
         name: "node".into(),
@@ -129,7 +131,10 @@ async fn a_failure_is_confirmed_on_both_sides_and_only_a_new_build_runs_again() 
 
     let broken = qualify(&directory, "failed", Duration::MAX).await;
     assert_eq!(broken.count_new_and_old_runs(), (3, 3));
-    assert_eq!(broken.conclusions, [Conclusion::Failed]);
+    assert_eq!(
+        broken.conclusions,
+        [Conclusion::Failed, Conclusion::NotApplicable]
+    );
     assert!(
         broken.page.contains("/kubeadm --patience 2 --offline`"),
         "{}",
@@ -139,11 +144,17 @@ async fn a_failure_is_confirmed_on_both_sides_and_only_a_new_build_runs_again() 
 
     let unchanged = qualify(&directory, "failed", Duration::MAX).await;
     assert_eq!(unchanged.count_new_and_old_runs(), (0, 0));
-    assert_eq!(unchanged.conclusions, [Conclusion::Failed]);
+    assert_eq!(
+        unchanged.conclusions,
+        [Conclusion::Failed, Conclusion::NotApplicable]
+    );
 
     let fixed = qualify(&directory, "passed", Duration::MAX).await;
     assert_eq!(fixed.count_new_and_old_runs(), (1, 0));
-    assert_eq!(fixed.conclusions, [Conclusion::Passed]);
+    assert_eq!(
+        fixed.conclusions,
+        [Conclusion::Passed, Conclusion::NotApplicable]
+    );
 }
 
 #[tokio::test]
@@ -151,7 +162,10 @@ async fn a_round_without_a_result_is_inconclusive_and_not_repeated() {
     let result = qualify(&TempDir::new().unwrap(), "crash", Duration::MAX).await;
 
     assert_eq!(result.count_new_and_old_runs().0, 1);
-    assert_eq!(result.conclusions, [Conclusion::Inconclusive]);
+    assert_eq!(
+        result.conclusions,
+        [Conclusion::Inconclusive, Conclusion::NotApplicable]
+    );
 }
 
 #[tokio::test]
@@ -159,7 +173,10 @@ async fn the_old_side_does_not_run_a_general_test_that_the_new_one_passes() {
     let result = qualify(&TempDir::new().unwrap(), "passed", Duration::MAX).await;
 
     assert_eq!(result.count_new_and_old_runs(), (1, 0));
-    assert_eq!(result.conclusions, [Conclusion::Passed]);
+    assert_eq!(
+        result.conclusions,
+        [Conclusion::Passed, Conclusion::NotApplicable]
+    );
 }
 
 #[tokio::test]

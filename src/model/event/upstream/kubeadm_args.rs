@@ -140,10 +140,10 @@ impl<'a> KubeadmArgs<'a> {
     }
 
     /// `certs` in `kubeadm init phase certs all`.
-    fn single_phase(&self) -> Option<&'a str> {
+    pub fn single_phase(&self) -> Option<&'a str> {
         match self.words[..] {
-            [_, "phase"] => Some(""),
-            [_, "phase", name, ..] => Some(name),
+            [_, "phase"] | ["upgrade", _, "phase"] => Some(""),
+            [_, "phase", name, ..] | ["upgrade", _, "phase", name, ..] => Some(name),
             _ => None,
         }
     }

@@ -50,6 +50,17 @@ pub const JOIN_PHASES: &[&str] = &[
     "control-plane-check",
 ];
 
+/// Those of `kubeadm join` that never show on a worker.
+pub const CONTROL_PLANE_PHASES: &[&str] = &[
+    "certs",
+    "etcd-join",
+    "etcd",
+    "control-plane-join",
+    "mark-control-plane",
+    "wait-control-plane",
+    "control-plane-check",
+];
+
 /// The labels and phases of `kubeadm reset`.
 pub const RESET_PHASES: &[&str] = &["reset", "preflight", "remove-etcd-member", "cleanup-node"];
 

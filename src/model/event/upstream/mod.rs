@@ -7,3 +7,4 @@ pub mod kubeadm;
 pub mod kubeadm_args;
 mod kubeadm_error;
 pub mod kubeadm_phases;
+pub mod timeout;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::references::{find_indexed_names, find_references};
+use super::references::{find_indexed_names, find_references, uses_all_vars};
 use super::vars::{RawText, collect_scalars};
 use crate::workflow::file::{Dialect, MapEntry, Problem, Sources, YamlNode, YamlValue, decode};
 use crate::workflow::{OrderedMap, Scalar};
@@ -21,11 +21,14 @@ pub struct FlattenedFile {
 }
 
 impl FlattenedFile {
-    /// The names that a template uses, directly or through the file's vars and environment.
-    pub fn names_used_by(&self, template: &str) -> BTreeSet<String> {
+    /// The names that these templates use, directly or through the file's vars and environment. `None` if they may use any.
+    pub fn names_used_by<'a>(&'a self, templates: Vec<&'a str>) -> Option<BTreeSet<String>> {
         let mut names = BTreeSet::new();
-        let mut pending = vec![template];
+        let mut pending = templates;
         while let Some(text) = pending.pop() {
+            if uses_all_vars(text) {
+                return None;
+            }
             let referenced = find_references(text)
                 .into_iter()
                 .map(|reference| reference.name);
@@ -38,7 +41,7 @@ impl FlattenedFile {
                 }
             }
         }
-        names
+        Some(names)
     }
 
     /// Adds the vars and environment variables of an imported file as defaults. A name that is already defined, by this

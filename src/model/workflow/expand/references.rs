@@ -246,6 +246,15 @@ pub(super) fn find_indexed_names(text: &str) -> impl Iterator<Item = &str> {
         .filter_map(|rest| rest.split('"').next())
 }
 
+/// Whether a template takes `.vars` as a whole, as `{{ range .vars }}` does.
+pub(super) fn uses_all_vars(text: &str) -> bool {
+    contains_template(text)
+        && text
+            .replace(".vars.", "")
+            .replace(INDEX_VARS, "")
+            .contains(".vars")
+}
+
 /// Whether a Go template may use values that it does not name, as `{{ range .env }}` does. In doubt, the answer is yes.
 pub(super) fn may_use_any_name(text: &str) -> bool {
     // Escapes are not interpreted here, so it is not known which value such a name means.

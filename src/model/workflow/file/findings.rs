@@ -2,17 +2,22 @@
 
 use std::fmt::Display;
 
-use super::{KeyPath, Problem, YamlNode};
+use super::{KeyPath, Position, Problem, Sources, YamlNode};
 
 /// Collects the errors that checks find in a file.
 pub struct Findings<'a> {
     root: &'a YamlNode,
     problems: &'a mut Vec<Problem>,
+    warnings: Vec<(Position, String)>,
 }
 
 impl<'a> Findings<'a> {
     pub fn new(root: &'a YamlNode, problems: &'a mut Vec<Problem>) -> Self {
-        Self { root, problems }
+        Self {
+            root,
+            problems,
+            warnings: Vec::new(),
+        }
     }
 
     /// Reports an error at a path.
@@ -30,6 +35,20 @@ impl<'a> Findings<'a> {
     ) {
         self.problems
             .push(Problem::at(self.root.position_of(path), message).with_help(help));
+    }
+
+    /// Notes a likely mistake that does not keep the workflow from running.
+    pub fn warn(&mut self, path: &KeyPath, message: impl Into<String>) {
+        self.warnings
+            .push((self.root.position_of(path), message.into()));
+    }
+
+    /// Each begins with `FILE:LINE`.
+    pub fn format_warnings(&self, sources: &Sources) -> Vec<String> {
+        let warnings = self.warnings.iter();
+        warnings
+            .map(|(position, message)| format!("{}: {message}", sources.format_line(*position)))
+            .collect()
     }
 
     /// Reports the errors of another file, which the value at a path names.

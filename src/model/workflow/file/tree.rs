@@ -158,6 +158,18 @@ impl YamlNode {
         }
     }
 
+    /// The texts of all scalars in this value, at any depth.
+    pub fn texts(&self) -> Vec<&str> {
+        match &self.value {
+            YamlValue::Scalar(scalar) => vec![&scalar.text],
+            YamlValue::List(items) => items.iter().flat_map(Self::texts).collect(),
+            YamlValue::Map(entries) => entries
+                .iter()
+                .flat_map(|entry| entry.node.texts())
+                .collect(),
+        }
+    }
+
     pub fn as_scalar(&self) -> Option<&YamlScalar> {
         match &self.value {
             YamlValue::Scalar(scalar) => Some(scalar),

@@ -2,9 +2,11 @@
 
 use std::path::PathBuf;
 
+use futures_util::future::{Either, select};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::ansible_guard::check_command_line;
 use super::handover::Handover;
 use crate::fault::StepActivity;
 use crate::step::planned_cluster::Stage;
@@ -15,6 +17,7 @@ use crate::step::{
 };
 use joinder_cluster::Topology;
 use joinder_cluster::kubeadm::KubeadmError;
+use joinder_cluster::node::Role;
 use joinder_model::event::Operation;
 use joinder_model::workflow::{Findings, KeyPath};
 use joinder_system::clock::Stamp;
@@ -31,8 +34,9 @@ use joinder_system::clock::Stamp;
 /// The installer runs on the machine where joinder runs, like `cmd`. It also gets
 /// [variables that describe the nodes, and an Ansible inventory](../guides/installers.md#what-the-installer-gets).
 ///
-/// Fails with any exit code except 0, if the first control-plane node is not set up afterwards, or if the last `kubeadm init` or
-/// `kubeadm join` on a node has failed. A failure that the installer has retried successfully does not fail the step.
+/// Fails with any exit code except 0, or if the last `kubeadm init`, `join` or `upgrade` on a node has failed. A failure that the installer
+/// has retried successfully does not fail the step. It also fails if a node was not set up, unless a later task joins nodes, or `expect`
+/// says how many there should be.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Install {
@@ -44,6 +48,9 @@ pub struct Install {
     args: Vec<String>,
     /// The directory to run it in. Default: joinder's own.
     dir: Option<PathBuf>,
+    /// The roles whose nodes the installer need not all set up. The planner derives them from the other tasks.
+    #[serde(skip)]
+    pub optional_roles: Vec<Role>,
 }
 
 impl RunStep for Install {
@@ -66,20 +73,17 @@ impl RunStep for Install {
                 "name your installer, such as ansible-playbook",
             );
         }
-        if self.replaces_inventory() {
-            findings.report_with_help(&path.key("args"), "with its own inventory, Ansible would run on the machines in that inventory, not on the test nodes", "remove that flag; joinder sets ANSIBLE_INVENTORY. To use your own nevertheless, call Ansible from a script");
-        }
+        check_command_line(&self.command(), path, findings);
         cluster.advance_to(Stage::Initialized);
     }
 
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let cluster = create_cluster(context, task.stop).await?;
-        let handover = Handover::write(context, &cluster, task.stop)?;
+        let mut handover = Handover::write(context, &cluster, task.stop).await?;
 
         let began = Stamp::now();
-        let command = self.command();
         let run_installer =
-            async |context: &CaseContext| command.run_with_env(context, task, &handover.env).await;
+            async |context: &CaseContext| self.run_installer(context, task, &mut handover).await;
         let installer = Box::pin(watch_command(context, task.stop, run_installer)).await?;
 
         if installer
@@ -106,10 +110,43 @@ impl Install {
         }
     }
 
-    fn replaces_inventory(&self) -> bool {
-        let is_inventory_flag =
-            |arg: &String| arg.starts_with("-i") || arg.starts_with("--inventory");
-        self.program.ends_with("ansible-playbook") && self.args.iter().any(is_inventory_flag)
+    async fn run_installer(
+        &self,
+        context: &CaseContext,
+        task: &TaskContext<'_>,
+        handover: &mut Handover,
+    ) -> Result<()> {
+        let cluster = context.cluster()?;
+        let command = self.command();
+        let installer = Box::pin(command.run_with_env(context, task, &handover.env));
+        let updates = Box::pin(handover.kubeconfig.keep_current(&cluster));
+
+        let result = match select(installer, updates).await {
+            Either::Left((result, _)) => result,
+            Either::Right((error, installer)) => {
+                context.events.warn(error.to_string());
+                installer.await
+            }
+        };
+        if !matches!(result, Err(StepError::Stopped)) {
+            handover.ansible_guard.check_nothing_was_refused()?;
+        }
+        result
+    }
+
+    fn check_skipped_nodes(&self, skipped: &[(String, Role)]) -> Result<()> {
+        let required = skipped
+            .iter()
+            .filter(|(_, role)| !self.optional_roles.contains(role));
+        let names: Vec<&str> = required.map(|(name, _)| name.as_str()).collect();
+        if names.is_empty() {
+            return Ok(());
+        }
+        Err(StepError::Failed(format!(
+            "{} reports success, but has not joined {}; if that is intended, add `expect: {{nodes: {{ready: NUMBER}}}}` to the task",
+            self.program,
+            names.join(", ")
+        )))
     }
 
     /// kubeadm's errors take precedence over the installer's exit code, because expectations and known bugs refer to them.
@@ -150,8 +187,14 @@ impl Install {
         }
         installer.result?;
 
+        if let Some(error) = installer.failed_upgrade {
+            return Err(StepError::failed(
+                format!("{program} reports success although an upgrade has failed"),
+                error,
+            ));
+        }
         if installer.is_initialized {
-            return Ok(());
+            return self.check_skipped_nodes(&installer.skipped_nodes);
         }
         let problem = if has_run_kubeadm {
             "the first control-plane node is not set up"

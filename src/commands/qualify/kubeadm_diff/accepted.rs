@@ -1,0 +1,195 @@
+//! The file of accepted changes. It has a block for each change, from a line `@@ ID @@` to the next empty line.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use joinder_system::file::write_atomic;
+use joinder_system::input;
+
+use super::changes::Change;
+
+const MAX_FILE_SIZE: u64 = 64 << 20;
+const TITLE: &str = "# Intended changes of kubeadm";
+const EXPLANATION: &str =
+    "written by `joinder qualify --quick --accept`. Only the lines with @@ are read.";
+const MERGE_MARKERS: [&str; 2] = ["<<<<<<<", ">>>>>>>"];
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AcceptedFileError {
+    #[error("cannot read {}", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    #[error("cannot write {}", path.display())]
+    Write { path: PathBuf, source: io::Error },
+    #[error("{}:{line}: this is an unresolved merge conflict; keep the blocks that are intended, and remove the markers", path.display())]
+    MergeConflict { path: PathBuf, line: usize },
+    #[error("{} is not a file of accepted changes, so --accept does not write to it; name another one with --accepted", path.display())]
+    OtherFile { path: PathBuf },
+}
+
+/// The first line of a block: `@@ ID @@ in COUNT of the scenarios, set HASH`. joinder 0.4 wrote no hash.
+#[derive(Clone, Debug)]
+struct BlockHeader {
+    id: String,
+    scenario_count: Option<usize>,
+    /// A hash of the scenarios' names.
+    scenario_set: Option<String>,
+}
+
+impl BlockHeader {
+    fn parse(block: &str) -> Option<Self> {
+        let words: Vec<&str> = block
+            .lines()
+            .next()?
+            .strip_prefix("@@")?
+            .split_whitespace()
+            .collect();
+        let id = words
+            .first()
+            .filter(|id| id.chars().all(|c| c.is_ascii_hexdigit()))?;
+        let word_after = |label| {
+            words
+                .iter()
+                .skip_while(|word| **word != label)
+                .nth(1)
+                .copied()
+        };
+        Some(Self {
+            id: (*id).to_owned(),
+            // A damaged number accepts nothing.
+            scenario_count: word_after("in").map(|count| count.parse().unwrap_or(0)),
+            scenario_set: word_after("set").map(str::to_owned),
+        })
+    }
+
+    /// A block accepts what it shows, and not the same change in further scenarios.
+    fn accepts(&self, change: &Change) -> bool {
+        let Some(current) = Self::parse(&change.diff).filter(|_| self.id == change.id) else {
+            return false;
+        };
+        match (&self.scenario_set, &current.scenario_set) {
+            (Some(accepted), Some(current)) => accepted == current,
+            _ => self.scenario_count.is_none() || current.scenario_count <= self.scenario_count,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AcceptedChanges {
+    /// The blocks, and the user's text between them.
+    paragraphs: Vec<String>,
+}
+
+impl AcceptedChanges {
+    /// `None` if the file does not exist.
+    pub(crate) fn read(path: &Path) -> Result<Option<Self>, AcceptedFileError> {
+        let text = match input::read_to_string(path, MAX_FILE_SIZE) {
+            Ok(text) => input::replace_cr_line_ends(&text),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(source) => {
+                return Err(AcceptedFileError::Read {
+                    path: path.to_owned(),
+                    source,
+                });
+            }
+        };
+
+        let is_marker = |line: &str| MERGE_MARKERS.iter().any(|marker| line.starts_with(marker));
+        if let Some(index) = text.lines().position(is_marker) {
+            return Err(AcceptedFileError::MergeConflict {
+                path: path.to_owned(),
+                line: index + 1,
+            });
+        }
+        Ok(Some(Self::parse(&text)))
+    }
+
+    pub(super) fn parse(text: &str) -> Self {
+        let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
+        let paragraphs = lines
+            .split(|line| line.is_empty())
+            .flat_map(|lines| lines.chunk_by(|_, next| !next.starts_with("@@")))
+            .map(|lines| lines.join("\n") + "\n");
+        Self {
+            paragraphs: paragraphs.collect(),
+        }
+    }
+
+    /// Keeps a mistyped `--accepted` from changing some other file.
+    pub(crate) fn check_may_be_written(&self, path: &Path) -> Result<(), AcceptedFileError> {
+        let has_title = self.paragraphs.iter().any(|text| text.contains(TITLE));
+        if has_title || self.paragraphs.is_empty() || self.headers().next().is_some() {
+            return Ok(());
+        }
+        Err(AcceptedFileError::OtherFile {
+            path: path.to_owned(),
+        })
+    }
+
+    pub(crate) fn write(&self, path: &Path) -> Result<(), AcceptedFileError> {
+        write_atomic(path, self.to_text().as_bytes(), 0o644).map_err(|source| {
+            AcceptedFileError::Write {
+                path: path.to_owned(),
+                source,
+            }
+        })
+    }
+
+    pub(super) fn to_text(&self) -> String {
+        self.paragraphs.join("\n")
+    }
+
+    pub(super) fn accepts(&self, change: &Change) -> bool {
+        self.headers().any(|header| header.accepts(change))
+    }
+
+    /// Accepts all `changes`. A block without a change is removed if its scenario was `compared`; returns the IDs of those.
+    pub(super) fn update(
+        &mut self,
+        changes: &[Change],
+        compared: &BTreeSet<String>,
+    ) -> Vec<String> {
+        if self.paragraphs.is_empty() {
+            self.paragraphs.push(format!("{TITLE}, {EXPLANATION}\n"));
+        }
+
+        let mut removed = Vec::new();
+        for text in std::mem::take(&mut self.paragraphs) {
+            let Some(BlockHeader { id, .. }) = BlockHeader::parse(&text) else {
+                self.paragraphs.push(text);
+                continue;
+            };
+            match changes.iter().find(|change| change.id == id) {
+                Some(change) => self.paragraphs.push(with_header_of(change, &text)),
+                None if names_any_scenario(&text, compared) => removed.push(id),
+                None => self.paragraphs.push(text),
+            }
+        }
+
+        for change in changes {
+            if !self.accepts(change) {
+                self.paragraphs.push(change.diff.clone());
+            }
+        }
+        removed
+    }
+
+    fn headers(&self) -> impl Iterator<Item = BlockHeader> {
+        self.paragraphs
+            .iter()
+            .filter_map(|text| BlockHeader::parse(text))
+    }
+}
+
+/// The rest of the block stays, because it may have the user's comments.
+fn with_header_of(change: &Change, block: &str) -> String {
+    let header = change.diff.split_inclusive('\n').take(1);
+    header.chain(block.split_inclusive('\n').skip(1)).collect()
+}
+
+fn names_any_scenario(block: &str, scenarios: &BTreeSet<String>) -> bool {
+    block
+        .lines()
+        .filter_map(|line| line.strip_prefix("# "))
+        .any(|name| scenarios.contains(name))
+}

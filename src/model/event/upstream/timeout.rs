@@ -1,0 +1,21 @@
+//! How kubeadm, etcd and Go's libraries say that a deadline has passed.
+
+/// The word "timeout" alone is also in the URL of each request to the API server.
+const TIMEOUT_TEXTS: [&str; 11] = [
+    "deadline exceeded",
+    "would exceed context deadline",
+    "timed out",
+    "i/o timeout",
+    "handshake timeout",
+    "Client.Timeout",
+    "request did not complete within",
+    "unable to return a response in the time allotted",
+    "is not healthy after",
+    // When its wait for a new member has expired, kubeadm reports only the last response.
+    "is not started",
+    "can only promote a learner member which is in sync",
+];
+
+pub fn reports_timeout(error: &str) -> bool {
+    TIMEOUT_TEXTS.iter().any(|text| error.contains(text)) && !error.contains("panic: ")
+}

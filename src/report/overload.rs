@@ -1,0 +1,28 @@
+//! What the reports say about a case that has run on an overloaded machine.
+
+use std::time::Duration;
+
+use joinder_model::state::{Case, CaseStatus};
+
+/// Each cluster overloads a small machine for some seconds when it starts.
+const MIN_REPORTED_STARVATION: Duration = Duration::from_secs(15);
+const ADVICE: &str =
+    "run fewer jobs on this machine, give it more CPUs, or allow more time with --patience 3";
+
+/// What was measured, what it means for the result, and what to do.
+pub(crate) fn describe_overload(case: &Case) -> Option<[String; 3]> {
+    let meaning = if case.has_timed_out_by_starvation() {
+        "the timeouts of this run say nothing about kubeadm, so it is inconclusive"
+    } else if case.starvation.duration() < MIN_REPORTED_STARVATION {
+        return None;
+    } else if case.status() == CaseStatus::Failed {
+        "the run fails nevertheless, because that does not explain all of its failures"
+    } else {
+        "the times of this run are longer than usual"
+    };
+    Some([
+        case.starvation.describe(),
+        meaning.to_owned(),
+        ADVICE.to_owned(),
+    ])
+}

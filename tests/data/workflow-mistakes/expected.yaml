@@ -1,0 +1,87 @@
+# Workflows that would do harm or test something else, each with its right answer (model-labelled).
+
+- files: [install-inventory-joined-flag.yaml]
+  answer: Refused, as -i is.
+  has: 'its own inventory'
+  exitCode: 3
+
+- files: [install-inventory-launcher.yaml]
+  answer: Refused, as without the launcher.
+  has: 'its own inventory'
+  exitCode: 3
+
+- files: [install-inventory-shell.yaml]
+  answer: Refused, as without the shell.
+  has: 'its own inventory'
+  exitCode: 3
+
+- files: [install-sudo.yaml]
+  answer: Refused, because sudo drops the inventory.
+  has: 'sudo drops ANSIBLE_INVENTORY'
+  exitCode: 3
+
+- files: [secret-ansible-pass.yaml]
+  answer: The password is masked.
+  has: 'pass=\[redacted\]'
+  lacks: 'madeUp'
+  exitCode: 0
+
+- files: [secret-forms.yaml]
+  command: run --list -o json
+  answer: Each value is masked.
+  has: 'redacted'
+  lacks: 'madeUp'
+  exitCode: 0
+
+- files: [unused-matrix.yaml]
+  answer: The cases do not run the versions in their names.
+  has: 'FILE:3: the axis `kubernetes` does not set the version'
+  exitCode: 0
+
+- files: [unused-variable.yaml]
+  command: run --dry-run --kubernetes v1.35
+  answer: The flag sets the version.
+  has: 'v1\.35'
+  lacks: 'v1\.36'
+  exitCode: 0
+
+- files: [harmless.yaml]
+  command: lint
+  answer: No warning.
+  has: '1 case'
+  lacks: 'warning'
+  exitCode: 0
+
+- files: [traps.yaml]
+  command: lint
+  answer: An unused axis.
+  has: 'FILE:2: nothing reads the axis `order`'
+  exitCode: 0
+
+- files: [traps.yaml]
+  command: lint
+  answer: A worker has no etcd.
+  has: 'a worker skips the phase "etcd-join"'
+  exitCode: 0
+
+- files: [traps.yaml]
+  command: lint
+  answer: Too few nodes.
+  has: '(?s)FILE:11: `voters` expects 3.*only 2.*FILE:12: `ready` expects 4.*only 3'
+  exitCode: 0
+
+- files: [traps.yaml]
+  command: lint
+  answer: All reach the cluster of the user.
+  has: '(?s)FILE:13: this kubectl names no kubeconfig.*FILE:14: this helm.*FILE:15: this kubectl.*FILE:16: this kubectl'
+  exitCode: 0
+
+- files: [lifecycle/upgrade]
+  command: run --dry-run --kubernetes v1.37
+  answer: Nothing is left of the upgrade.
+  has: 'upgrades from v1.37 to v1.37, not from v1.36'
+
+- files: [fixed-image.yaml]
+  answer: Both cases would test the same image.
+  has: '(?s)because `image` does.*its tag says v1.35.0, not v1.37'
+  exitCode: 0

@@ -1,0 +1,26 @@
+version: 2
+vars: {count: 2, nodes: "{{ .vars.count }}", user: root}
+env: {REMOTE_USER: "{{ .vars.user }}"}
+cluster: {controlPlanes: "{{ .vars.nodes }}"}
+tasks:
+- name: install
+  install: {cmd: sh, args: [-c, 'ansible-playbook -i "$ANSIBLE_INVENTORY" -i groups.ini site.yml']}
+  expect: {members: {voters: 2}, nodes: {ready: 2}}
+- {name: again, install: {cmd: sh, args: [-c, "ansible-playbook -tinit site.yml | grep -i failed"]}}
+- {name: named, cmd: kubectl, args: ["--kubeconfig={{ .env.ARTIFACTS }}/kubeconfig", get, nodes]}
+- {name: in a node, cmd: docker, args: [exec, joinder-control-plane-1, kubectl, get, nodes]}
+- {name: quoted, install: {cmd: ansible-playbook, args: [site.yml, -e, "flags='-v -i eth0'"]}}
+- {name: comment, install: {cmd: sh, args: [-c, "# was: ansible-playbook -i hosts site.yml\nansible-playbook site.yml"]}}
+- name: script
+  cmd: sh
+  args:
+  - -ec
+  - |
+    # don't call kubectl here
+    command -v kubectl >/dev/null && cp kubectl /tmp/x; echo "now run kubectl get pods"
+    helm lint chart; kubectl version --client
+    kubectl get pod $(cat name) -o jsonpath="{.items[?(@.a)]}" \
+      --kubeconfig k
+    docker exec node sh -c 'true; kubectl get pods'
+    export KUBECONFIG=k
+    kubectl get pods

@@ -1,0 +1,63 @@
+//! An overloaded machine excuses timeouts, and nothing else.
+
+use crate::support::{Behavior, Rig, plan};
+
+const TIMEOUT: Behavior =
+    Behavior::Fails("error execution phase etcd-join: context deadline exceeded");
+const WRONG_RESULT: Behavior =
+    Behavior::Fails("error execution phase etcd-join: unknown certificate authority");
+const WORKFLOW: &str = "
+version: 2
+cluster: {name: one, controlPlanes: 3}
+load: {off: true}
+tasks:
+- {name: init, init: {}}
+- {name: join, timeout: 30s, join: {order: parallel}, expect: {joins: ok, members: {voters: 3}}}
+";
+
+async fn exit_code(is_starved: bool, behaviors: &[Behavior], later_task: &str) -> u8 {
+    let rig = Rig {
+        is_starved,
+        ..Rig::new()
+    };
+    rig.nodes
+        .set_program_output("one-control-plane-1", "false", &[], 1);
+    for (number, behavior) in (2..).zip(behaviors) {
+        rig.nodes
+            .set_behavior(&format!("one-control-plane-{number}"), behavior.clone());
+    }
+    rig.run(&plan(&format!("{WORKFLOW}{later_task}")))
+        .await
+        .exit_code()
+}
+
+#[tokio::test(start_paused = true)]
+async fn timeouts_are_inconclusive_only_on_a_starved_machine() {
+    assert_eq!(exit_code(true, &[], "").await, 0);
+    for behaviors in [&[Behavior::Hangs][..], &[TIMEOUT], &[TIMEOUT, TIMEOUT]] {
+        assert_eq!(exit_code(true, behaviors, "").await, 102);
+        assert_eq!(exit_code(false, behaviors, "").await, 100);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_result_fails_whatever_else_happens() {
+    let failing_task = "- {name: check, force: true, exec: {nodes: cp1, command: ['false']}}";
+
+    for seed in 0..12 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let mut behaviors = Vec::from_iter(rng.choice([TIMEOUT, WRONG_RESULT, Behavior::Hangs]));
+        let later_task = if rng.bool() {
+            failing_task
+        } else {
+            behaviors.insert(rng.usize(..2), WRONG_RESULT);
+            ""
+        };
+
+        assert_eq!(
+            exit_code(seed % 4 != 0, &behaviors, later_task).await,
+            100,
+            "seed {seed}"
+        );
+    }
+}
