@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::mock_engine;
 use super::searches::stored_search;
-use super::support::{FIRST, Folder, RELEASES, SECOND, THIRD, lost_fields, parse_json};
+use super::support::{FIRST, FOURTH, Folder, RELEASES, SECOND, THIRD, lost_fields, parse_json};
 
 /// Asserts that `today` has all fields of the output that is stored under this name, for each release that has it.
 fn assert_keeps_fields(name: &str, today: &Value) {
@@ -74,7 +74,7 @@ fn explain_keeps_the_fields_and_the_exit_code_of_each_result() {
 
 #[test]
 fn a_cluster_of_a_release_is_listed_with_the_same_fields() {
-    for release in [SECOND, THIRD] {
+    for release in [SECOND, THIRD, FOURTH] {
         let folder = Folder::new();
         mock_engine::start(&folder, release);
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::mock_engine;
-use super::support::{Folder, THIRD, parse_json};
+use super::support::{FOURTH, Folder, THIRD, parse_json};
 
 const SEARCH: &str = "_artifacts/explore-join-107e23a4";
 const FINDING: &str = "findings/join-cp2-memberpromote-after-memberadd-answer-lost.yaml";
@@ -46,16 +46,18 @@ fn a_stored_search_opens_with_its_findings() {
 /// with a new key of `cluster` whose default is serialized.
 #[test]
 fn the_same_command_has_the_same_fingerprint() {
-    let folder = THIRD.unpack();
-    mock_engine::start(&folder, THIRD);
+    for release in [THIRD, FOURTH] {
+        let folder = release.unpack();
+        mock_engine::start(&folder, release);
 
-    for line in THIRD.read("explore/fingerprints.txt").lines() {
-        let (fingerprint, arguments) = line.split_once(' ').expect("two columns");
+        for line in release.read("explore/fingerprints.txt").lines() {
+            let (fingerprint, arguments) = line.split_once(' ').expect("two columns");
 
-        // The journal is begun before the engine refuses the first cluster.
-        folder.joinder(&format!("explore {arguments} --artifacts {fingerprint}"), 4);
+            // The journal is begun before the engine refuses the first cluster.
+            folder.joinder(&format!("explore {arguments} --artifacts {fingerprint}"), 4);
 
-        let started = parse_json(&folder.read(&format!("{fingerprint}/search.jsonl")));
-        assert_eq!(started["fingerprint"], fingerprint, "explore {arguments}");
+            let started = parse_json(&folder.read(&format!("{fingerprint}/search.jsonl")));
+            assert_eq!(started["fingerprint"], fingerprint, "explore {arguments}");
+        }
     }
 }

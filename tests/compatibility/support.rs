@@ -13,7 +13,8 @@ use tempfile::TempDir;
 pub(crate) const FIRST: Release = Release("65aaddb");
 pub(crate) const SECOND: Release = Release("3386907");
 pub(crate) const THIRD: Release = Release("e096be70");
-pub(crate) const RELEASES: [Release; 3] = [FIRST, SECOND, THIRD];
+pub(crate) const FOURTH: Release = Release("870258d0");
+pub(crate) const RELEASES: [Release; 4] = [FIRST, SECOND, THIRD, FOURTH];
 
 /// A released commit.
 #[derive(Clone, Copy, Debug)]

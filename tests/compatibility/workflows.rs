@@ -5,7 +5,13 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::support::{Folder, RELEASES, SECOND, THIRD, parse_json, read_text};
+use super::support::{FOURTH, Folder, RELEASES, SECOND, THIRD, parse_json, read_text};
+
+/// These expect more nodes than they have, on purpose, and so have gained a warning.
+const IMPOSSIBLE: [&str; 2] = [
+    "workflows/breaks/members.yaml",
+    "workflows/breaks/nodes.yaml",
+];
 
 #[test]
 fn every_released_workflow_has_the_same_cases_and_tasks() {
@@ -24,9 +30,12 @@ fn every_released_workflow_has_the_same_cases_and_tasks() {
             .collect();
 
         assert_eq!(cases.len(), released_cases.len(), "{release:?}");
-        for (case, released) in cases.iter().zip(&released_cases) {
+        for (case, mut released) in cases.iter().zip(released_cases) {
+            if IMPOSSIBLE.iter().any(|file| case["file"] == *file) {
+                released["warnings"] = case["warnings"].clone();
+            }
             assert!(
-                contains(case, released),
+                contains(case, &released),
                 "{release:?} has {released}\nand today {case}"
             );
         }
@@ -171,6 +180,13 @@ fn the_action_and_the_reusable_workflow_keep_their_inputs_and_require_no_new_one
     for (release, file, pointer, count) in [
         (SECOND, "action.yml", "/inputs", 3),
         (THIRD, "action.yml", "/inputs", 3),
+        (FOURTH, "action.yml", "/inputs", 3),
+        (
+            FOURTH,
+            ".github/workflows/parts.yml",
+            "/on/workflow_call/inputs",
+            6,
+        ),
         (
             THIRD,
             ".github/workflows/parts.yml",
