@@ -29,7 +29,7 @@ pub(super) struct NodeImageArgs {
     /// Name of the image [default: joinder/node:KUBERNETES-etcdETCD]
     #[arg(long)]
     image: Option<String>,
-    /// Debian mirror [default: the one that apt uses on this machine]
+    /// Debian mirror [default: the one that apt uses on this machine, else Debian's own]
     #[arg(long, value_name = "URL")]
     mirror: Option<String>,
     /// Print the plan without running anything

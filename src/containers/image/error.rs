@@ -294,7 +294,7 @@ const OUTPUT_HINTS: [OutputHint; 7] = [
             "Failed getting release file",
             "Invalid Release file",
         ],
-        hint: "is the Debian mirror of this machine's apt sources reachable, and does it serve that release?",
+        hint: "is the Debian mirror reachable, and does it serve that release? `joinder build node-image --mirror` selects another",
     },
     OutputHint {
         phrases: &["unshare failed", "cannot change root directory"],

@@ -14,7 +14,6 @@ use crate::engine::{ContainerEngine, Image, label};
 use crate::image::container::temporary::{TemporaryObjects, remove_orphans};
 use crate::image::default_versions::{ETCD_IMAGE_KIND, NODE_IMAGE_KIND};
 use crate::image::error::{EngineContext, ImageError};
-use crate::image::host::apt::find_debian_mirror;
 use crate::image::host::kubeadm::default_etcd_version;
 use crate::image::host::requirements::Requirements;
 use crate::image::lookup::local_images::{has_name, kind_filter, list_built_images};
@@ -74,9 +73,8 @@ pub async fn build_node_image(
 
 /// Adds up the tools and the disk space that this machine needs to build a node image. Each part of the image (a stage)
 /// only counts if it is not in the cache yet.
-fn node_requirements<'a>(plan: &'a NodeImagePlan, cache: &Cache) -> Requirements<'a> {
+fn node_requirements(plan: &NodeImagePlan, cache: &Cache) -> Requirements {
     let mut requirements = Requirements {
-        debian_mirror: plan.debian_mirror.as_deref(),
         disk_bytes: NODE_ASSEMBLY_BYTES,
         ..Requirements::default()
     };
@@ -140,7 +138,7 @@ pub async fn build_etcd_image(
 }
 
 /// What this machine needs to assemble an image of etcd, and to compile etcd if the cache does not have it yet.
-fn etcd_requirements(plan: &EtcdImagePlan, cache: &Cache) -> Requirements<'static> {
+fn etcd_requirements(plan: &EtcdImagePlan, cache: &Cache) -> Requirements {
     let mut requirements = Requirements {
         disk_bytes: ETCD_ASSEMBLY_BYTES,
         ..Requirements::default()
@@ -166,12 +164,10 @@ pub(crate) async fn compile_and_ask_for_etcd(
     let VersionedStage { version, stage } = VersionedStage::for_kubernetes(&source)?;
     let cache = Cache::open(cache_dir)?;
 
-    let debian_mirror = find_debian_mirror();
     let requirements = Requirements {
         compiles_go: recipe_if_unbuilt(&stage, &cache).is_some(),
         // Only the node image needs a root file system, but check for that now, before the compiler has run for minutes.
         builds_rootfs: true,
-        debian_mirror: debian_mirror.as_deref(),
         disk_bytes: KUBERNETES_STAGE_BYTES,
     };
     requirements.check(cache.root())?;

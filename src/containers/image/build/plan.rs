@@ -34,7 +34,6 @@ pub struct NodeImagePlan {
     /// SHA-256 over everything in the image; its label [`label::PLAN`].
     pub(super) digest: String,
     pub(super) labels: Labels,
-    pub(super) debian_mirror: Option<String>,
 }
 
 impl NodeImagePlan {
@@ -58,10 +57,10 @@ impl NodeImagePlan {
         let kubernetes = VersionedStage::for_kubernetes(kubernetes_source)?;
         let etcd = VersionedStage::for_etcd(etcd_source)?;
         let coredns_version = coredns_version_for(&kubernetes.version)?;
-        let debian_mirror = debian_mirror.or_else(find_debian_mirror);
+        let debian_mirror = debian_mirror.unwrap_or_else(find_debian_mirror);
 
         let stages = NodeStages {
-            rootfs: Stage::rootfs(debian_mirror.clone().unwrap_or_default()),
+            rootfs: Stage::rootfs(debian_mirror),
             kubernetes: kubernetes.stage,
             etcd: etcd.stage,
             coredns: Stage::go_modules(Component::CoreDns, &coredns_version)?,
@@ -85,7 +84,6 @@ impl NodeImagePlan {
             stages,
             digest,
             labels,
-            debian_mirror,
         })
     }
 }

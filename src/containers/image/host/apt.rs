@@ -3,8 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-pub(crate) fn find_debian_mirror() -> Option<String> {
-    find_mirror_in(Path::new("/etc/apt"))
+/// Debian's own, for machines with a different distribution.
+const DEFAULT_MIRROR: &str = "http://deb.debian.org/debian";
+
+pub(crate) fn find_debian_mirror() -> String {
+    find_mirror_in(Path::new("/etc/apt")).unwrap_or_else(|| DEFAULT_MIRROR.to_owned())
 }
 
 /// The first Debian mirror in apt's sources below this folder. Files that cannot be read are skipped.

@@ -39,10 +39,27 @@ pub(crate) async fn default_etcd_version(
 }
 
 /// Finds the version of etcd in the output of `kubeadm config images list`, which has a line such as
-/// `registry.k8s.io/etcd:3.6.8-0`. The `-0` is the revision of the image.
+/// `registry.k8s.io/etcd:3.6.8-0`. The `-0` is the revision of the image, which etcd plans to drop (etcd#19798).
 pub(crate) fn etcd_in_image_list(list: &str) -> Option<Version> {
     let (_registry, tag) = list
         .lines()
         .find_map(|line| line.trim().split_once("/etcd:"))?;
-    Version::parse_etcd(tag.strip_suffix("-0")?).ok()
+    Version::parse_etcd(tag.strip_suffix("-0").unwrap_or(tag)).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn etcd_is_found_with_and_without_the_revision_of_its_image() {
+        for tag in ["3.7.4-0", "3.7.4", "v3.7.4"] {
+            let list = format!("r.example/pause:3.10\nr.example/etcd:{tag}\n");
+            assert_eq!(
+                etcd_in_image_list(&list),
+                Some(Version::parse_etcd("3.7.4").unwrap()),
+                "{tag}"
+            );
+        }
+    }
 }

@@ -17,16 +17,14 @@ const ROOTFS_PROGRAMS: [(&str, &str); 3] = [
 
 /// What the remaining parts of a build ask of this machine.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Requirements<'a> {
+pub(crate) struct Requirements {
     pub(crate) compiles_go: bool,
     pub(crate) builds_rootfs: bool,
-    /// Only needed for a root file system.
-    pub(crate) debian_mirror: Option<&'a str>,
     /// In the cache folder.
     pub(crate) disk_bytes: u64,
 }
 
-impl Requirements<'_> {
+impl Requirements {
     /// Checks that this machine meets the requirements. The error lists everything that is missing.
     pub(crate) fn check(&self, cache_dir: &Path) -> Result<(), ImageError> {
         let mut problems = Vec::new();
@@ -35,7 +33,7 @@ impl Requirements<'_> {
             problems.push(problem.to_owned());
         }
         if self.builds_rootfs {
-            problems.extend(self.rootfs_problems());
+            problems.extend(Self::rootfs_problems());
         }
         if let Some(problem) = self.disk_problem(cache_dir) {
             problems.push(problem);
@@ -49,7 +47,7 @@ impl Requirements<'_> {
     }
 
     /// Describes what this machine lacks to make a node's root file system with debootstrap.
-    fn rootfs_problems(&self) -> Vec<String> {
+    fn rootfs_problems() -> Vec<String> {
         let mut problems = Vec::new();
         for (program, package) in ROOTFS_PROGRAMS {
             if !is_installed(program) {
@@ -59,11 +57,6 @@ impl Requirements<'_> {
         if !geteuid().is_root() {
             let problem =
                 "the root file system can be made by root only: run this command as root (sudo)";
-            problems.push(problem.to_owned());
-        }
-        if self.debian_mirror.is_none() {
-            let problem =
-                "no Debian mirror in /etc/apt/sources.list.d or /etc/apt/sources.list: set one";
             problems.push(problem.to_owned());
         }
         problems
@@ -96,18 +89,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn everything_that_is_missing_is_named_at_once() {
+    fn a_full_disk_is_named_whatever_else_is_missing() {
         let dir = tempfile::tempdir().unwrap();
         let requirements = Requirements {
             compiles_go: false,
             builds_rootfs: true,
-            debian_mirror: None,
             disk_bytes: u64::MAX,
         };
 
         let error = requirements.check(dir.path()).unwrap_err().to_string();
 
-        for part in ["mirror", "MiB free", "XDG_CACHE_HOME"] {
+        for part in ["MiB free", "XDG_CACHE_HOME"] {
             assert!(error.contains(part), "{error}");
         }
     }
