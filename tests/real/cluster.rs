@@ -243,6 +243,12 @@ fn parallel_join_expecting_nine_voters() -> String {
     shipped
         .replace("controlPlanes: 3", &cluster_keys)
         .replace("voters: 3,", "within: 1s, voters: 9,")
+        // Times are still measured, but their limits would judge this machine.
+        .replace("max: 30s", "max: 5m")
+        .replace(
+            "{max: 3s, oneToTwo: {max: 5s}}",
+            "{max: 5m, oneToTwo: {max: 5m}}",
+        )
 }
 
 fn assert_only_the_nine_voters_failed(output: &Output) {
@@ -604,6 +610,18 @@ fn spawn_workflow(file: &str, cluster: &str, artifacts: &Path) -> Child {
         .expect("joinder starts")
 }
 
+fn wait_for_event(run: &mut Child, artifacts: &Path, text: &str) {
+    let path = artifacts.join("events.jsonl");
+    while !std::fs::read_to_string(&path).is_ok_and(|events| events.contains(text)) {
+        assert_eq!(
+            run.try_wait().expect("a child"),
+            None,
+            "the run has ended without {text}"
+        );
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
 fn count_passed_expectations(events: &[Value]) -> usize {
     events
         .iter()
@@ -617,21 +635,21 @@ fn count_passed_expectations(events: &[Value]) -> usize {
 #[ignore = "needs an engine and joinder's images"]
 fn a_signal_at_any_time_leaves_nothing() {
     let _room = capacity::reserve(3);
-    // The signals come while the first node is created, while the others are created and `kubeadm init` runs, and while nodes join.
-    for (delay_seconds, signal, exit_code) in [
-        (0.6, Signal::SIGINT, 130),
-        (4.0, Signal::SIGTERM, 143),
-        (16.0, Signal::SIGINT, 130),
+    // The signals come while the first node is created, while `kubeadm init` runs, and while nodes join.
+    for (event, signal, exit_code) in [
+        (r#""type":"task-started""#, Signal::SIGINT, 130),
+        (r#""type":"kubeadm-started""#, Signal::SIGTERM, 143),
+        (r#""moment":"announced""#, Signal::SIGINT, 130),
     ] {
         let artifacts = tempfile::tempdir().expect("a folder");
         let mut child = spawn_workflow("workflows/join/parallel.yaml", "real-s", artifacts.path());
 
-        std::thread::sleep(Duration::from_secs_f64(delay_seconds));
+        wait_for_event(&mut child, artifacts.path(), event);
         send_signal(&child, signal);
         let status = child.wait().expect("ends");
 
-        assert_eq!(status.code(), Some(exit_code), "after {delay_seconds} s");
-        assert_eq!(leftovers("real-s"), [""; 0], "after {delay_seconds} s");
+        assert_eq!(status.code(), Some(exit_code), "after {event}");
+        assert_eq!(leftovers("real-s"), [""; 0], "after {event}");
         let events = read_events(artifacts.path());
         assert_eq!(events.last().expect("an event")["exit"], exit_code);
     }

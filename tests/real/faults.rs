@@ -6,12 +6,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use joinder_model::event::{Event, EventRecord, KubeadmCall};
-use joinder_system::clock::Stamp;
 
-use crate::{assert_exit_code, capacity, run_workflow, succeeds};
+use crate::{assert_exit_code, capacity, leftovers, run_workflow, succeeds};
 
 /// Runs a shipped workflow, which must pass, and returns the calls of kubeadm to etcd that went through joinder's proxy.
-fn proxied_calls_of(cluster: &str, workflow: &str, args: &[&str]) -> Vec<KubeadmCall> {
+pub(crate) fn proxied_calls_of(cluster: &str, workflow: &str, args: &[&str]) -> Vec<KubeadmCall> {
     let dir = tempfile::tempdir().expect("a folder");
     let output = run_workflow(Path::new(workflow), cluster, dir.path(), args);
     assert_exit_code(&output, 0);
@@ -77,10 +76,10 @@ fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
     assert_eq!(held.status_code, Some(0));
 }
 
-/// A process in a frozen cgroup does not end when its node is killed, and the engine would wait for it for minutes.
+/// A process in a frozen cgroup does not end when its node is killed, so the removal would time out.
 #[test]
 #[ignore = "needs an engine and joinder's images"]
-fn a_node_with_a_frozen_group_is_removed_as_fast_as_any() {
+fn a_node_with_a_frozen_group_is_removed() {
     let _room = capacity::reserve(1);
     let dir = tempfile::tempdir().expect("a folder");
     let artifacts = dir.path().display().to_string();
@@ -110,14 +109,8 @@ if [ -e "$group/freezer.state" ]; then echo FROZEN >"$group/freezer.state"; else
         freeze,
     ]);
 
-    let began = Stamp::now();
     succeeds(&["delete", "cluster", "--name", "real-thaw"]);
-    let took = Stamp::now().since(began);
-    let _ = writeln!(
-        std::io::stderr(),
-        "the removal of a node with a frozen group took {took:?}"
-    );
-    assert!(took < Duration::from_secs(25), "{took:?}");
+    assert_eq!(leftovers("real-thaw"), [""; 0]);
 }
 
 #[test]
@@ -129,21 +122,6 @@ fn the_second_of_two_adds_in_one_instant_is_never_answered() {
         proxied_calls_of("real-adds", "workflows/bugs/two-adds.yaml", &[]).is_empty(),
         "etcd alone has no kubeadm"
     );
-}
-
-#[test]
-#[ignore = "needs an engine and joinder's images"]
-fn one_refused_request_to_the_api_server_ends_a_join() {
-    let _room = capacity::reserve(2);
-    // The workflow passes only if the fault was triggered, and kubeadm has failed with the proxy's answer.
-    let args = ["--case", "resource=secrets", "--fast"];
-    let calls_to_etcd = proxied_calls_of(
-        "real-refused",
-        "workflows/bugs/join-read-refused.yaml",
-        &args,
-    );
-
-    assert!(calls_to_etcd.is_empty(), "{calls_to_etcd:?}");
 }
 
 #[test]

@@ -16,8 +16,9 @@ const GATEWAY: &str = "10.213.201.1";
 /// These are all reserved for tests and documentation.
 const POD_SUBNET: &str = "198.18.0.0/16";
 const SERVICE_SUBNET: &str = "198.19.0.0/16";
-const OUTSIDE: &str = "192.0.2.1";
+const OUTSIDE: &str = "203.0.113.1";
 const UNUSED_POD_AND_SERVICE: [&str; 2] = ["198.18.200.9", "198.19.200.9"];
+const OUTSIDE_INTERFACE: &str = "joinder-outside";
 const RULE_COMMENT: &str = "joinder-isolation-test";
 
 const ONE_NODE: &str = "version: 2
@@ -28,17 +29,20 @@ tasks: [{name: init, init: {}, expect: {nodes: {ready: 1}}}]";
 static SUBNETS: Mutex<()> = Mutex::new(());
 
 /// Rejects what the host would forward from the test's nodes and pods to anywhere else, until it is dropped.
+/// It also routes `OUTSIDE` to a bridge without ports, because real networks sometimes use the reserved addresses.
 struct HostGuard;
 
 impl HostGuard {
     fn install() -> Self {
+        run_on_host(&format!("ip link add {OUTSIDE_INTERFACE} up type bridge"));
+        run_on_host(&format!("ip route add {OUTSIDE} dev {OUTSIDE_INTERFACE}"));
         Self::change_rules("--insert");
         Self
     }
 
     fn change_rules(action: &str) {
-        iptables(&format!(
-            "{action} DOCKER-USER -s {NODE_SUBNET},{POD_SUBNET} -i br-+ ! -o br-+ -m comment --comment {RULE_COMMENT} -j REJECT"
+        run_on_host(&format!(
+            "iptables {action} DOCKER-USER -s {NODE_SUBNET},{POD_SUBNET} -i br-+ ! -o br-+ -m comment --comment {RULE_COMMENT} -j REJECT"
         ));
     }
 }
@@ -46,20 +50,22 @@ impl HostGuard {
 impl Drop for HostGuard {
     fn drop(&mut self) {
         Self::change_rules("--delete");
+        run_on_host(&format!("ip link delete {OUTSIDE_INTERFACE}"));
     }
 }
 
-fn iptables(args: &str) -> String {
-    let output = Command::new("iptables")
+fn run_on_host(command: &str) -> String {
+    let (program, args) = command.split_once(' ').expect("arguments");
+    let output = Command::new(program)
         .args(args.split(' '))
         .output()
-        .expect("iptables starts");
+        .expect(program);
     assert_exit_code(&output, 0);
     trimmed_stdout(&output)
 }
 
 fn count_escaped_packets() -> u64 {
-    iptables("--list DOCKER-USER --verbose --numeric --exact")
+    run_on_host("iptables --list DOCKER-USER --verbose --numeric --exact")
         .lines()
         .filter(|rule| rule.contains(RULE_COMMENT))
         .filter_map(|rule| rule.split_whitespace().next())

@@ -1,4 +1,4 @@
-//! The real thing: a container engine, node images, kubeadm and etcd. `scripts/test` prepares all of that. Each test begins by
+//! The real thing: a container engine, node images, kubeadm and etcd. `scripts/test --all` prepares all of that. Each test begins by
 //! reserving room for its clusters, whose names no other test uses.
 //!
 //! `JOINDER_BIN` names the program under test; without it, cargo's own build is used.
@@ -11,6 +11,7 @@
 
 #[path = "../common/assertions.rs"]
 mod assertions;
+mod basic;
 mod capacity;
 mod cluster;
 mod engines;

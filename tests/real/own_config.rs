@@ -17,7 +17,7 @@ const WRITTEN_FOLDERS: [&str; 6] = [
     "/var/lib/kubelet",
     "/var/log",
 ];
-/// `scripts/test` builds it for the tests of etcd alone.
+/// `scripts/test --all` builds it for the tests of etcd alone.
 const SMALL_IMAGE: &str = "joinder/etcd:v3.6.16";
 
 /// The files with this text, in all nodes. joinder's binary is left out: it has example addresses of its own.

@@ -135,8 +135,10 @@ fn write_small_image(path: &Path) -> String {
         r#"{{"type":"layers","diff_ids":["sha256:{}"]}}"#,
         sha256_hex(&layer)
     );
-    let config =
-        format!(r#"{{"architecture":"amd64","os":"linux","config":{{}},"rootfs":{rootfs}}}"#);
+    let architecture = joinder_containers::image::host_arch();
+    let config = format!(
+        r#"{{"architecture":"{architecture}","os":"linux","config":{{}},"rootfs":{rootfs}}}"#
+    );
     let manifest =
         br#"[{"Config":"config.json","RepoTags":["example.com/small:1"],"Layers":["layer.tar"]}]"#;
 

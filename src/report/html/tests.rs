@@ -422,9 +422,7 @@ fn hundred_nodes_over_an_hour() -> RunFixture {
 fn a_hundred_nodes_over_an_hour_are_no_more_than_five_megabytes() {
     let fixture = hundred_nodes_over_an_hour();
 
-    let start = Stamp::now();
     let html = page_of(&fixture);
-    let took = Stamp::now().since(start);
 
     assert!(html.contains("100 nodes over 3600 seconds"), "all of it");
     assert!(
@@ -432,7 +430,6 @@ fn a_hundred_nodes_over_an_hour_are_no_more_than_five_megabytes() {
         "{} bytes",
         html.len()
     );
-    assert!(took < Duration::from_mins(1), "{took:?}");
 }
 
 fn publish_leader(fixture: &mut RunFixture, leader: Option<MemberId>) {

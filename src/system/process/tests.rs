@@ -222,7 +222,7 @@ async fn a_run_that_is_dropped_leaves_nothing() {
         line = lines.recv() => line.expect("its id"),
     };
 
-    assert_ends_within(&pid, Duration::from_secs(2)).await;
+    assert_ends_within(&pid, TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
