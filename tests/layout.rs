@@ -31,7 +31,7 @@ const LAYERS: [(&str, &[&str]); 5] = [
 ];
 
 /// Those that read what cargo puts into their environment.
-const BUILD_SCRIPTS: [&str; 2] = ["system/build.rs", "system/build_packer.rs"];
+const BUILD_SCRIPTS: [&str; 2] = ["commands/build.rs", "system/build_packer.rs"];
 
 /// A file with one job stays below this, with its tests. Split a file by its jobs, not by its length.
 const MAX_LINES: usize = 1_200;

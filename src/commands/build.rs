@@ -1,13 +1,77 @@
-//! Packs the JSON Schema of workflows into the binary.
+//! Packs the schema and the examples into the binary, and records what it is built from. Here, a change of these rebuilds no other crate.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "cargo speaks to a build script through the environment"
+)]
 
 #[path = "../system/build_packer.rs"]
 mod packer;
 
-use std::io;
 use std::path::Path;
+use std::process::Command;
+use std::{env, io};
 
 const SCHEMA: &str = "schema/workflow.v2.json";
 
+/// Example workflows that `joinder run join/parallel` finds in any folder.
+const EXAMPLES: [&str; 10] = [
+    "bugs",
+    "capi",
+    "cluster",
+    "etcd",
+    "explore",
+    "faults",
+    "join",
+    "lifecycle",
+    "mistakes",
+    "oracle",
+];
+
 fn main() -> io::Result<()> {
-    packer::pack_file(SCHEMA, Path::new(SCHEMA))
+    packer::pack_file(SCHEMA, Path::new(SCHEMA))?;
+    pack_examples()?;
+
+    let target = env::var("TARGET").unwrap_or_default();
+    println!("cargo::rustc-env=JOINDER_TARGET={target}");
+    // A debug build is not built again for each commit.
+    if env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+        record_commit();
+    }
+    Ok(())
+}
+
+fn pack_examples() -> io::Result<()> {
+    let mut all = String::new();
+    for group in EXAMPLES {
+        let directory = Path::new("workflows").join(group);
+        all += &packer::yaml_files(&directory, &format!("{group}/"))?;
+    }
+    packer::pack("examples", all.as_bytes())
+}
+
+fn record_commit() {
+    // The log of HEAD changes with each commit and each checkout.
+    if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"])
+        && Path::new(&log).exists()
+    {
+        println!("cargo::rerun-if-changed={log}");
+    }
+    println!("cargo::rerun-if-changed=src");
+
+    // What a ledger says about a commit must be true of that commit.
+    let suffix = match git(&["diff", "--quiet", "HEAD", "--", "src"]) {
+        Some(_) => "",
+        None => "-changed",
+    };
+    if let Some(commit) = git(&["rev-parse", "--short=12", "HEAD"]) {
+        println!("cargo::rustc-env=JOINDER_COMMIT={commit}{suffix}");
+    }
+}
+
+/// The output, if git succeeds.
+fn git(args: &[&str]) -> Option<String> {
+    let output = Command::new("git").args(args).output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+    output.status.success().then_some(text)
 }

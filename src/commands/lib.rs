@@ -4,6 +4,7 @@
 //! This crate and those below it exist for the binary `joinder` and its tests. They are not an API: any item may change in any
 //! release. `ARCHITECTURE.md` says what is in each.
 
+mod build_info;
 pub mod cli;
 pub mod explore;
 #[cfg(any(test, feature = "fuzzing"))]

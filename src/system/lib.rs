@@ -5,7 +5,6 @@
 pub mod append_log;
 #[cfg(any(test, feature = "test-support"))]
 pub mod arbitrary;
-pub mod build_info;
 pub mod clock;
 pub mod dns;
 mod enum_macro;

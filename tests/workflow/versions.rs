@@ -53,7 +53,10 @@ fn a_workflow_names_a_version_only_for_a_known_bug_an_upgrade_or_a_skew() {
 /// Stored searches and the parts of a run are identified by the planned workflow, so it must keep its version.
 #[test]
 fn an_example_is_planned_as_if_it_named_the_default_version() {
-    for example in ["join/parallel", "explore/join"] {
+    for example in [
+        "workflows/join/parallel.yaml",
+        "workflows/explore/join.yaml",
+    ] {
         let planned =
             plan_workflow_file(Path::new(example), &PlanOptions::default()).expect("a plan");
         assert_eq!(

@@ -27,11 +27,11 @@ use crate::explore::{
 use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::runner::{
     ARTIFACTS_ROOT, ClusterOptions, Conclusion, ConnectedEngine, Executor, LoadError,
-    LocalExecutor, check_replaced_programs, describe_node_image, load_workflows,
+    LocalExecutor, check_replaced_programs, describe_node_image, find_example, load_workflows,
 };
 use crate::split::{MAX_PARTS, Part};
 use joinder_containers::image::{ImageProvider, default_versions};
-use joinder_model::workflow::{CaseFilter, DurationSpec, find_example};
+use joinder_model::workflow::{CaseFilter, DurationSpec};
 use joinder_system::random;
 use joinder_system::wait::set_patience_factor;
 use joinder_tasks::plan::{Plan, PlanOptions, VERSION_VAR};

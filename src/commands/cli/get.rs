@@ -10,12 +10,14 @@ use serde_json::{Value, json};
 use super::connect::{attach_cluster, connect_runtime};
 use super::stdout::Printout;
 use super::{CommandResult, Exit, InvokedAs, OutputFormat, stderr, stdout};
-use crate::runner::{base_plan_options, load_workflows, unpublished_needs};
+use crate::runner::{
+    base_plan_options, examples_in_group, find_example, list_examples, load_workflows,
+    unpublished_needs,
+};
 use crate::split::Durations;
 use joinder_cluster::{ExistingCluster, ServerAddress};
 use joinder_containers::engine::{Container, label};
 use joinder_containers::image::PublishedImages;
-use joinder_model::workflow::{examples_in_group, find_example, list_examples};
 use joinder_system::packed::PackedFile;
 
 pub(super) async fn list_clusters(format: OutputFormat) -> CommandResult {

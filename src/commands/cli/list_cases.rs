@@ -6,8 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::stdout::Printout;
 use super::{CommandResult, OutputFormat};
-use crate::runner::assignments;
-use joinder_model::workflow::list_examples;
+use crate::runner::{assignments, list_examples};
 use joinder_tasks::plan::{Plan, Task};
 
 pub(super) fn list_cases(plans: &[&Plan], format: OutputFormat) -> CommandResult {

@@ -8,7 +8,7 @@ use anyhow::Context;
 use clap::Args;
 
 use super::{CommandResult, Exit, Failure, stderr, stdout};
-use crate::runner::base_plan_options;
+use crate::runner::{base_plan_options, example_unless_file_exists};
 use joinder_tasks::kinder::{self, Migration};
 
 /// Write a workflow of version 1, kinder's language, in version 2
@@ -33,7 +33,10 @@ impl MigrateArgs {
 /// Converts a workflow in kinder's language (version 1) to version 2, and writes it to a new file or to standard output.
 pub(super) fn migrate(args: &MigrateArgs) -> CommandResult {
     let file = args.file.display();
-    let migration = kinder::migrate_workflow(&args.file, &base_plan_options(&[]));
+    let migration = example_unless_file_exists(&args.file).and_then(|example| match example {
+        Some(_) => Ok(None),
+        None => kinder::migrate_workflow(&args.file, &base_plan_options(&[])),
+    });
     let migration = migration.map_err(|problems| Failure {
         exit: Exit::BadFile,
         message: problems.to_string(),

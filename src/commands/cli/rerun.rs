@@ -6,9 +6,9 @@ use anyhow::anyhow;
 
 use super::args::RunArgs;
 use super::{Exit, Failure, stderr};
-use crate::runner::{self, FailedCase, FailedCases, SeededCase, load_workflows};
+use crate::runner::{self, FailedCase, FailedCases, SeededCase, find_example, load_workflows};
 use joinder_model::text::make_printable;
-use joinder_model::workflow::{CaseFilter, find_example};
+use joinder_model::workflow::CaseFilter;
 use joinder_system::secret::{MASK, mask};
 use joinder_tasks::plan::{Plan, PlanOptions};
 

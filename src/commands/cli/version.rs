@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use super::connect::connect_engine;
 use super::stdout::Printout;
 use super::{CommandResult, OutputFormat};
+use crate::build_info::{COMMIT, TARGET};
 use joinder_containers::engine::EngineInfo;
 use joinder_containers::image::default_versions;
 use joinder_model::event;
-use joinder_system::build_info::{COMMIT, TARGET};
 use joinder_system::wait::timeout;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -21,8 +21,8 @@ use super::symptom::{Severity, Symptom};
 use super::task_log::RunLog;
 use super::trial_group::TrialGroup;
 use super::workflows::{plan_workflow, plan_yaml};
+use crate::runner::find_example;
 use joinder_model::record::read_events;
-use joinder_model::workflow::find_example;
 use joinder_tasks::expect::Difference;
 
 fn subject(command: &str) -> Subject {

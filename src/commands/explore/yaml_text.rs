@@ -157,7 +157,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use joinder_model::workflow::list_examples;
+    use crate::runner::list_examples;
     use joinder_tasks::plan::{PlanOptions, plan_text};
 
     fn plan_first_case(text: &str) -> Option<Value> {

@@ -474,9 +474,9 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::runner::list_examples;
     use crate::runner::{base_plan_options, load_workflows};
     use joinder_containers::engine::fake::{FakeEngine, FixedOutput};
-    use joinder_model::workflow::list_examples;
     use joinder_system::stop::Stop;
 
     /// An engine without images, whose registry has kind's.

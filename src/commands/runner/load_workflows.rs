@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::examples::{examples_in_group, plan_file_or_example};
 use joinder_cluster::config_file::Format;
 use joinder_containers::image;
-use joinder_model::workflow::{Problems, ReleaseLabels, closest_name, examples_in_group};
+use joinder_model::workflow::{Problems, ReleaseLabels, closest_name};
 use joinder_system::env;
-use joinder_tasks::kinder;
 use joinder_tasks::plan::{ClusterFlags, OFFLINE_VARIABLE, PlanOptions, PlannedFile, VERSION_VAR};
 
 #[derive(Debug)]
@@ -69,7 +69,7 @@ pub(crate) fn load_workflows(
     let mut files = Vec::new();
     for path in expand_folders(paths, &mut problems) {
         // This plans files in joinder's own language as well as those in kinder's.
-        match kinder::plan_workflow_file(&path, options) {
+        match plan_file_or_example(&path, options) {
             Ok(contents) => files.push(WorkflowFile { path, contents }),
             Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),
         }

@@ -12,6 +12,7 @@ mod cluster_options;
 mod conclusion;
 mod decision;
 mod declared_outage;
+mod examples;
 mod executor;
 mod existing_cluster;
 mod failed_cases;
@@ -54,6 +55,9 @@ pub(crate) use case_setup::{
 pub(crate) use child_executor::{ChildExecutor, log_path};
 pub(crate) use cluster_options::{LedgerKey, parse_path, parse_patience};
 pub(crate) use conclusion::{Conclusion, InconclusivePolicy, Loss, decide_exit_code};
+pub(crate) use examples::{
+    example_unless_file_exists, examples_in_group, find_example, list_examples,
+};
 pub(crate) use existing_cluster::{
     put_cluster_into_context, read_topology, reuse_programs_of_first_node,
 };

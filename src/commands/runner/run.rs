@@ -10,6 +10,7 @@ use super::case_setup::{
 };
 use super::conclusion::{Conclusion, InconclusivePolicy, ResultCode, decide_exit_code};
 use super::decision::CaseResult;
+use super::examples::plan_file_or_example;
 use super::frontend::Frontend;
 use super::kinder_case::{is_kinder_workflow, run_kinder_case};
 use super::options::{FolderLayout, RunOptions};
@@ -27,7 +28,6 @@ use joinder_model::workflow::Problems;
 use joinder_report::{ArtifactsWriter, Reporter};
 use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
-use joinder_tasks::kinder;
 use joinder_tasks::plan::{ArtifactsLocation, Language, PlanOptions};
 
 /// Why a run could not start.
@@ -201,7 +201,7 @@ impl Run<'_> {
             ..self.options.plan_options.clone()
         };
 
-        let file = kinder::plan_workflow_file(Path::new(&case.plan.file), &plan_options)
+        let file = plan_file_or_example(Path::new(&case.plan.file), &plan_options)
             .map_err(RunError::Replan)?;
         // Such a workflow has no matrix, and so exactly one plan.
         if let Some(plan) = file.plans.into_iter().next() {

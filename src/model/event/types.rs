@@ -44,6 +44,9 @@ pub enum Event {
         run_id: String,
         #[serde(rename = "joinder")]
         joinder_version: String,
+        /// The commit of joinder, in a release build.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        commit: Option<String>,
         /// The container engine.
         engine: String,
     },

@@ -142,6 +142,7 @@ impl RunFixture {
             format: EVENT_FORMAT,
             run_id: "k3v9x2ab".into(),
             joinder_version: "0.1.0".into(),
+            commit: None,
             engine: "Docker 20.10".into(),
         });
         run

@@ -14,6 +14,7 @@ const MAX_NOTES: usize = 200;
 pub struct RunInfo {
     pub id: String,
     pub joinder_version: String,
+    pub commit: Option<String>,
     /// The container engine.
     pub engine: String,
 }
@@ -82,12 +83,14 @@ impl RunState {
             Event::RunStarted {
                 run_id,
                 joinder_version,
+                commit,
                 engine,
                 ..
             } => {
                 self.info = Some(RunInfo {
                     id: run_id.clone(),
                     joinder_version: joinder_version.clone(),
+                    commit: commit.clone(),
                     engine: engine.clone(),
                 });
             }

@@ -2,13 +2,11 @@
 //!
 //! `file` reads one file; `expand` turns it into one tree per case. The meaning of the tasks is in `plan`.
 
-mod examples;
 pub mod expand;
 pub mod file;
 pub mod limits;
 mod value;
 
-pub use examples::{examples_in_group, find_example, list_examples};
 pub use expand::{ARTIFACTS_PLACEHOLDER, AxisValue, CaseFilter, ReleaseLabels};
 pub use file::{Findings, KeyPath, Problems, closest_name};
 pub use value::{Bounds, DurationSpec, OrderedMap, Selector, When};

@@ -147,7 +147,7 @@ impl LedgerEntry {
             // Which run it was part of.
             run_id: run_info.id.clone(),
             joinder_version: run_info.joinder_version.clone(),
-            commit: joinder_system::build_info::COMMIT.map(str::to_owned),
+            commit: run_info.commit.clone(),
             began: round_to_second(case.began.wall),
 
             // What was run.

@@ -10,7 +10,6 @@ use super::embedding::Embedding;
 use super::parse::{Document, parse_all_documents, parse_document};
 use super::tree::TreeSize;
 use super::{Dialect, Position, Problem, YamlNode, syntax_advice};
-use crate::workflow::examples::find_example;
 use crate::workflow::limits::{
     COPIED_VALUES_LIMIT, EXPANDED_SIZE_LIMIT, FILE_SIZE_LIMIT, IMPORT_DEPTH_LIMIT, IMPORTS_LIMIT,
     TOTAL_TEMPLATE_OUTPUT_LIMIT,
@@ -281,22 +280,13 @@ fn check_import_circle(
     ))
 }
 
-/// The text of the workflow file or pipe at `path`. If there is no such file, it is the built-in example with that name.
+/// The text of the workflow file or pipe at `path`.
 pub fn read_workflow(path: &Path) -> Result<String, Problem> {
-    if input::is_pipe(path) {
-        return read_text(path);
+    if !input::is_pipe(path) {
+        let metadata = std::fs::metadata(path).map_err(|error| cannot_read(path, &error))?;
+        check_is_regular_file(path, &metadata)?;
     }
-
-    match std::fs::metadata(path) {
-        Ok(metadata) => {
-            check_is_regular_file(path, &metadata)?;
-            read_text(path)
-        }
-        Err(error) if error.kind() == ErrorKind::NotFound => find_example(path)
-            .map_err(|advice| cannot_read(path, &error).with_help(advice.to_string())),
-        // Any other error comes again when the file is read.
-        Err(_) => read_text(path),
-    }
+    read_text(path)
 }
 
 fn check_is_regular_file(path: &Path, metadata: &Metadata) -> Result<(), Problem> {

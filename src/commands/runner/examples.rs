@@ -2,13 +2,16 @@
 
 use std::path::Path;
 
-use super::file::closest_name;
-use joinder_system::packed;
+use joinder_model::workflow::file::read_workflow;
+use joinder_model::workflow::{Problems, closest_name};
 use joinder_system::packed::PackedFile;
+use joinder_system::{input, packed};
+use joinder_tasks::kinder;
+use joinder_tasks::plan::{PlanOptions, PlannedFile};
 
 /// There is no example with the requested name. It is displayed as advice on what to do instead.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum UnknownExample {
+pub(crate) enum UnknownExample {
     #[error("did you mean the example {0}?")]
     DidYouMean(String),
     #[error("did you mean {0}, a group of examples?")]
@@ -18,12 +21,12 @@ pub enum UnknownExample {
 }
 
 /// All example workflows that are built into the program, sorted by name.
-pub fn list_examples() -> Vec<PackedFile> {
+pub(crate) fn list_examples() -> Vec<PackedFile> {
     packed!("examples").files()
 }
 
 /// The examples that `join/` or a pattern such as `bugs/reset-*` stands for; empty for any other path.
-pub fn examples_in_group(path: &Path) -> Vec<PackedFile> {
+pub(crate) fn examples_in_group(path: &Path) -> Vec<PackedFile> {
     let requested = path.to_string_lossy();
     if !requested.ends_with(['/', '*']) || !requested.contains('/') {
         return Vec::new();
@@ -36,7 +39,7 @@ pub fn examples_in_group(path: &Path) -> Vec<PackedFile> {
 }
 
 /// The text of the built-in example workflow whose name is `path`, such as `join/parallel`.
-pub fn find_example(path: &Path) -> Result<String, UnknownExample> {
+pub(crate) fn find_example(path: &Path) -> Result<String, UnknownExample> {
     let requested = path.to_string_lossy();
     let examples = list_examples();
     if let Some(example) = examples.iter().find(|example| example.name == requested) {
@@ -64,6 +67,28 @@ pub fn find_example(path: &Path) -> Result<String, UnknownExample> {
         Some(name) => Err(UnknownExample::DidYouMean(name.to_owned())),
         None => Err(UnknownExample::NoneSimilar),
     }
+}
+
+/// Plans the file at `path`, or the example of that name if there is no such file.
+pub(super) fn plan_file_or_example(
+    path: &Path,
+    options: &PlanOptions,
+) -> Result<PlannedFile, Problems> {
+    match example_unless_file_exists(path)? {
+        Some(text) => kinder::plan_workflow_text(path, &text, options),
+        None => kinder::plan_workflow_file(path, options),
+    }
+}
+
+/// The text of the example that `path` stands for. Fails if `path` names neither a file nor an example.
+pub(crate) fn example_unless_file_exists(path: &Path) -> Result<Option<String>, Problems> {
+    if input::is_pipe(path) || path.try_exists().unwrap_or(true) {
+        return Ok(None);
+    }
+    let text = find_example(path).or_else(|advice| {
+        read_workflow(path).map_err(|problem| problem.with_help(advice.to_string()))
+    })?;
+    Ok(Some(text))
 }
 
 #[cfg(test)]
