@@ -1,6 +1,11 @@
 # shellcheck shell=bash
 # What several scripts share: where they stand, how they speak, how they reach the container engine. Sourced, not run.
 
+if [ "$(uname -s)" != Linux ]; then
+  echo "error: $0 needs Linux. Here, only scripts/quickstart, and scripts/test without --all, work through Docker" >&2
+  exit 1
+fi
+
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$ROOT"
 LOGS=$ROOT/_artifacts/logs
@@ -92,6 +97,37 @@ joinder_path() { jq -r 'select(.reason == "compiler-artifact" and .target.name =
 
 # default_version KUBERNETES|ETCD: what `joinder build node-image` builds
 default_version() { sed -n "s/^pub const $1: &str = \"\(.*\)\";$/\1/p" "$ROOT/src/containers/image/default_versions.rs"; }
+
+has_image() { engine "/images/$1/json" >/dev/null 2>&1; }
+
+# The node image that joinder pulls when none was built here. It also takes etcd from it.
+published_node_image() {
+  local version; version=$(default_version KUBERNETES)
+  # the list may be in UTF-16
+  tr -d '\0\376\377' <"${JOINDER_IMAGES:-images/kindest-node}" | sed 's/#.*//' | grep -oE "[[:alnum:]][[:graph:]]*:${version%.*}\.[[:graph:]]+" | sort -V | tail -n 1
+}
+
+# find_or_pull_image node|etcd: fails if the first run would have to build its image
+find_or_pull_image() {
+  local tag published log=$LOGS/$LOG_PREFIX-pull.log
+  if [ "$1" = node ]; then tag=$(default_version KUBERNETES)-etcd; else tag=v; fi
+  if has_image "joinder/$1:$tag$(default_version ETCD)"; then return; fi
+
+  published=$(published_node_image) ||
+    fail "${JOINDER_IMAGES:-images/kindest-node} lists no node image with the minor version of $(default_version KUBERNETES): correct it, or unset JOINDER_IMAGES"
+  if has_image "$published" || has_image "${published%@*}"; then return; fi
+  say "pull ${published%@*} (log: ${log#"$ROOT/"})"
+  curl -sS --fail --noproxy '*' --unix-socket "${SOCKET#unix://}" -X POST "http://engine/images/create?fromImage=$published" >"$log" 2>&1 &&
+    has_image "$published"
+}
+
+# kind and old releases have no --offline: their nodes forward DNS queries, and route Service addresses to the host until kube-proxy runs.
+# This rule stops all that leaves joinder's range of subnets. Call `release_traffic` at the script's exit.
+TRAFFIC_RULE=(DOCKER-USER -s 10.213.0.0/16 -i br-+ '!' -o br-+ -m comment --comment "joinder-script-$$" -j REJECT)
+keep_traffic_in() {
+  iptables --insert "${TRAFFIC_RULE[@]}" 2>/dev/null || say "warning: without root and iptables, these clusters can reach your network"
+}
+release_traffic() { iptables --delete "${TRAFFIC_RULE[@]}" 2>/dev/null || true; }
 
 # Where scripts/support/with-empty-engine serves the stand-ins, in its own network namespace.
 export STAND_IN_REGISTRY=127.0.0.1:5000

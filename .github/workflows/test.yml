@@ -1,4 +1,4 @@
-# The checks that need no engine, and the README's commands with kind's published node images.
+# Both forms of scripts/test, and the README's commands with kind's published node images.
 name: Test
 on:
   pull_request:
@@ -10,6 +10,21 @@ concurrency:
   group: test-${{ github.ref }}
   cancel-in-progress: true
 jobs:
+  # As an ordinary user on Ubuntu.
+  newcomer:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+    - uses: actions/checkout@v7
+      with:
+        persist-credentials: false
+    - run: sudo sysctl -w fs.inotify.max_user_instances=8192
+    - run: scripts/quickstart --docker
+
   quick:
     strategy:
       fail-fast: false
@@ -25,14 +40,48 @@ jobs:
     - uses: actions/checkout@v7
       with:
         persist-credentials: false
-    # for actionlint
+    - run: rustup component add rustfmt clippy
+    - run: git config --global --add safe.directory "$PWD"
+    - run: scripts/test --quick
+
+  all:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+    - uses: actions/checkout@v7
+      with:
+        persist-credentials: false
     - uses: actions/setup-go@v6
       with:
         go-version: stable
         cache: false
-    - run: rustup component add rustfmt clippy
-    - run: git config --global --add safe.directory "$PWD"
-    - run: scripts/test --quick
+    - name: Make room for images and builds
+      run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+    # compiled crates, Go's build cache, tools, and the finished parts of the images
+    - uses: actions/cache@v5
+      with:
+        path: |
+          target
+          ~/test-cache
+        key: test-all-${{ hashFiles('Cargo.lock', 'images/**', 'src/containers/image/default_versions.rs') }}
+        restore-keys: test-all-
+    - name: Test
+      run: |
+        # The script needs root on Debian, and starts an engine there. Engines and image builds cannot mount on the container's overlay.
+        docker run --rm --init --privileged --cgroupns host --env CI \
+          --volume "$PWD:/joinder" --workdir /joinder --volume "$(go env GOROOT):/usr/local/go:ro" --volume /lib/modules:/lib/modules:ro \
+          --volume /var/lib/docker --volume /tmp --volume "$HOME/test-cache:/root/.cache" rust:1.95-bookworm sh -ec '
+            git config --global --add safe.directory "*"
+            rustup component add rustfmt clippy
+            export CARGO_HOME=/root/.cache/cargo CARGO_INCREMENTAL=0 PATH=$PATH:/root/.cache/cargo/bin
+            scripts/test --all'
+    - if: always()
+      run: sudo chown -R "$USER" . ~/test-cache
+    - uses: actions/upload-artifact@v7
+      if: failure()
+      with:
+        name: logs
+        path: _artifacts/logs
 
   readme:
     strategy:
@@ -56,7 +105,7 @@ jobs:
         mkdir "$RUNNER_TEMP/readme"
         # except those that need a log or a configuration of the reader's own
         # shellcheck disable=SC2016
-        sed -n '/^```sh/,/^```/{/^joinder /p}' README.md | grep -vE '\.(log|yaml)$' >"$RUNNER_TEMP/readme/commands"
+        sed -n '/^```sh/,/^```/{/^joinder /p}' README.md | grep -vE '\.(log|yaml)( |$)' >"$RUNNER_TEMP/readme/commands"
         cd "$RUNNER_TEMP/readme"
         joinder doctor
         bash -ex -o pipefail commands

@@ -30,6 +30,13 @@ prepare_docker() { # IMAGE WORK_DIR
   fi
 }
 
+# In place of kind's shared network, one that `keep_traffic_in` covers.
+create_kind_network() {
+  export KIND_EXPERIMENTAL_DOCKER_NETWORK=joinder-kind-$$
+  kind_network=$("$DOCKER" network create --subnet 10.213.254.0/24 "$KIND_EXPERIMENTAL_DOCKER_NETWORK")
+}
+remove_kind_network() { [ -z "${kind_network:-}" ] || "$DOCKER" network rm "$kind_network" >/dev/null; }
+
 is_cgroup_v1() { [ ! -f /sys/fs/cgroup/cgroup.controllers ]; }
 
 # Prints kind's configuration for a cluster of nodes with these roles.
@@ -87,6 +94,7 @@ END
 prepare_kind() {
   local roles; mapfile -t roles < <(yes control-plane | head -n "$NODES")
   kind_config "$image" "${roles[@]}" >"$out/kind.yaml"
+  create_kind_network
   provide_load_balancer $KIND_LOAD_BALANCER
   replaced+=("kind's pods had the network of joinder's image in place of kindnet, and there was no storage provisioner.")
 }

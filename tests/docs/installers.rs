@@ -104,16 +104,19 @@ fn the_action_runs_the_installer_of_its_release_only_after_a_complete_download()
 fn the_launcher_starts_no_image_from_the_placeholder_address() {
     for repository in [PLACEHOLDER.to_owned(), PLACEHOLDER.to_lowercase()] {
         let machine = StubMachine::new();
-        machine.stub("bin/docker", "");
+        machine.stub("bin/docker", "exit 1");
         let address = env!("CARGO_PKG_REPOSITORY").trim_start_matches("https://github.com/");
         let launcher = read("scripts/joinder-in-docker").replace(address, &repository);
 
         let output = machine.run(&launcher, &[]);
         assert_eq!(output.status.code(), Some(4), "{output:?}");
-        assert_eq!(machine.calls(), "");
+        assert_eq!(
+            machine.calls().trim(),
+            "docker image inspect localhost/joinder:local"
+        );
 
         machine.run(&launcher, &[("JOINDER_IMAGE", "mine")]);
-        assert!(machine.calls().starts_with("docker "));
+        assert!(machine.calls().lines().count() > 1, "{}", machine.calls());
     }
 }
 
