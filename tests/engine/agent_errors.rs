@@ -1,5 +1,7 @@
 //! An error of an agent reaches the record.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use joinder_agent::Call;
 use joinder_model::event::{Event, NodeChange};
 
@@ -50,4 +52,22 @@ async fn a_client_that_cannot_run_is_reported_once() {
         1,
         "{warnings}"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_voter_that_misses_a_few_reads_is_asked_again() {
+    // The first read is that of `init`.
+    static READS: AtomicUsize = AtomicUsize::new(0);
+    let rig = Rig::new();
+    rig.nodes.refuse_calls(|call| {
+        matches!(call, Call::Members { .. })
+            && (1..4).contains(&READS.fetch_add(1, Ordering::Relaxed))
+    });
+    let text = "{version: 2, cluster: {etcd: {members: 1, nodes: 2}}, invariants: {off: [started]},
+        tasks: [{name: init, init: {}}, {name: add, member: {add: {node: etcd2}}}]}";
+
+    let run = rig.run(&plan(text)).await;
+
+    assert_eq!(run.exit_code(), 0, "{}", run.messages());
+    assert!(READS.load(Ordering::Relaxed) > 4);
 }

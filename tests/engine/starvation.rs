@@ -4,6 +4,7 @@ use crate::support::{Behavior, Rig, plan};
 
 const TIMEOUT: Behavior =
     Behavior::Fails("error execution phase etcd-join: context deadline exceeded");
+const NO_ANSWER: Behavior = Behavior::Fails("error: cannot read linearizably: no answer in time");
 const WRONG_RESULT: Behavior =
     Behavior::Fails("error execution phase etcd-join: unknown certificate authority");
 const WORKFLOW: &str = "
@@ -34,7 +35,7 @@ async fn exit_code(is_starved: bool, behaviors: &[Behavior], later_task: &str) -
 #[tokio::test(start_paused = true)]
 async fn timeouts_are_inconclusive_only_on_a_starved_machine() {
     assert_eq!(exit_code(true, &[], "").await, 0);
-    for behaviors in [&[Behavior::Hangs][..], &[TIMEOUT], &[TIMEOUT, TIMEOUT]] {
+    for behaviors in [&[Behavior::Hangs][..], &[TIMEOUT], &[TIMEOUT, NO_ANSWER]] {
         assert_eq!(exit_code(true, behaviors, "").await, 102);
         assert_eq!(exit_code(false, behaviors, "").await, 100);
     }

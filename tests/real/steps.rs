@@ -169,7 +169,8 @@ fn assert_tasks_pass_after_init<const N: usize>(
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn one_control_plane_is_upgraded_and_another_is_restored() {
-    let _room = capacity::reserve(2);
+    // Without --fast, and with restarts of all components, these two need as much CPU time as three.
+    let _room = capacity::reserve(3);
     std::thread::scope(|scope| {
         scope.spawn(|| {
             assert_tasks_pass_after_init(

@@ -5,6 +5,7 @@ use std::error::Error as _;
 use thiserror::Error;
 
 use joinder_model::event::upstream::etcd::CallFailure;
+use joinder_model::event::upstream::timeout::NO_ANSWER;
 
 /// Messages of the transport (tonic 0.14, rustls 0.23) if no connection was made.
 const NOT_CONNECTED_MESSAGES: [&str; 3] = ["Connection refused", "certificate", "HandshakeFailure"];
@@ -36,7 +37,7 @@ impl EtcdError {
         Self {
             operation,
             endpoint: endpoint.to_owned(),
-            message: "no answer in time".into(),
+            message: NO_ANSWER.into(),
             failure: CallFailure::NoAnswer,
         }
     }

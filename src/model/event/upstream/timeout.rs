@@ -1,7 +1,11 @@
 //! How kubeadm, etcd and Go's libraries say that a deadline has passed.
 
+/// What an agent reports if its own deadline passes first. Its errors reach the host only as text.
+pub const NO_ANSWER: &str = "no answer in time";
+
 /// The word "timeout" alone is also in the URL of each request to the API server.
-const TIMEOUT_TEXTS: [&str; 11] = [
+const TIMEOUT_TEXTS: [&str; 12] = [
+    NO_ANSWER,
     "deadline exceeded",
     "would exceed context deadline",
     "timed out",

@@ -18,6 +18,8 @@ use joinder_system::wait::extend_by_patience;
 /// Longer than the time limits of the agent and of etcd, so that their errors arrive first.
 const REPLY_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_add(Duration::from_secs(2));
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// On a busy machine, a healthy member can miss the deadline of a read.
+const VOTER_SEARCH_ATTEMPTS: usize = 5;
 
 /// The node that `named` selects, or without a selector the first one whose member is a voter and answers.
 pub(in crate::step) async fn selected_node_or_answering_voter(
@@ -50,11 +52,14 @@ pub(in crate::step) async fn voter_to_ask_about(
 /// The first of the nodes whose etcd member answers and has a vote.
 async fn find_answering_voter(candidates: Vec<&Arc<Node>>) -> Result<Arc<Node>> {
     let mut errors = Vec::new();
-    for node in candidates {
-        // A member without a vote (a learner) refuses this request.
-        match list_members(node).await {
-            Ok(_) => return Ok(node.clone()),
-            Err(error) => errors.push(error.to_string()),
+    for _ in 0..VOTER_SEARCH_ATTEMPTS {
+        errors.clear();
+        for &node in &candidates {
+            // A member without a vote (a learner) refuses this request.
+            match list_members(node).await {
+                Ok(_) => return Ok(node.clone()),
+                Err(error) => errors.push(error.to_string()),
+            }
         }
     }
     Err(SelectError::no_etcd_answer("a member with a vote", &errors).into())
