@@ -19,7 +19,7 @@ cluster:
     version: "{{ .vars.etcd }}"
     # a leader whose followers stand still goes on for 10 s
     args: {max-learners: 2, heartbeat-interval: 1000, election-timeout: 10000}
-# nobody starts the two
+# nobody starts the two; their addresses are closed ports, so that etcd's attempts stay in each node
 invariants: {off: [started]}
 tasks:
 - name: init
@@ -43,10 +43,10 @@ tasks:
     tasks:
     - name: one
       ignoreError: true
-      exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, one, --learner, "--peer-urls=https://10.213.254.1:2380"]}
+      exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, one, --learner, "--peer-urls=https://127.0.0.1:1"]}
     - name: two
       ignoreError: true
-      exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, two, --learner, "--peer-urls=https://10.213.254.2:2380"]}
+      exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, two, --learner, "--peer-urls=https://127.0.0.1:2"]}
   expect:
     members: {voters: 3, learners: 1}
 - name: they go on
@@ -54,10 +54,10 @@ tasks:
 - name: one again
   description: one of the two is there already
   ignoreError: true
-  exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, one, --learner, "--peer-urls=https://10.213.254.1:2380"]}
+  exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, one, --learner, "--peer-urls=https://127.0.0.1:1"]}
 - name: two again
   ignoreError: true
-  exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, two, --learner, "--peer-urls=https://10.213.254.2:2380"]}
+  exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, two, --learner, "--peer-urls=https://127.0.0.1:2"]}
 - name: both are in
   expect: {members: {voters: 3, learners: 2, started: 3}}
 - name: delete
