@@ -56,12 +56,10 @@ async fn a_client_that_cannot_run_is_reported_once() {
 
 #[tokio::test(start_paused = true)]
 async fn a_voter_that_misses_a_few_reads_is_asked_again() {
-    // The first read is that of `init`.
     static READS: AtomicUsize = AtomicUsize::new(0);
     let rig = Rig::new();
     rig.nodes.refuse_calls(|call| {
-        matches!(call, Call::Members { .. })
-            && (1..4).contains(&READS.fetch_add(1, Ordering::Relaxed))
+        matches!(call, Call::Members { .. }) && READS.fetch_add(1, Ordering::Relaxed) < 3
     });
     let text = "{version: 2, cluster: {etcd: {members: 1, nodes: 2}}, invariants: {off: [started]},
         tasks: [{name: init, init: {}}, {name: add, member: {add: {node: etcd2}}}]}";
