@@ -9,16 +9,21 @@
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
 use serde_json::Value;
 
 use crate::measurements::with_measurements;
 
 /// A browser that takes longer hangs.
-const BROWSER_TIMEOUT: Duration = Duration::from_secs(90);
+const BROWSER_TIMEOUT: Duration = Duration::from_mins(1);
+/// On a busy machine, headless Chromium sometimes never ends. A page that hangs it does so each time.
+const BROWSER_ATTEMPTS: usize = 3;
 
 /// Text that would run scripts, add elements or command a terminal if the page did not escape it.
 const HOSTILE: &str = "</title></style></script><script>document.title='owned'</script><img src=x onerror=\"document.title='owned'\">\
@@ -142,7 +147,7 @@ fn open(chromium: &Path, page: &Path, fragment: &str, color_scheme: &str) -> Loa
     let url = format!("file://{}{fragment}", page.display());
 
     let screenshot = page.with_file_name(format!("{color_scheme}.png"));
-    run_with_timeout(
+    run_browser(
         chromium_command(chromium, profile.path(), color_scheme)
             .arg("--window-size=1400,1900")
             .arg(format!("--screenshot={}", screenshot.display()))
@@ -150,7 +155,7 @@ fn open(chromium: &Path, page: &Path, fragment: &str, color_scheme: &str) -> Loa
     );
 
     let net_log = profile.path().join("net.json");
-    let (dom, stderr) = run_with_timeout(
+    let (dom, stderr) = run_browser(
         chromium_command(chromium, profile.path(), color_scheme)
             .arg("--dump-dom")
             .arg(format!("--log-net-log={}", net_log.display()))
@@ -165,29 +170,39 @@ fn open(chromium: &Path, page: &Path, fragment: &str, color_scheme: &str) -> Loa
     }
 }
 
-/// Runs Chromium, and returns its standard output and standard error. Kills it and panics after [`BROWSER_TIMEOUT`].
-fn run_with_timeout(command: &mut Command) -> (String, String) {
+/// Runs Chromium, and returns its standard output and standard error.
+fn run_browser(command: &mut Command) -> (String, String) {
     let dir = tempfile::tempdir().expect("a folder");
     let stdout_path = dir.path().join("out");
     let stderr_path = dir.path().join("err");
-    let mut child = command
-        .stdin(Stdio::null())
-        .stdout(std::fs::File::create(&stdout_path).expect("made"))
-        .stderr(std::fs::File::create(&stderr_path).expect("made"))
-        .spawn()
-        .expect("chromium starts");
 
+    for _ in 0..BROWSER_ATTEMPTS {
+        let browser = command
+            .process_group(0)
+            .stdin(Stdio::null())
+            .stdout(std::fs::File::create(&stdout_path).expect("made"))
+            .stderr(std::fs::File::create(&stderr_path).expect("made"))
+            .spawn()
+            .expect("chromium starts");
+        if wait_or_kill(browser) {
+            return (read_lossy(&stdout_path), read_lossy(&stderr_path));
+        }
+    }
+    panic!("{command:?} hangs:\n{}", read_lossy(&stderr_path));
+}
+
+/// Returns whether the browser has ended by itself.
+fn wait_or_kill(mut browser: Child) -> bool {
     let deadline = Instant::now() + BROWSER_TIMEOUT;
-    while child.try_wait().expect("queried").is_none() {
+    while browser.try_wait().expect("queried").is_none() {
         if Instant::now() > deadline {
-            let _ = child.kill();
-            let _ = child.wait();
-            panic!("chromium hangs");
+            let _ = killpg(Pid::from_raw(browser.id().cast_signed()), Signal::SIGKILL);
+            let _ = browser.wait();
+            return false;
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-
-    (read_lossy(&stdout_path), read_lossy(&stderr_path))
+    true
 }
 
 fn read_lossy(path: &Path) -> String {
