@@ -82,6 +82,9 @@ pub(super) fn kubernetes_node_archive(
     replace_program(&mut archive, overrides.kubeadm.as_deref(), path::KUBEADM)?;
     replace_program(&mut archive, overrides.kubelet.as_deref(), path::KUBELET)?;
     replace_program(&mut archive, overrides.etcd.as_deref(), path::ETCD_OVERRIDE)?;
+    if overrides.kubeadm.is_some() {
+        archive.add_file(path::KUBEADM_OVERRIDE_MARK, 0o644, b"")?;
+    }
 
     // In a fork, which is a cluster that starts from a saved one, each node gets the files of the saved node with the same index.
     if let Some(dir) = &overrides.saved_cluster {

@@ -51,6 +51,8 @@ pub(crate) const FORK_ARCHIVE: &str = "/kind/fork.tar";
 pub const FIRST_INSPECTION: &str = "/kind/inspection.json";
 /// Where a custom etcd waits to be imported into the image store.
 pub const ETCD_OVERRIDE: &str = "/kind/override/etcd";
+/// Exists if kubeadm is the user's, which may want other images than the node has.
+pub(crate) const KUBEADM_OVERRIDE_MARK: &str = "/kind/override/has-kubeadm";
 /// Where files are staged on their way in or out; the engine's archives include this folder.
 pub(crate) const STAGING_DIR: &str = "/kind/copy";
 
