@@ -18,7 +18,6 @@ mod etcd_queries;
 mod etcd_services;
 mod export_logs;
 mod external_etcd;
-mod facts;
 mod firewall;
 mod fork_readiness;
 mod garbage;

@@ -1,7 +1,6 @@
 # shellcheck shell=sh
-# Prints a line for each of kubeadm's files, with its content in base64, and one for each file with a private key. Tabs separate
-# the columns. `$1` is the directory of the certificates, if it is not the default.
-pki=${1:-/etc/kubernetes/pki}
+# Describes kubeadm's files, with tabs between the columns. `$1` is the directory of the certificates, and `$2` that of etcd's data.
+pki=$1
 etc=/etc/kubernetes
 
 for file in "$etc"/admin.conf "$etc"/super-admin.conf "$etc"/*kubelet.conf "$etc"/controller-manager.conf "$etc"/scheduler.conf \
@@ -11,5 +10,8 @@ for file in "$etc"/admin.conf "$etc"/super-admin.conf "$etc"/*kubelet.conf "$etc
   stat -L --printf 'file\t%n\t%04a\t%u:%g\t' "$file" && base64 -w0 "$file" && echo || exit
 done
 
-# A reset keeps the backups in `tmp`, unless it runs with `--cleanup-tmp-dir`.
-grep -rlsE --exclude-dir=tmp 'PRIVATE KEY|client-key-data' /etc/kubernetes/ "$pki/" /var/lib/kubelet/pki/ | sed 's/^/private\t/'
+# The backups in `tmp` have a time in their names, and a reset keeps them unless it runs with `--cleanup-tmp-dir`.
+find -H "$etc/" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env -path "$etc/tmp" -prune -o -type f -printf 'size\t%p\t%s\n' 2>/dev/null
+grep -rlsE --exclude-dir=tmp 'PRIVATE KEY|client-key-data' "$etc/" "$pki/" /var/lib/kubelet/pki/ | sed 's/^/private\t/'
+[ ! -e "$2/member" ] || echo etcd-data
+echo end

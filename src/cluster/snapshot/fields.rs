@@ -1,6 +1,6 @@
 //! Splits a document into fields, also the documents that are embedded in it. So formatting and the order of keys are no change.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
 use base64::Engine as _;
@@ -18,6 +18,17 @@ const SERVER_KEYS: [&str; 4] = [
     "resourceVersion",
 ];
 
+/// One step on the way to a value.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Segment {
+    Key(String),
+    /// An item of a list, by its name.
+    Item(String),
+}
+
+/// Like [`Fields`], before the paths become text.
+type FieldTree = BTreeMap<Vec<Segment>, Vec<String>>;
+
 /// Parses each text only once: most are the same in hundreds of scenarios.
 #[derive(Default)]
 pub struct FieldCache(HashMap<String, Rc<Fields>>);
@@ -33,23 +44,45 @@ impl FieldCache {
 }
 
 pub(super) fn split_text(text: &str) -> Fields {
-    let mut fields = Fields::new();
-    add_text(&mut fields, "", text);
-    fields
+    let mut fields = FieldTree::new();
+    add_text(&mut fields, &[], text);
+    with_text_paths(fields)
 }
 
 pub(super) fn split_value(value: &Value) -> Fields {
-    let mut fields = Fields::new();
-    add_value(&mut fields, "", value);
+    with_text_paths(split_document(value))
+}
+
+/// An empty text, list or map has the value `""`, `[]` or `{}`.
+pub fn split_document(document: &Value) -> FieldTree {
+    let mut fields = FieldTree::new();
+    add_value(&mut fields, &[], document);
     fields
 }
 
-fn add_text(fields: &mut Fields, path: &str, text: &str) {
+/// A path becomes `spec.containers[etcd].image`.
+fn with_text_paths(tree: FieldTree) -> Fields {
+    let mut fields = Fields::new();
+    for (segments, values) in tree {
+        let mut path = String::new();
+        for segment in &segments {
+            match segment {
+                Segment::Key(key) if path.is_empty() => path.push_str(key),
+                Segment::Key(key) => path.extend([".", key]),
+                Segment::Item(name) => path.extend(["[", name, "]"]),
+            }
+        }
+        fields.entry(path).or_default().extend(values);
+    }
+    fields
+}
+
+fn add_text(fields: &mut FieldTree, path: &[Segment], text: &str) {
     if let Some(documents) = parse_documents(text) {
         for (index, document) in documents.iter().enumerate() {
             match document["kind"].as_str() {
                 Some(kind) if documents.len() > 1 => add_value(fields, &join(path, kind), document),
-                _ if index > 0 => add_value(fields, &format!("{path}[{index}]"), document),
+                _ if index > 0 => add_value(fields, &join_item(path, &index.to_string()), document),
                 _ => add_value(fields, path, document),
             }
         }
@@ -88,7 +121,7 @@ fn parse_documents(text: &str) -> Option<Vec<Value>> {
     documents.iter().all(Value::is_object).then_some(documents)
 }
 
-fn add_value(fields: &mut Fields, path: &str, value: &Value) {
+fn add_value(fields: &mut FieldTree, path: &[Segment], value: &Value) {
     match value {
         Value::Null => {}
         Value::Object(map) if !map.is_empty() => add_map(fields, path, map),
@@ -99,7 +132,7 @@ fn add_value(fields: &mut Fields, path: &str, value: &Value) {
     }
 }
 
-fn add_map(fields: &mut Fields, path: &str, map: &Map<String, Value>) {
+fn add_map(fields: &mut FieldTree, path: &[Segment], map: &Map<String, Value>) {
     let is_secret = map.get("kind").is_some_and(|kind| kind == "Secret");
     for (key, value) in map {
         if SERVER_KEYS.contains(&key.as_str()) {
@@ -114,10 +147,10 @@ fn add_map(fields: &mut Fields, path: &str, map: &Map<String, Value>) {
 }
 
 /// Objects are told apart by their name if they have one, so that one more does not move the others.
-fn add_list(fields: &mut Fields, path: &str, items: &[Value]) {
+fn add_list(fields: &mut FieldTree, path: &[Segment], items: &[Value]) {
     for item in items {
         if let Some(name) = item["name"].as_str() {
-            add_value(fields, &format!("{path}[{name}]"), item);
+            add_value(fields, &join_item(path, name), item);
         } else if item.is_object() {
             let pairs: Vec<String> = split_value(item)
                 .iter()
@@ -130,7 +163,11 @@ fn add_list(fields: &mut Fields, path: &str, items: &[Value]) {
     }
 }
 
-fn add_items<'a>(fields: &mut Fields, path: &str, items: impl IntoIterator<Item = &'a str>) {
+fn add_items<'a>(
+    fields: &mut FieldTree,
+    path: &[Segment],
+    items: impl IntoIterator<Item = &'a str>,
+) {
     fields
         .entry(path.to_owned())
         .or_default()
@@ -151,10 +188,10 @@ fn decode_base64(value: &Value) -> Value {
     }
 }
 
-fn join(path: &str, key: &str) -> String {
-    if path.is_empty() {
-        key.to_owned()
-    } else {
-        format!("{path}.{key}")
-    }
+fn join(path: &[Segment], key: &str) -> Vec<Segment> {
+    [path, &[Segment::Key(key.to_owned())]].concat()
+}
+
+fn join_item(path: &[Segment], name: &str) -> Vec<Segment> {
+    [path, &[Segment::Item(name.to_owned())]].concat()
 }

@@ -1,5 +1,6 @@
 //! The files that kubeadm has written on a node.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,18 +11,30 @@ use joinder_model::event::{Collected, NotCollected};
 
 use super::credentials::PEM_START;
 use super::fields::split_text;
-use crate::node::Node;
+use crate::kubeadm::overrides::KubeadmOverrides;
+use crate::node::{Node, path};
 
 const PRINT_FILES: &str = include_str!("../shell/print_kubeadm_files.sh");
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
 const PEM_EXTENSIONS: [&str; 3] = ["crt", "key", "pub"];
 
-pub(super) async fn read_files(
-    node: &Node,
-    certificates_dir: Option<&str>,
-) -> Collected<NodeFiles> {
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct NodeDisk {
+    pub(super) files: NodeFiles,
+    /// By path; also of the files in `/etc/kubernetes` that are not kubeadm's.
+    pub(super) sizes: BTreeMap<String, u64>,
+    pub(super) has_etcd_data: bool,
+}
+
+/// The directories come from the `config`, because nothing on a node names them after a reset.
+pub(super) async fn read_disk(node: &Node, config: &KubeadmOverrides) -> Collected<NodeDisk> {
+    let setting = |pointer| config.cluster_setting(pointer)?.as_str();
+    let directories = [
+        setting("/certificatesDir").unwrap_or("/etc/kubernetes/pki"),
+        setting("/etcd/local/dataDir").unwrap_or(path::ETCD_DATA),
+    ];
     let output = node
-        .run_script(PRINT_FILES, certificates_dir.as_slice(), SCRIPT_TIMEOUT)
+        .run_script(PRINT_FILES, &directories, SCRIPT_TIMEOUT)
         .await;
     // The script's error would quote its output, which has private keys.
     output
@@ -34,24 +47,30 @@ pub(super) async fn read_files(
         })
 }
 
-fn parse_output(output: &str) -> Option<NodeFiles> {
-    let mut files = NodeFiles::default();
+/// `None` if the output is damaged or cut off.
+fn parse_output(output: &str) -> Option<NodeDisk> {
+    let mut disk = NodeDisk::default();
     for line in output.lines() {
         match *line.split('\t').collect::<Vec<_>>() {
             ["private", path] => {
-                files.private_files.insert(path.to_owned());
+                disk.files.private_files.insert(path.to_owned());
             }
             ["file", path, mode, owner, encoded] => {
                 let content = BASE64_STANDARD.decode(encoded).ok()?;
                 let mut fields = split_file(path, &String::from_utf8_lossy(&content));
                 fields.insert("(mode)".to_owned(), vec![mode.to_owned()]);
                 fields.insert("(owner)".to_owned(), vec![owner.to_owned()]);
-                files.documents.insert(path.to_owned(), fields);
+                disk.files.documents.insert(path.to_owned(), fields);
             }
+            ["size", path, size] => {
+                disk.sizes.insert(path.to_owned(), size.parse().ok()?);
+            }
+            ["etcd-data"] => disk.has_etcd_data = true,
+            ["end"] => return Some(disk),
             _ => return None,
         }
     }
-    Some(files)
+    None
 }
 
 /// Text that is not understood is left out, because it may be a key in another format, or a damaged kubeconfig.
@@ -85,12 +104,12 @@ mod tests {
     fn a_file_has_its_fields_and_its_mode() {
         let output = line("/config.yaml", "kind: A\nmaxPods: 7\n") + "private\t/a.key\n";
 
-        let files = parse_output(&output).unwrap();
+        let files = parse_output(&format!("{output}end")).unwrap().files;
 
         assert_eq!(files.documents["/config.yaml"]["maxPods"], ["7"]);
         assert_eq!(files.documents["/config.yaml"]["(mode)"], ["0600"]);
         assert!(files.private_files.contains("/a.key"));
-        assert_eq!(parse_output("file\t/cut-off"), None);
+        assert_eq!(parse_output(&output), None);
     }
 
     #[test]
@@ -108,7 +127,7 @@ mod tests {
             ("/admin.conf", "kind: [\nclient-key-data: hunter2\n"),
             ("/admin.conf", &kubeconfig),
         ] {
-            let files = parse_output(&line(path, content)).unwrap();
+            let files = parse_output(&(line(path, content) + "end")).unwrap();
             assert!(!format!("{files:?}").contains("hunter2"), "{files:?}");
         }
     }

@@ -4,9 +4,9 @@ use joinder_model::event::snapshot::{Documents, Fields};
 use joinder_model::event::{Collected, NotCollected};
 use serde_json::{Value, json};
 
+use super::facts::{KUBEADM_ANNOTATION_PREFIX, lasting_taints};
 use super::fields::split_value;
 use crate::Cluster;
-use crate::facts::{KUBEADM_ANNOTATION_PREFIX, lasting_taints};
 
 const CORE: &str = "/api/v1";
 const APPS: &str = "/apis/apps/v1";

@@ -4,16 +4,16 @@ use futures_util::future::join_all;
 use joinder_model::event::snapshot::{Documents, Snapshot};
 use joinder_system::clock::Stamp;
 
-use super::files::read_files;
+use super::files::read_disk;
 use super::objects::read_objects;
 use crate::Cluster;
+use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::node::path;
 
 impl Cluster {
-    /// `certificates_dir` is the one in kubeadm's configuration, if that names one. After a reset, nothing on a node tells it.
-    pub async fn take_snapshot(&self, certificates_dir: Option<&str>) -> Snapshot {
+    pub async fn take_snapshot(&self, config: &KubeadmOverrides) -> Snapshot {
         let requests = self.nodes.iter().map(async |node| {
-            let files = read_files(node, certificates_dir).await;
+            let files = read_disk(node, config).await.map(|disk| disk.files);
             (self.short_name(node), files)
         });
         let nodes = join_all(requests).await;
@@ -37,7 +37,7 @@ impl Cluster {
     }
 
     /// `10.213.7.` and `fd00:10:213:7::`.
-    fn address_prefixes(&self) -> Vec<String> {
+    pub(super) fn address_prefixes(&self) -> Vec<String> {
         let subnet = self.network.subnet;
         let [a, b, c, _] = subnet.address(0).octets();
         vec![format!("{a}.{b}.{c}."), subnet.ipv6_address(0).to_string()]

@@ -11,6 +11,7 @@ use super::point::{CallPoint, Point, is_write};
 use super::point_names::{CallNames, Visit, trace_calls_and_phases};
 use super::symptom::gist;
 use super::task_log::{NodeCall, TaskLog};
+use joinder_model::event::cluster_facts::file_fact_of;
 use joinder_model::event::{ClusterFacts, Server};
 use joinder_system::clock::Stamp;
 use joinder_tasks::expect::ExpectedState;
@@ -105,6 +106,10 @@ impl Baseline {
         };
         let calls_of_any_run = traces.iter().flat_map(|trace| calls_in(trace));
 
+        let mut before = common_state(&runs.facts_before);
+        let mut after = common_state(&runs.facts_after());
+        forget_contents_of_untouched_nodes(&mut before, &mut after);
+
         Self {
             initial_kubernetes: runs.initial_kubernetes.clone(),
             kubernetes: runs.kubernetes_after_task().to_owned(),
@@ -113,8 +118,8 @@ impl Baseline {
             usual_calls: calls_of_any_run.map(name_and_last_write).collect(),
             writes: common_writes(logs, &names),
             usual_warnings: runs.gists_of_warnings(),
-            before: common_state(&runs.facts_before),
-            after: common_state(&runs.facts_after()),
+            before,
+            after,
             duration: runs.longest_duration(),
             preparation: runs.time_between_runs,
             api_calls_unwatched: runs.why_api_calls_unwatched.clone(),
@@ -264,6 +269,22 @@ fn common_state(samples: &[ClusterFacts]) -> ExpectedState {
         state.may_have.insert(source.clone(), allowed);
     }
     state
+}
+
+/// A node has hundreds of facts about contents, which a workflow would repeat for each trial. A task that changes no fact, such as a
+/// renewal, must keep them all.
+fn forget_contents_of_untouched_nodes(before: &mut ExpectedState, after: &mut ExpectedState) {
+    if before.has == after.has {
+        return;
+    }
+    for (source, facts_before) in &mut before.has {
+        if let Some(facts_after) = after.has.get_mut(source)
+            && facts_after == facts_before
+        {
+            facts_before.retain(|fact| file_fact_of(fact).is_none());
+            facts_after.clone_from(facts_before);
+        }
+    }
 }
 
 fn intersect_all(sets: impl Iterator<Item = BTreeSet<String>>) -> BTreeSet<String> {

@@ -44,8 +44,22 @@ impl ClusterFacts {
     }
 }
 
+/// The fact that a file has a `content` such as `maxPods = 77`.
+pub fn content_fact(path: &str, content: &str) -> String {
+    format!("has {path} with {content}")
+}
+
+/// For a fact about the content of a file, the fact that the file exists.
+pub fn file_fact_of(fact: &str) -> Option<&str> {
+    let (file_fact, content) = fact.split_once(" with ")?;
+    let (field, value) = content.split_once(" = ")?;
+    let is_plain = |text: &str| !text.is_empty() && text == text.trim();
+    (matches_form("has FILE", file_fact) && is_plain(field) && is_plain(value)).then_some(file_fact)
+}
+
 /// Whether `source` can report this fact at all.
 pub fn is_possible(source: &str, fact: &str) -> bool {
+    let fact = file_fact_of(fact).unwrap_or(fact);
     forms_of(source).iter().any(|form| matches_form(form, fact))
 }
 
@@ -93,6 +107,7 @@ pub fn forms_of(source: &str) -> &'static [&'static str] {
         _ => &[
             RUNS,
             "has FILE",
+            "has FILE with FIELD = VALUE",
             "has an empty FILE",
             "has a manifest for IMAGE",
             "has etcd's data",

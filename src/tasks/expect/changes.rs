@@ -210,10 +210,7 @@ async fn take_snapshot(case: &CaseContext) -> Snapshot {
     let Ok(cluster) = case.cluster() else {
         return Snapshot::empty(Stamp::now().wall);
     };
-    let certificates_dir = case.kubeadm_overrides.cluster_setting("/certificatesDir");
-    cluster
-        .take_snapshot(certificates_dir.and_then(serde_json::Value::as_str))
-        .await
+    cluster.take_snapshot(&case.kubeadm_overrides).await
 }
 
 fn select(selector: Option<&Selector>, topology: &Topology) -> Vec<String> {

@@ -9,10 +9,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, SETTLE_TIMEOUT};
-use crate::step::CaseContext;
 use joinder_cluster::Topology;
-use joinder_cluster::node::path;
-use joinder_model::event::cluster_facts::{API_SERVER, ETCD, FactLists, forms_of, is_possible};
+use joinder_model::event::cluster_facts::{
+    API_SERVER, ETCD, FactLists, file_fact_of, forms_of, is_possible,
+};
 use joinder_model::event::{ClusterFacts, Evidence, ExpectationKey, Judgement, Verdict};
 use joinder_model::workflow::DurationSpec;
 
@@ -34,7 +34,10 @@ const MAX_LISTED_FACTS: usize = 6;
 /// |---|---|
 /// | `etcd` | `has a quorum`; `cp2 is a voter` or `cp2 is a learner`, perhaps followed by `that has not started` |
 /// | `api` | `cp2 has a Node`; `cp2 has the label KEY`, `the taint KEY` or `the annotation KEY` (only kubeadm's) |
-/// | a node, such as `cp2` | `runs`; `has FILE` or `has an empty FILE`, for `/etc/kubernetes` and the kubelet's settings; `has a manifest for IMAGE`; `has etcd's data` |
+/// | a node, such as `cp2` | `runs`; `has FILE` or `has an empty FILE`, for `/etc/kubernetes` and the kubelet's settings; `has FILE with FIELD = VALUE`; `has a manifest for IMAGE`; `has etcd's data` |
+///
+/// A content reads `has /var/lib/kubelet/config.yaml with maxPods = 77`. `$CLUSTER` stands for the cluster's name, and `$SUBNET.2` for a node's address.
+/// The field of `kubeadm-flags.env` is `flags`. Key material, times, secrets and etcd's initial cluster are not among the facts.
 ///
 /// [`joinder explore`](../guides/explore.md) writes this expectation. Inconclusive if a source does not respond.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
@@ -46,7 +49,7 @@ pub struct ExpectedState {
     /// Facts that must not be true.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub lacks: FactLists,
-    /// The sources named here have no facts but these and those in `has`.
+    /// The sources named here have no facts but these, those in `has`, and the contents of their files.
     #[serde(rename = "mayHave", skip_serializing_if = "BTreeMap::is_empty")]
     pub may_have: FactLists,
     /// How long after the step this may take. Default: `10s`. After a failed step, joinder only waits this long for etcd's quorum, and only if it is set.
@@ -124,7 +127,11 @@ impl ExpectedState {
     fn differences_of_source(&self, source: &str, actual: &BTreeSet<String>) -> Vec<Difference> {
         let mut differences = Vec::new();
         for required_fact in facts_of(&self.has, source) {
-            if !actual.contains(required_fact) {
+            // A missing file is reported once, and not for each of its fields.
+            let is_file_reported = file_fact_of(required_fact).is_some_and(|file| {
+                contains_fact(&self.has, source, file) && !actual.contains(file)
+            });
+            if !actual.contains(required_fact) && !is_file_reported {
                 differences.push(Difference::missing(source, required_fact));
             }
         }
@@ -146,7 +153,7 @@ impl ExpectedState {
         let allows_only_listed_facts = self.may_have.contains_key(source);
         let is_listed =
             contains_fact(&self.has, source, fact) || contains_fact(&self.may_have, source, fact);
-        allows_only_listed_facts && !is_listed
+        allows_only_listed_facts && !is_listed && file_fact_of(fact).is_none()
     }
 
     fn sources(&self) -> BTreeSet<&str> {
@@ -258,8 +265,7 @@ impl Expectation for ExpectedState {
         let Ok(cluster) = context.case.cluster() else {
             return;
         };
-        let data_dir = etcd_data_dir(context.case);
-        let collect = async || cluster.collect_facts(data_dir).await;
+        let collect = async || cluster.collect_facts(&context.case.kubeadm_overrides).await;
 
         // A member that is only restarting must not look like a lost quorum.
         if let Some(within) = self.within {
@@ -333,16 +339,6 @@ fn report_impossible_fact(source: &str, fact: &str, context: &mut CheckContext<'
     );
 }
 
-/// Returns etcd's data folder: the one in the workflow's `ClusterConfiguration`, or kubeadm's default.
-fn etcd_data_dir(case: &CaseContext) -> &str {
-    let configured = case
-        .kubeadm_overrides
-        .cluster_setting("/etcd/local/dataDir");
-    configured
-        .and_then(serde_json::Value::as_str)
-        .unwrap_or(path::ETCD_DATA)
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -398,5 +394,25 @@ mod tests {
                 (verdict, text.to_owned())
             );
         }
+    }
+
+    #[test]
+    fn only_listed_contents_are_compared_and_a_missing_file_counts_once() {
+        let file = "has /var/lib/kubelet/config.yaml";
+        let [listed, other] =
+            ["maxPods = 77", "maxPods = 110"].map(|content| format!("{file} with {content}"));
+        let expected = ExpectedState {
+            has: [("cp2".into(), [file.into(), listed.clone()].into())].into(),
+            may_have: [("cp2".into(), BTreeSet::new())].into(),
+            ..ExpectedState::default()
+        };
+        let differences = |actual| expected.differences_of_source("cp2", &actual);
+
+        assert!(is_possible("cp2", &listed) && !is_possible(ETCD, &listed));
+        assert_eq!(
+            differences([file.into(), other].into()),
+            [Difference::missing("cp2", &listed)]
+        );
+        assert_eq!(differences([].into()), [Difference::missing("cp2", file)]);
     }
 }

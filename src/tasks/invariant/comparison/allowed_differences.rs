@@ -40,7 +40,7 @@ impl AllowedDifferences {
     ) {
         for value in old_and_new_values {
             // These values would excuse fields that have nothing to do with the setting.
-            let is_too_common = matches!(value.as_str(), "" | "true" | "false");
+            let is_too_common = matches!(value.as_str(), "" | "\"\"" | "true" | "false");
             if !is_too_common {
                 self.changed_values.push(value);
             }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use joinder_cluster::snapshot::{Segment, split_document};
 use serde_json::Value;
 
 /// Where a value is in a document. An item of a list is known by its name, and a word of a command by its flag.
@@ -70,7 +71,16 @@ pub(super) type Fields = BTreeMap<FieldPath, String>;
 /// Turns a YAML document into a flat map from the path of each value to its text.
 pub(super) fn flatten(document: &Value) -> Fields {
     let mut fields = Fields::new();
-    add_value(&mut fields, &FieldPath::root(), document);
+    for (segments, values) in split_document(document) {
+        // The path of an item already has its name.
+        if matches!(&segments[..], [.., Segment::Item(_), Segment::Key(key)] if key == "name") {
+            continue;
+        }
+        let names = segments
+            .into_iter()
+            .map(|(Segment::Key(name) | Segment::Item(name))| name);
+        add_values(&mut fields, &FieldPath(names.collect()), &values);
+    }
     fields
 }
 
@@ -94,50 +104,16 @@ pub(super) fn split_flag(word: &str) -> Option<(&str, &str)> {
     Some(word.split_once('=').unwrap_or((word, "")))
 }
 
-/// Adds the scalars in `value`, which is at `path` in a document, to the flat map `fields`. Maps
-/// and lists are descended into, and nulls are left out.
-fn add_value(fields: &mut Fields, path: &FieldPath, value: &Value) {
-    match value {
-        Value::Null => {}
-        Value::Object(map) => {
-            for (key, value) in map {
-                add_value(fields, &path.join(key), value);
+/// Gives each value a field of its own: a flag by its name, and any other but the first by its index.
+fn add_values(fields: &mut Fields, path: &FieldPath, values: &[String]) {
+    for (index, value) in values.iter().enumerate() {
+        match split_flag(value) {
+            Some((flag, value)) if path.is_list_of_flags() => {
+                add_text(fields, path.join(flag), value);
             }
-        }
-        Value::Array(items) => {
-            for (index, item) in items.iter().enumerate() {
-                add_list_item(fields, path, index, item);
-            }
-        }
-        Value::String(text) => add_text(fields, path.clone(), text),
-        other => add_text(fields, path.clone(), &other.to_string()),
-    }
-}
-
-/// Adds one item of a list to the flat map `fields`. So that the order of the list does not matter,
-/// a command-line flag is stored under the flag, and a map with a `name` under that name. Any other
-/// item is stored under its index.
-fn add_list_item(fields: &mut Fields, list_path: &FieldPath, index: usize, item: &Value) {
-    if list_path.is_list_of_flags()
-        && let Some(word) = item.as_str()
-        && let Some((flag, value)) = split_flag(word)
-    {
-        add_text(fields, list_path.join(flag), value);
-    } else if let Some(name) = item["name"].as_str() {
-        add_fields_except_name(fields, &list_path.join(name), item);
-    } else {
-        add_value(fields, &list_path.join(&index.to_string()), item);
-    }
-}
-
-/// Adds the fields of a named list item to the flat map `fields`. The name is left out, since `item_path` ends with it.
-fn add_fields_except_name(fields: &mut Fields, item_path: &FieldPath, item: &Value) {
-    let Some(map) = item.as_object() else {
-        return;
-    };
-    for (key, value) in map {
-        if key != "name" {
-            add_value(fields, &item_path.join(key), value);
+            _ if value == "{}" || value == "[]" => {}
+            _ if index == 0 => add_text(fields, path.clone(), value),
+            _ => add_text(fields, path.join(&index.to_string()), value),
         }
     }
 }

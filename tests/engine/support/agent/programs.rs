@@ -62,7 +62,7 @@ impl CallHandler {
                     self.print("yes");
                 }
             }
-            Script::ListFiles => self.print(argument(args, 1)),
+            Script::ListFiles => self.print("end"),
             Script::StageIfMounted => self.print(&target.name),
             Script::FindKubelet => self.print_instance_id("kubelet"),
             Script::FindContainer => self.print_instance_id(&target.name),

@@ -32,7 +32,10 @@ macro_rules! source {
 }
 
 const IMITATED: &[(Script, &str)] = &[
-    (Script::ListFiles, source!("cluster/shell/list_files.sh")),
+    (
+        Script::ListFiles,
+        source!("cluster/shell/print_kubeadm_files.sh"),
+    ),
     (
         Script::StageIfMounted,
         source!("cluster/node/shell/stage_if_mounted.sh"),

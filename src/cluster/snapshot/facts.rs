@@ -6,29 +6,30 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde_json::Value;
 
-use super::etcd_queries::{member_list, own_member_list};
-use super::node::Node;
-use super::running_cluster::Cluster;
-use joinder_model::event::cluster_facts::{API_SERVER, ETCD, HAS_QUORUM, RUNS as NODE_IS_RUNNING};
+use super::file_facts::describe_disk;
+use super::files::read_disk;
+use crate::etcd_queries::{member_list, own_member_list};
+use crate::kubeadm::overrides::KubeadmOverrides;
+use crate::node::Node;
+use crate::running_cluster::Cluster;
+use joinder_model::event::cluster_facts::{API_SERVER, ETCD, HAS_QUORUM};
 use joinder_model::event::{ClusterFacts, Collected, Member, NotCollected};
 
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
-const SCRIPT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Taints that follow a node's conditions, and come and go by themselves.
 const CONDITION_TAINT_PREFIX: &str = "node.kubernetes.io/";
 pub(crate) const KUBEADM_ANNOTATION_PREFIX: &str = "kubeadm.";
-
-const LIST_FILES: &str = include_str!("shell/list_files.sh");
 
 type Facts = BTreeSet<String>;
 
 impl Cluster {
     /// Describes the cluster as short sentences ("facts") about etcd's members, the Node objects, and the files on each
     /// node. etcd, an API server and all nodes are asked in parallel.
-    pub async fn collect_facts(&self, etcd_data_dir: &str) -> ClusterFacts {
+    pub async fn collect_facts(&self, config: &KubeadmOverrides) -> ClusterFacts {
         let node_requests = self.nodes.iter().map(async |node| {
-            let facts = file_facts(node, etcd_data_dir).await;
+            let disk = read_disk(node, config).await;
+            let facts = disk.map(|disk| describe_disk(&disk, &self.name, &self.address_prefixes()));
             (self.short_name(node), facts)
         });
         let (members, node_objects, files_by_node) = tokio::join!(
@@ -182,24 +183,6 @@ pub(crate) fn lasting_taints(node_object: &Value) -> Vec<&str> {
 
 fn keys(map: &Value) -> impl Iterator<Item = &String> {
     map.as_object().into_iter().flat_map(|map| map.keys())
-}
-
-/// Runs a script in the node that describes the files that kubeadm has written there, one fact per line.
-async fn file_facts(node: &Node, etcd_data_dir: &str) -> Collected<Facts> {
-    let output = node
-        .run_script(
-            LIST_FILES,
-            &[etcd_data_dir, NODE_IS_RUNNING],
-            SCRIPT_TIMEOUT,
-        )
-        .await
-        .map_err(NotCollected::from_error)?;
-
-    // The script prints its second argument last. Without that line, its output was cut off.
-    if output.lines().last() != Some(NODE_IS_RUNNING) {
-        return Err(NotCollected::from_error("its list of files is incomplete"));
-    }
-    Ok(output.lines().map(str::to_owned).collect())
 }
 
 #[cfg(test)]
