@@ -222,10 +222,10 @@ pub fn count_as_f64(number: usize) -> f64 {
     f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
-/// The smallest of the durations that at least this `fraction` of them do not exceed (the nearest-rank quantile);
+/// The smallest of the values that at least this `fraction` of them do not exceed (the nearest-rank quantile);
 /// `None` for an empty list.
-pub fn quantile(durations: &[Duration], fraction: f64) -> Option<Duration> {
-    let mut sorted = durations.to_vec();
+pub fn quantile<T: Copy + Ord>(values: &[T], fraction: f64) -> Option<T> {
+    let mut sorted = values.to_vec();
     sorted.sort();
 
     let min_rank = fraction * count_as_f64(sorted.len());
@@ -264,6 +264,6 @@ mod tests {
         assert_eq!(quantile(&seconds, 0.5), Some(Duration::from_secs(10)));
         assert_eq!(quantile(&seconds, 0.95), Some(Duration::from_secs(19)));
         assert_eq!(quantile(&seconds[..1], 0.95), Some(Duration::from_secs(20)));
-        assert_eq!(quantile(&[], 0.5), None);
+        assert_eq!(quantile::<Duration>(&[], 0.5), None);
     }
 }

@@ -11,10 +11,11 @@ use super::CheckPath;
 use crate::event::{CheckId, INVARIANTS_TASK, Judgement, Operation, UsedImage, Verdict};
 use crate::ledger::statistics::RoundOutcome;
 use crate::ledger::workflow_name::{path_name, short_name};
-use crate::state::{Case, RunState};
+use crate::state::{Case, Measure, RunState};
 use crate::text::style::shorten_middle;
 use joinder_system::owner::machine_name;
 use joinder_system::secret::MASK;
+use joinder_system::time_range::TimeRange;
 
 /// Increase it if an older joinder would misread a line. New keys alone do not need that.
 pub(super) const LEDGER_FORMAT: u32 = 1;
@@ -67,6 +68,9 @@ pub struct LedgerEntry {
     pub known_failures: Vec<Reason>,
     #[serde(rename = "ms")]
     pub millis: RoundTimes,
+    /// By component. Ledgers of joinder 0.4 lack it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub resources: BTreeMap<String, ResourceUse>,
     #[serde(rename = "load")]
     load_average: Option<f64>,
     processors: Option<usize>,
@@ -124,6 +128,15 @@ pub struct RoundTimes {
     pub tasks: BTreeMap<String, u64>,
 }
 
+/// What one component has used in a round.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct ResourceUse {
+    /// The largest resident anonymous memory on any node.
+    pub rss_bytes: u64,
+    /// The sum of all nodes.
+    pub cpu_ms: u64,
+}
+
 /// What the rounds that are counted together have in common.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RowKey {
@@ -175,6 +188,7 @@ impl LedgerEntry {
 
             // How long it took, and how busy the machine was.
             millis: RoundTimes::from_case(run, case),
+            resources: measure_resources(run, case),
             load_average: read_load_average(),
             processors: std::thread::available_parallelism().ok().map(usize::from),
             machine: machine_name(),
@@ -289,6 +303,30 @@ impl RoundTimes {
             tasks,
         }
     }
+}
+
+/// Leaves out the components that were not measured.
+fn measure_resources(run: &RunState, case: &Case) -> BTreeMap<String, ResourceUse> {
+    let round = TimeRange::new(
+        case.began,
+        case.began.after(case.duration.unwrap_or_default()),
+    );
+    let measurements = &run.cluster.measurements;
+
+    let mut resources = BTreeMap::new();
+    for component in ["etcd", "kube-apiserver", "kubelet"] {
+        let by_node = |measure| {
+            measurements
+                .amounts_between(component, measure, round)
+                .into_values()
+        };
+        if let Some(rss_bytes) = by_node(Measure::Rss).max() {
+            let cpu_time: Duration = by_node(Measure::Cpu).map(Duration::from_micros).sum();
+            let cpu_ms = to_millis(cpu_time);
+            resources.insert(component.to_owned(), ResourceUse { rss_bytes, cpu_ms });
+        }
+    }
+    resources
 }
 
 /// How long it took to initialize the cluster. For a cluster of etcd alone, that time is recorded with the case. For
