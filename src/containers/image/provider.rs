@@ -153,6 +153,24 @@ impl<'a> ImageProvider<'a> {
         ))
     }
 
+    /// The version of the image that [`Self::node_image`] would take from the engine; `None` if it would pull or build one.
+    pub async fn present_version(
+        &self,
+        request: &VersionRequest,
+    ) -> Result<Option<String>, ImageError> {
+        let image = match self.choose_node_image(request).await? {
+            Some(NodeImageChoice::Present(image) | NodeImageChoice::PresentByName(image)) => {
+                Some(image)
+            }
+            Some(NodeImageChoice::ToPull(_)) => None,
+            None => local_images::find_derived_node_image(self.engine, request).await?,
+        };
+        match image {
+            Some(image) => Ok(Some(node_versions(self.engine, &image).await?.kubernetes)),
+            None => Ok(None),
+        }
+    }
+
     /// Returns the node image of a release of Kubernetes, with the version of etcd that its kubeadm installs by
     /// default. If no such image can be pulled or put together, it is compiled, which needs root and Go.
     pub async fn release_image(&self, version: &str) -> Result<Image, ImageError> {
@@ -717,7 +735,7 @@ fn is_unavailable(error: &ImageError) -> bool {
 }
 
 /// The version of Kubernetes for a request. For a minor version, the release server is asked for its newest release.
-async fn resolve_exact_version(request: &VersionRequest) -> Result<Version, ImageError> {
+pub async fn resolve_exact_version(request: &VersionRequest) -> Result<Version, ImageError> {
     match request {
         VersionRequest::Exact(version) => Ok(version.clone()),
         VersionRequest::Minor(minor) => newest_release(*minor)

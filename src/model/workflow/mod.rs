@@ -7,7 +7,7 @@ pub mod file;
 pub mod limits;
 mod value;
 
-pub use expand::{ARTIFACTS_PLACEHOLDER, AxisValue, CaseFilter, ReleaseLabels};
+pub use expand::{ARTIFACTS_PLACEHOLDER, AxisValue, CaseFilter, ReleaseLabels, is_release_label};
 pub use file::{Findings, KeyPath, Problems, closest_name};
 pub use value::{Bounds, DurationSpec, OrderedMap, Selector, When};
 pub use value::{

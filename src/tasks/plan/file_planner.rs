@@ -405,8 +405,11 @@ impl MatrixPlanner<'_> {
                 && self.variable_use.reads_version(),
             needs_addresses: expand::uses_cluster_values(&self.workflow.root),
         };
-        let root = self.render_case(template_values, &cluster, case_problems);
-        if should_stop_checking(case_problems) {
+        let mut root = self.render_case(template_values, &cluster, case_problems);
+        let problem_count = case_problems.len();
+        self.options.labels.replace_in(&mut root, case_problems);
+        let has_unresolved_label = case_problems.len() > problem_count;
+        if has_unresolved_label || should_stop_checking(case_problems) {
             return Err(NoPlan::TasksUnchecked);
         }
 

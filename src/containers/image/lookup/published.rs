@@ -108,6 +108,11 @@ impl PublishedImages {
             .find(|image| request.accepts(&image.kubernetes))
     }
 
+    /// The newest listed version that fits.
+    pub fn find_version(&self, request: &VersionRequest) -> Option<&Version> {
+        Some(&self.find_node_image(request)?.kubernetes)
+    }
+
     /// Returns whether the list has a node image with the requested version of Kubernetes.
     pub fn has_node_image(&self, request: &VersionRequest) -> bool {
         self.find_node_image(request).is_some()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use thiserror::Error;
@@ -11,7 +11,7 @@ use super::http::without_credentials;
 use super::server_layout::{path_on_known_server, starts_with_channel};
 use crate::image::host::binaries::KUBERNETES_BINARIES;
 use crate::image::host::files::has_extension;
-use crate::image::version::Version;
+use crate::image::version::{Version, VersionRequest};
 
 pub(super) const NODE_BINARIES: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
 pub(super) const IMAGE_ARCHIVES: [&str; 4] = [
@@ -110,9 +110,13 @@ impl ReleaseSource {
         if text.starts_with("http://") || text.starts_with("https://") {
             return Self::from_url(text);
         }
-        match Version::try_parse(text) {
-            Some(version) => Self::for_version(&version),
-            None => Self::Local(text.into()),
+        match VersionRequest::parse(text) {
+            Ok(VersionRequest::Exact(version)) => Self::for_version(&version),
+            // For kinder, `v1.37` is the name of a directory.
+            Ok(VersionRequest::Minor(minor)) if !Path::new(text).exists() => {
+                Self::Label(format!("release/stable-{minor}"))
+            }
+            _ => Self::Local(text.into()),
         }
     }
 
@@ -189,7 +193,8 @@ mod tests {
                 "./bin/kubeadm",
                 ReleaseSource::Local("./bin/kubeadm".into()),
             ),
-            ("v1.37", ReleaseSource::Local("v1.37".into())),
+            // No directory has this name.
+            ("v1.37", ReleaseSource::Label("release/stable-1.37".into())),
             (
                 "image:joinder/node:x",
                 ReleaseSource::Image("joinder/node:x".into()),

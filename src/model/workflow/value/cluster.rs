@@ -15,7 +15,7 @@ pub struct ClusterSpec {
     /// The cluster's name. `--name` overrides it. Default: `joinder`.
     pub name: Option<String>,
     /// Kubernetes version: `v1.36.3` is exactly this version, `v1.36` any patch version. Locally built node images are preferred to those
-    /// published by kind. Default: any patch version of joinder's default minor version.
+    /// published by kind. A label such as `ci/latest` is looked up. Default: any patch version of joinder's default minor version.
     pub kubernetes: Option<String>,
     /// Settings of etcd.
     #[serde(default, skip_serializing_if = "is_default")]

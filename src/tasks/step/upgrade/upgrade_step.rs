@@ -53,7 +53,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Upgrade {
-    /// The new version of Kubernetes, `v1.37.3`, or `v1.37` for any patch version. kubeadm supports one minor version at a time.
+    /// The new version of Kubernetes, `v1.37.3`, a label such as `ci/latest`, or `v1.37` for any patch version. kubeadm supports one minor version at a time.
     /// `current` installs nothing: the nodes' kubeadm applies the configuration and its patches again.
     pub to: String,
     /// The new version of etcd. Default: that of the node image. kubeadm never installs an older etcd.
