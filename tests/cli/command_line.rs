@@ -316,7 +316,7 @@ fn a_bad_command_line_is_exit_2() {
             "--against-image",
             "a:1",
         ],
-        &["qualify", "v1.37", "--against", "v1.36.3"],
+        &["qualify", "v1", "--against", "v1.36.3"],
         &["qualify", "v1.36.3", "--against", "1.36.3"],
     ] {
         let output = joinder(args);

@@ -18,3 +18,4 @@ mod output_safety;
 mod pods;
 mod results;
 mod support;
+mod version_labels;

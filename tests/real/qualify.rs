@@ -77,26 +77,54 @@ fn qualify(directory: &Path, image: &str, kubeadm: &[u8], flags: &[&str]) -> Out
 }
 
 #[test]
-#[ignore = "needs an engine and joinder's images"]
-fn a_planted_change_is_the_only_one_and_fails_until_it_is_accepted() {
+#[ignore = "needs an engine, joinder's images and Go"]
+fn planted_changes_are_the_only_ones_of_a_branch_and_fail_until_they_are_accepted() {
     let _room = capacity::reserve_all();
     let directory = tempfile::tempdir().expect("a directory");
-    let (image, release) = block_on(read_release("real-qualify-planted"));
-    let planted = replace_text(&release, "X-Remote-Group", "X-Remote-Grope");
+    let (image, _) = block_on(read_release("real-qualify-planted"));
+    let branch =
+        std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("target/branch-kubeadm/kubeadm"))
+            .expect("run: scripts/support/build-branch-kubeadm target/branch-kubeadm");
+    let planted = replace_text(&branch, "X-Remote-Group", "X-Remote-Grope");
+    // This flag also makes a small pod subnet valid, which only combinations of settings have.
+    let planted = replace_text(&planted, "allocate-node-cidrs", "allocate-node-cidrz");
+    let diff =
+        "+++ b/cmd/kubeadm/kubeadm.go\n@@ -24,0 +25 @@\n+\tutilerrors.HandleError(app.Run())\n";
+    std::fs::write(directory.path().join("branch.diff"), diff).expect("written");
+    let run = |flags: &[&str], code| {
+        let output = qualify(directory.path(), &image, &planted, flags);
+        assert_exit_code(&output, code);
+        combined_output(&output)
+    };
 
-    let output = qualify(directory.path(), &image, &planted, &[]);
-    assert_exit_code(&output, 100);
+    let page = run(&["--diff", "branch.diff"], 100);
+    assert_contains(&page, "--requestheader-group-headers=X-Remote-Grope");
+    assert_contains(&page, "new problems: 0;");
     assert_contains(
-        &combined_output(&output),
-        "--requestheader-group-headers=X-Remote-Grope",
+        &page,
+        "Changed lines that no scenario has executed: 0 of 1.",
     );
-    assert_contains(&combined_output(&output), "new problems: 0; changes: 1;");
+    for change in page.split("\n@@ ").skip(1) {
+        let is_planted = ["X-Remote-Grope", "allocate-node-cidr", "podSubnet"]
+            .iter()
+            .any(|text| change.contains(text));
+        assert!(is_planted, "{change}");
+    }
 
-    assert_exit_code(
-        &qualify(directory.path(), &image, &planted, &["--accept"]),
-        0,
+    let mut ids = page
+        .split("--scenario ")
+        .skip(1)
+        .filter_map(|rest| rest.split('`').next());
+    let reduced = ids
+        .find(|id| id.ends_with(":0"))
+        .expect("a combination that is reduced to its subnet");
+    assert_contains(
+        &run(&["--scenario", reduced], 100),
+        "the new kubeadm: exit code 1",
     );
-    assert_exit_code(&qualify(directory.path(), &image, &planted, &[]), 0);
+
+    run(&["--accept"], 0);
+    run(&[], 0);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use anyhow::{anyhow, bail};
 
 pub(super) use crate::runner::{parse_path, parse_patience};
 use joinder_containers::image::version::VersionRequest;
+use joinder_model::workflow::is_release_label;
 use joinder_model::workflow::limits::ROUNDS_LIMIT;
 use joinder_model::workflow::{DurationSpec, ErrorWithHelp, NodeVersion, Selector, SelectorTerm};
 use joinder_tasks::step::kubernetes_minor;
@@ -82,10 +83,15 @@ pub(super) fn parse_assignment(text: &str) -> anyhow::Result<(String, String)> {
     }
 }
 
-/// Checks that the text is a version of Kubernetes, and returns it with a leading `v`.
+/// Checks that the text is a version of Kubernetes, and returns it with a leading `v`. A label is left to `version_labels.rs`.
 pub(super) fn parse_version(text: &str) -> anyhow::Result<String> {
+    if is_release_label(text) {
+        return Ok(text.to_owned());
+    }
     if kubernetes_minor(text).is_none() || VersionRequest::parse(text).is_err() {
-        bail!("write it as in v1.37.3, or v1.37 for any patch version");
+        bail!(
+            "write it as in v1.37.3, or v1.37 for any patch version, or as a label such as ci/latest"
+        );
     }
     Ok(format!("v{}", text.trim_start_matches('v')))
 }

@@ -6,10 +6,12 @@ use anyhow::anyhow;
 use clap::Args;
 
 use super::signals::open_engine_client;
-use super::{CommandResult, Exit, Signals, stderr};
+use super::{CommandResult, Exit, Failure, Signals, stderr};
+use joinder_containers::image::version::VersionRequest;
 use joinder_containers::image::{
     self, BinarySource, BuiltImage, EtcdImagePlan, NodeImagePlan, default_versions,
 };
+use joinder_model::workflow::is_release_label;
 use joinder_system::env;
 
 #[derive(Debug, Args)]
@@ -17,7 +19,7 @@ use joinder_system::env;
     after_help = "Examples:\n  joinder build node-image\n  joinder build node-image --kubernetes v1.37.2 --etcd-version 3.7.3\n  joinder build node-image --kubernetes ./_output/bin --etcd ./bin"
 )]
 pub(super) struct NodeImageArgs {
-    /// Kubernetes version, downloaded or else compiled, or a directory with the binaries
+    /// Kubernetes version or label, downloaded or else compiled, or a directory with the binaries
     #[arg(long, value_name = "VERSION|DIR", default_value = default_versions::KUBERNETES)]
     kubernetes: BinarySource,
     /// etcd version, built from its Go modules
@@ -97,7 +99,8 @@ pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
         Some(path) => BinarySource::Dir(path),
         None => BinarySource::Version(args.etcd_version),
     };
-    let plan = NodeImagePlan::new(&args.kubernetes, &etcd, args.image.as_deref(), args.mirror)
+    let kubernetes = with_exact_version(args.kubernetes).await?;
+    let plan = NodeImagePlan::new(&kubernetes, &etcd, args.image.as_deref(), args.mirror)
         .map_err(|error| Exit::BadCommandLine.because(error))?;
     if args.dry_run {
         stderr::print(&plan.to_string());
@@ -116,6 +119,25 @@ pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
     .await;
     let image = signals.set_exit_code_on_error(result)?;
     Ok(report_built_image(&image))
+}
+
+/// Looks up a minor version, or a label that is not also a directory.
+async fn with_exact_version(source: BinarySource) -> Result<BinarySource, Failure> {
+    if let BinarySource::Version(text) = &source
+        && let Ok(request) = VersionRequest::parse(text)
+    {
+        let version = image::resolve_exact_version(&request).await?;
+        return Ok(BinarySource::Version(version.tagged()));
+    }
+    if let BinarySource::Dir(path) = &source
+        && let Some(label) = path.to_str().filter(|text| is_release_label(text))
+        && !path.exists()
+    {
+        let version = image::resolve_release_label(label)
+            .map_err(|error| Exit::BadEnvironment.because(error))?;
+        return Ok(BinarySource::Version(version));
+    }
+    Ok(source)
 }
 
 /// Runs `joinder build etcd-image`. `--source` is `go`, `debian`, or else a folder, which may be written as `path:FOLDER`.

@@ -65,13 +65,13 @@ pub(super) struct CreateArgs {
     external_load_balancer: bool,
     /// Kubernetes version of the node image
     #[arg(long, value_name = "VERSION")]
-    kubernetes: Option<String>,
+    pub(super) kubernetes: Option<String>,
     /// etcd version of the node image, or of the external etcd
     #[arg(long, value_name = "VERSION")]
     etcd_version: Option<String>,
     /// Use another version's kubeadm and kubelet on some nodes, as in workers=v1.35.4 or cp2=v1.35.4; can be repeated
     #[arg(long, value_name = "NODES=VERSION", value_parser = parse_node_version)]
-    node_version: Vec<NodeVersion>,
+    pub(super) node_version: Vec<NodeVersion>,
     /// Order in which nodes join
     #[arg(long, value_enum, default_value_t = JoinOrder::Parallel)]
     order: JoinOrder,

@@ -10,6 +10,7 @@ use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
 use super::kinder::{action, e2e, test_workflow, variant};
 use super::pflag::is_help_or_version;
 use super::run::OutputStyle;
+use super::version_labels::resolve_labels;
 use super::{
     CommandResult, Exit, InvokedAs, advise, agent, build, cp, create, delete, doctor, exec,
     explain, explore, export, gc, get, help, kinder, kubeconfig, lint, list_runs, load_images,
@@ -124,7 +125,8 @@ fn exit_on_panic() {
 }
 
 /// Calls the function that implements the command.
-async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
+async fn dispatch(mut command: Command, invoked_as: InvokedAs) -> CommandResult {
+    resolve_labels(&mut command)?;
     match command {
         Command::Run(args) => run::run(&args, OutputStyle::Joinder).await,
         Command::Explore(args) => explore::explore(&args).await,

@@ -285,10 +285,15 @@ fn classify_explore_error(error: &ExploreError) -> Exit {
 
 fn classify_diff_error(error: &DiffError) -> Exit {
     match error {
-        DiffError::NotKubeadm { .. } | DiffError::WrongVersion { .. } => Exit::BadCommandLine,
+        DiffError::NotKubeadm { .. }
+        | DiffError::WrongVersion { .. }
+        | DiffError::NoStamp { .. }
+        | DiffError::NoCoverage
+        | DiffError::UnknownScenario(_) => Exit::BadCommandLine,
         DiffError::Scenarios(_) => Exit::Unexpected,
         DiffError::Engine(_)
         | DiffError::Session(_)
+        | DiffError::Covdata(_)
         | DiffError::Prepare { .. }
         | DiffError::WriteFile { .. }
         | DiffError::Stopped => Exit::BadEnvironment,

@@ -45,7 +45,7 @@ Exit codes: 0 only known bugs, 100 a new finding, 102 trials are left untried or
 
 Examples:
   joinder explore join
-  joinder explore reset v1.37.3 --against v1.36.3
+  joinder explore reset v1.37 --against v1.36
   joinder explore join --kubeadm ./kubeadm --deep --budget 1h
   joinder explore my.yaml --task 'second join' --find-points";
 
@@ -79,7 +79,7 @@ pub(super) struct ExploreArgs {
     /// The version of kubeadm, as in v1.37.3; an upgrade goes to it. A workflow gets it as the variable `kubernetes` [default: the
     /// workflow's]
     #[arg(id = "kubernetes", value_name = "VERSION", value_parser = parse_version)]
-    version: Option<String>,
+    pub(super) version: Option<String>,
     /// The task of the workflow that is explored; the tasks before it set up the cluster
     #[arg(long, value_name = "NAME")]
     task: Option<String>,
@@ -97,7 +97,7 @@ pub(super) struct ExploreArgs {
     budget: DurationSpec,
     /// Count as new only findings that this version does not have
     #[arg(long, value_name = "VERSION", value_parser = parse_version)]
-    against: Option<String>,
+    pub(super) against: Option<String>,
     #[command(flatten)]
     cluster: ClusterOptions,
     #[command(flatten)]

@@ -41,6 +41,7 @@ mod planned_addresses;
 mod pod;
 mod qualify;
 mod qualify_kubeadm;
+mod qualify_versions;
 mod report;
 mod rerun;
 mod run;
@@ -54,6 +55,7 @@ mod stderr;
 mod stdout;
 mod version;
 mod version_flag;
+mod version_labels;
 mod watch;
 mod workflow_keys;
 

@@ -3,17 +3,18 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{anyhow, bail};
+use anyhow::anyhow;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use semver::Version;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::arg_parsers::{Partition, parse_duration};
+use super::arg_parsers::{Partition, parse_duration, parse_version};
 use super::args::{CountAs, inconclusive_policy};
 use super::placement::{Placement, PlacementArgs, is_stream};
 use super::qualify_kubeadm::{KubeadmComparison, QuickArgs};
+use super::qualify_versions::{PatchSource, choose_exact_version};
 use super::signals::{connect_engine_unless_stopped, open_engine_client};
 use super::stdout::Printout;
 use super::{
@@ -22,7 +23,7 @@ use super::{
 use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::qualify::{
     self, Candidate, Comparison, ComparisonFolder, Exemption, Gap, ImagePair, Page, RoundReceiver,
-    RoundRunner, Side, Test, VersionPair, next_round,
+    RoundRunner, ScenarioId, Side, Test, VersionPair, next_round,
 };
 use crate::runner::{
     ARTIFACTS_ROOT, ChildExecutor, ClusterOptions, Conclusion, check_program_files,
@@ -33,6 +34,8 @@ use joinder_model::workflow::DurationSpec;
 use joinder_system::random;
 
 const CLUSTER_NAME: &str = "qualify";
+/// The cluster of `--quick` mostly waits for its upgrade, so both builds run it at the same time if the machine has room.
+const QUICK_NODE_COUNT: usize = 3;
 
 const IMAGE_HELP: &str =
     "Test this node image, which has the version in question [default: the release]";
@@ -47,24 +50,24 @@ Exit codes: 0 no new problem in the tests that have run, 100 a new problem or a 
 is unexplained in both versions or not compared yet, a ledger is damaged, the comparison of kubeadm is missing or incomplete, or with --merge a part is missing.
 
 Examples:
-  joinder qualify v1.37.3 --against v1.36.3
-  joinder qualify v1.37.3 --kubeadm ./kubeadm --against v1.37.3 --quick
-  joinder qualify v1.37.3 --image my/node:fix --against v1.37.3
-  joinder qualify v1.37.3 --against v1.36.3 --on kubernetes --parts 20
-  joinder qualify v1.37.3 --against v1.36.3 --part 1/4 --artifacts part-1
-  joinder qualify v1.37.3 --against v1.36.3 --merge part-*/rounds.jsonl
+  joinder qualify v1.37 --against v1.36
+  joinder qualify v1.37 --kubeadm ./kubeadm --against v1.37 --quick
+  joinder qualify v1.37 --image my/node:fix --against v1.37
+  joinder qualify v1.37 --against v1.36 --on kubernetes --parts 20
+  joinder qualify v1.37 --against v1.36 --part 1/4 --artifacts part-1
+  joinder qualify v1.37 --against v1.36 --merge part-*/rounds.jsonl
   joinder qualify --list";
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 #[command(mut_arg("image", |arg| arg.help(IMAGE_HELP).value_parser(NonEmptyStringValueParser::new())))]
 pub(super) struct QualifyArgs {
-    /// The version of Kubernetes in question
+    /// The version of Kubernetes in question, as in v1.37.0, v1.37 or ci/latest
     #[arg(value_name = "VERSION", value_parser = parse_version, required_unless_present = "list", requires = "against")]
-    new: Option<Version>,
+    pub(super) new: Option<String>,
     /// The version that it is compared with
     #[arg(long, value_name = "VERSION", value_parser = parse_version, required_unless_present = "list", requires = "new")]
-    against: Option<Version>,
+    pub(super) against: Option<String>,
     #[command(flatten)]
     cluster: ClusterOptions,
     /// Compare with this node image, which has the version of --against [default: the release]
@@ -103,20 +106,37 @@ pub(super) struct QualifyArgs {
     placement: PlacementArgs,
 }
 
-fn parse_version(text: &str) -> anyhow::Result<Version> {
-    match Version::parse(text.trim_start_matches('v')) {
-        Ok(version) => Ok(version),
-        Err(_) => bail!("write a whole version, as in v1.37.3"),
-    }
-}
-
 impl QualifyArgs {
-    /// The two versions of Kubernetes to compare. They can only be missing with `--list`.
-    fn versions(&self) -> Option<VersionPair<'_>> {
-        Some(VersionPair {
-            new: self.new.as_ref()?,
-            old: self.against.as_ref()?,
-        })
+    /// The new and the old version. They can only be missing with `--list`.
+    async fn choose_versions(
+        &self,
+        placement: &Placement,
+    ) -> Result<Option<[Version; 2]>, Failure> {
+        let (Some(new), Some(old)) = (&self.new, &self.against) else {
+            return Ok(None);
+        };
+        let new_source = self.patch_source(self.cluster.image.as_deref(), placement);
+        let old_source = self.patch_source(self.against_image.as_deref(), placement);
+        let exact_new = choose_exact_version(new, new_source).await?;
+        let exact_old = if new == old && !self.names_an_image() {
+            exact_new.clone()
+        } else {
+            choose_exact_version(old, old_source).await?
+        };
+        Ok(Some([exact_new, exact_old]))
+    }
+
+    fn patch_source<'a>(
+        &'a self,
+        image: Option<&'a str>,
+        placement: &Placement,
+    ) -> PatchSource<'a> {
+        match image {
+            _ if !self.merge.is_empty() => PatchSource::Ledgers(&self.merge),
+            Some(name) if !self.dry_run && !self.list => PatchSource::Image(name),
+            _ if matches!(placement, Placement::StartsPods) => PatchSource::PublishedImages,
+            _ => PatchSource::PresentImages,
+        }
     }
 
     fn names_an_image(&self) -> bool {
@@ -175,13 +195,17 @@ impl QualifyArgs {
 
     /// The tests that this process is responsible for. `role` says whether it runs all of them, or shares them with
     /// other processes.
-    fn load_tests(&self, role: &Placement) -> Result<Vec<Test>, Failure> {
+    fn load_tests(
+        &self,
+        versions: Option<VersionPair<'_>>,
+        role: &Placement,
+    ) -> Result<Vec<Test>, Failure> {
         let durations = self.placement.load_durations()?;
         if self.quick.quick {
             return self.quick.load_tests(&self.cluster, &durations);
         }
 
-        let mut tests = qualify::load_tests(self.versions(), &self.cluster, &durations)?;
+        let mut tests = qualify::load_tests(versions, &self.cluster, &durations)?;
 
         let is_work_divided = !matches!(role, Placement::Here)
             || self.partition.is_some()
@@ -221,10 +245,12 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     let placement = args.placement.resolve()?;
     args.check_images_are_pinned()?;
     args.check_input_files()?;
-    let tests = args.load_tests(&placement)?;
-    // clap requires the two versions, except with `--list`.
-    let versions_to_compare = if args.list { None } else { args.versions() };
-    let Some(versions) = versions_to_compare else {
+    let exact_versions = args.choose_versions(&placement).await?;
+    let versions = exact_versions
+        .as_ref()
+        .map(|[new, old]| VersionPair { new, old });
+    let tests = args.load_tests(versions, &placement)?;
+    let Some(versions) = versions.filter(|_| !args.list) else {
         return list_tests(&tests, args.list_format());
     };
 
@@ -235,6 +261,9 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     }
 
     let folder = prepare_folder(args, &placement, versions.new)?;
+    if let Some(id) = &args.quick.scenario {
+        return repeat_scenario(args, id, versions, comparison, &folder).await;
+    }
     args.placement
         .check_inputs_are_not_overwritten(folder.path(), Some(&folder.ledger_path()))?;
 
@@ -247,6 +276,7 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
         return compare_on_pods(args, comparison, &folder).await;
     }
     if args.dry_run {
+        args.quick.read_changed_lines()?;
         stderr::warn_each(&warnings);
         return stdout::print_text(&describe_remaining_work(&comparison, &folder, args.budget));
     }
@@ -319,6 +349,27 @@ fn print_merged_page(args: &QualifyArgs, mut comparison: Comparison) -> CommandR
     Ok(args.exit_code(page.conclusions))
 }
 
+async fn repeat_scenario(
+    args: &QualifyArgs,
+    id: &ScenarioId,
+    versions: VersionPair<'_>,
+    mut comparison: Comparison,
+    folder: &ComparisonFolder,
+) -> CommandResult {
+    let signals = Signals::listen();
+    let kubeadm = KubeadmComparison {
+        args: &args.quick,
+        versions,
+        images: &provide_images(&mut comparison, &signals).await?,
+        folder,
+        signals: &signals,
+        outbox: None,
+        changed_lines: None,
+    };
+    let conclusion = kubeadm.repeat(id, &comparison).await?;
+    Ok(signals.exit_code_or(args.exit_code(vec![conclusion])))
+}
+
 /// Continues a comparison of two versions of Kubernetes: runs the tests that have no result in `folder` yet, until the time budget
 /// is used up. Then writes the page with all results, and returns the exit code for what they show.
 async fn run_missing_tests(
@@ -329,6 +380,7 @@ async fn run_missing_tests(
     placement: &Placement,
 ) -> CommandResult {
     let started = Instant::now();
+    let changed_lines = args.quick.read_changed_lines()?;
     let signals = Signals::listen();
     // An image that the user names may have been rebuilt since the stored results, so it is looked at even if no test is missing.
     let needs_images = has_tests_to_run(&comparison)
@@ -356,6 +408,7 @@ async fn run_missing_tests(
             images,
             folder,
             signals: &signals,
+            changed_lines: changed_lines.as_ref(),
             outbox: placement.outbox_if_in_pod(),
         };
         let has_time = comparison.is_quick || started.elapsed() < args.budget.duration();
@@ -411,9 +464,12 @@ async fn name_clusters(
 ) -> Result<Vec<String>, Failure> {
     let connection = connect_engine_unless_stopped(signals).await;
     let engine = signals.set_exit_code_on_error(connection)?;
-    let job_count = args
-        .placement
-        .job_count(&engine.info, &qualify::largest_cluster()?);
+    let job_count = if args.quick.quick && args.placement.jobs.is_none() {
+        doctor::count_fitting_idle_clusters(&engine.info, QUICK_NODE_COUNT)
+    } else {
+        args.placement
+            .job_count(&engine.info, &qualify::largest_cluster()?)
+    };
 
     let mut names = Vec::new();
     for job_index in 0..job_count {

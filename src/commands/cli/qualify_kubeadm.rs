@@ -12,11 +12,11 @@ use super::signals::open_engine_client;
 use super::{Exit, Failure, Signals, UsageError, stderr, stdout};
 use crate::pods::Outbox;
 use crate::qualify::{
-    self, AcceptedChanges, Comparison, ComparisonFolder, DiffReport, DiffRunner, Gap, Gate,
-    GateScope, ImagePair, KubeadmBuild, KubeadmResult, OLDEST_COMPARED_MINOR, Side, Test,
-    VersionPair,
+    self, AcceptedChanges, ChangedLines, Comparison, ComparisonFolder, DiffReport, DiffRunner, Gap,
+    Gate, GateScope, ImagePair, KubeadmBuild, KubeadmResult, OLDEST_COMPARED_MINOR, ScenarioId,
+    Side, Test, VersionPair,
 };
-use crate::runner::ClusterOptions;
+use crate::runner::{ClusterOptions, Conclusion};
 use crate::split::Durations;
 
 const DEFAULT_ACCEPTED_FILE: &str = "kubeadm-changes.diff";
@@ -47,6 +47,12 @@ pub(super) struct QuickArgs {
     /// The file of accepted changes [default: kubeadm-changes.diff]
     #[arg(long, value_name = "FILE")]
     accepted: Option<PathBuf>,
+    /// With --quick, list the lines of this `git diff` that no scenario executes; needs Go, and a kubeadm built with -cover
+    #[arg(long, value_name = "FILE", requires = "quick", conflicts_with_all = SHARING_FLAGS)]
+    diff: Option<PathBuf>,
+    /// With --quick, run only this scenario of the page, and print the output of both builds
+    #[arg(long, value_name = "ID", requires = "quick", conflicts_with_all = ["accept", "diff", "dry_run", "list"], conflicts_with_all = SHARING_FLAGS)]
+    pub(super) scenario: Option<ScenarioId>,
 }
 
 impl QuickArgs {
@@ -94,6 +100,11 @@ impl QuickArgs {
             scope: GateScope::choose(versions.have_same_minor(), self.quick),
             accepted,
         })
+    }
+
+    pub(super) fn read_changed_lines(&self) -> Result<Option<ChangedLines>, Failure> {
+        let lines = self.diff.as_deref().map(ChangedLines::read).transpose();
+        lines.map_err(|error| Exit::BadCommandLine.because(error))
     }
 
     fn accepted_path(&self) -> &Path {
@@ -158,6 +169,7 @@ pub(super) struct KubeadmComparison<'a> {
     pub(super) folder: &'a ComparisonFolder,
     pub(super) signals: &'a Signals,
     pub(super) outbox: Option<&'a Outbox>,
+    pub(super) changed_lines: Option<&'a ChangedLines>,
 }
 
 impl KubeadmComparison<'_> {
@@ -166,20 +178,8 @@ impl KubeadmComparison<'_> {
         let signals = self.signals;
         let engine = open_engine_client(signals).await?;
         let own_config = self.choose_config(comparison);
-        let runner = DiffRunner {
-            engine: engine.as_ref(),
-            stop: &signals.stop,
-            directory: self.folder.path(),
-            own_config: own_config.as_deref(),
-        };
-        let new = self
-            .describe_build(runner.engine, comparison, Side::New)
-            .await?;
-        let old = self
-            .describe_build(runner.engine, comparison, Side::Old)
-            .await?;
-        signals.set_exit_code_on_error(runner.check_binary(&new, self.versions.new).await)?;
-        signals.set_exit_code_on_error(runner.check_binary(&old, self.versions.old).await)?;
+        let runner = self.new_runner(engine.as_ref(), own_config.as_deref());
+        let (old, new) = self.check_builds(&runner, comparison).await?;
 
         if !self.versions.can_compare_kubeadm() {
             return Ok(());
@@ -203,6 +203,59 @@ impl KubeadmComparison<'_> {
                 self.store_and_print(comparison)
             }
         }
+    }
+
+    /// Prints what both builds do in one scenario, and stores nothing.
+    pub(super) async fn repeat(
+        &self,
+        id: &ScenarioId,
+        comparison: &Comparison,
+    ) -> Result<Conclusion, Failure> {
+        let engine = open_engine_client(self.signals).await?;
+        let own_config = &comparison.candidate(Side::New).cluster.config;
+        let runner = self.new_runner(engine.as_ref(), own_config.as_deref());
+        let (old, new) = self.check_builds(&runner, comparison).await?;
+
+        stderr::print(&format!("running scenario {id} with both builds"));
+        let repetition = self
+            .signals
+            .set_exit_code_on_error(runner.repeat(id, &old, &new).await)?;
+        stdout::print_text(&repetition.text)?;
+        Ok(repetition.conclusion)
+    }
+
+    fn new_runner<'a>(
+        &'a self,
+        engine: &'a dyn ContainerEngine,
+        own_config: Option<&'a Path>,
+    ) -> DiffRunner<'a> {
+        DiffRunner {
+            engine,
+            stop: &self.signals.stop,
+            directory: self.folder.path(),
+            own_config,
+            changed_lines: self.changed_lines,
+            has_cluster: !self.args.no_cluster && self.args.scenario.is_none(),
+        }
+    }
+
+    /// Returns the old and the new build.
+    async fn check_builds(
+        &self,
+        runner: &DiffRunner<'_>,
+        comparison: &Comparison,
+    ) -> Result<(KubeadmBuild, KubeadmBuild), Failure> {
+        let signals = self.signals;
+        let new = self
+            .describe_build(runner.engine, comparison, Side::New)
+            .await?;
+        let old = self
+            .describe_build(runner.engine, comparison, Side::Old)
+            .await?;
+        signals.set_exit_code_on_error(runner.check_binary(&new, self.versions.new).await)?;
+        signals.set_exit_code_on_error(runner.check_binary(&old, self.versions.old).await)?;
+        signals.set_exit_code_on_error(runner.check_coverage(&new).await)?;
+        Ok((old, new))
     }
 
     /// Only a cluster can use a file of kind or Cluster API. Without a cluster, the failed dry runs show that nothing has used it.
@@ -234,7 +287,7 @@ impl KubeadmComparison<'_> {
         comparison: &Comparison,
         side: Side,
     ) -> Result<KubeadmBuild, Failure> {
-        // Scenarios run the binaries of etcd and the API server, which are packed in an image like kind's.
+        // In an image like kind's, each container would have to unpack etcd and the API server.
         let name = &self.images.get(side).name;
         let provider = ImageProvider::new(engine, &self.signals.stop, &stderr::print)?;
         let unpacked = self
@@ -251,6 +304,8 @@ impl KubeadmComparison<'_> {
             id: options.fingerprint(&image, image_id.as_deref())?,
             image,
             kubeadm: options.kubeadm,
+            kubernetes: self.images.get(side).kubernetes.clone(),
+            etcd: self.images.get(side).etcd.clone(),
         })
     }
 }

@@ -1,10 +1,12 @@
 //! The two sides of a comparison, and which rounds of a ledger belong to each.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use crate::runner::{ClusterOptions, LedgerKey};
 use joinder_model::event::UsedImage;
 use joinder_model::ledger::file::{LedgerEntry, Reason};
+use joinder_system::shell::command_line;
 use joinder_tasks::expect::KnownBad;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,6 +124,28 @@ impl Candidates {
             Side::New => &self.new,
             Side::Old => &self.old,
         }
+    }
+
+    /// The command line that repeats a scenario with both builds of kubeadm, without the scenario's ID at its end.
+    pub(super) fn scenario_command(&self) -> String {
+        let text = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+        let (new, old) = (&self.new.cluster, &self.old.cluster);
+
+        let mut words = vec![self.new.version.clone()];
+        for (flag, value) in [
+            ("--image", new.image.clone()),
+            ("--kubeadm", text(&new.kubeadm)),
+            ("--against", Some(self.old.version.clone())),
+            ("--against-image", old.image.clone()),
+            ("--against-kubeadm", text(&old.kubeadm)),
+            ("--config", text(&new.config)),
+        ] {
+            words.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
+        }
+        format!(
+            "joinder qualify {} --quick --scenario",
+            command_line(&words)
+        )
     }
 
     pub(super) fn use_image(&mut self, side: Side, image: &UsedImage) {

@@ -128,6 +128,7 @@ impl Comparison {
     pub(crate) fn set_kubeadm_report(&mut self, mut report: DiffReport) {
         report.gate = self.gate.clone();
         report.image_ids = self.image_ids();
+        report.repeat_command = self.candidates.scenario_command();
         self.kubeadm = KubeadmResult::Compared(Box::new(report));
     }
 

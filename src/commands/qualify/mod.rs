@@ -10,6 +10,7 @@ mod kubeadm_result;
 mod next_round;
 mod on_pods;
 mod page;
+mod performance;
 mod results;
 mod round_runner;
 mod split;
@@ -23,7 +24,8 @@ pub(crate) use error::QualifyError;
 pub(crate) use folder::ComparisonFolder;
 pub(crate) use images::ImagePair;
 pub(crate) use kubeadm_diff::{
-    AcceptedChanges, DiffError, DiffReport, DiffRunner, Gate, GateScope, KubeadmBuild,
+    AcceptedChanges, ChangedLines, DiffError, DiffReport, DiffRunner, Gate, GateScope,
+    KubeadmBuild, ScenarioId,
 };
 pub(crate) use kubeadm_result::{Exemption, Gap, KubeadmResult, OLDEST_COMPARED_MINOR};
 pub(crate) use next_round::next_round;

@@ -4,11 +4,14 @@ use super::candidate::Side;
 use super::comparison::Comparison;
 use super::results::CONFIRMATION_ROUNDS;
 use super::timing::{MAX_TIMED_ROUNDS, MIN_TIMED_ROUNDS};
+use crate::runner::Conclusion;
 
 /// This many tests are compared completely before the others start, because the budget may not be enough for all.
 pub(super) const PRIORITY_TESTS: usize = 12;
 /// Rounds of a test with one version, unless there is a reason to repeat it.
 const MIN_ROUNDS: usize = 1;
+/// Enough for `--quick` if all of them fail, and the old version passes.
+const QUICK_CONFIRMATION_ROUNDS: usize = 2;
 /// The test whose times are compared comes first, if this part has it.
 pub(super) const TIMED_TEST_INDEX: usize = 0;
 
@@ -105,6 +108,9 @@ impl Stage<'_> {
         let new_results = self.comparison.results(test, Side::New);
         // A failure that is not a known bug may be chance.
         let needs_confirmation = new_results.has_failure_besides_known_bugs();
+        if needs_confirmation && self.comparison.is_quick {
+            return self.next_to_confirm_quickly(test_index);
+        }
         let required_rounds = if needs_confirmation {
             CONFIRMATION_ROUNDS
         } else {
@@ -131,6 +137,27 @@ impl Stage<'_> {
             return Some(with_old);
         }
         None
+    }
+
+    /// With `--quick`, a failed test is repeated only while that can change the verdict.
+    fn next_to_confirm_quickly(&self, test_index: usize) -> Option<Round> {
+        let test = self.comparison.test(test_index);
+        let [new, old] = Side::BOTH.map(|side| self.comparison.results(test, side));
+
+        let (old_rounds, new_rounds) = if self.comparison.kubeadm.conclusion() == Conclusion::Failed
+        {
+            (MIN_ROUNDS, MIN_ROUNDS)
+        } else if new.passed == 0 && !old.has_failures() {
+            (MIN_ROUNDS, QUICK_CONFIRMATION_ROUNDS)
+        } else {
+            (CONFIRMATION_ROUNDS, CONFIRMATION_ROUNDS)
+        };
+        [(Side::Old, old_rounds), (Side::New, new_rounds)]
+            .into_iter()
+            .map(|(side, required)| (Round::new(test_index, side), required))
+            .find_map(|(round, required)| {
+                self.needs_another_round(round, required).then_some(round)
+            })
     }
 
     /// Chooses the first test that this machine still has to run with the old version.

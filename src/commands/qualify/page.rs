@@ -2,28 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use super::candidate::Side;
 use super::comparison::Comparison;
 use super::kubeadm_diff::DiffReport;
-use super::next_round::TIMED_TEST_INDEX;
+use super::performance::Performance;
 use super::results::{RoundFailure, find_loss};
 use super::test_definition::Test;
 use super::test_list::rules_out_upgrades;
-use super::timing::{MIN_TIMED_ROUNDS, TimeComparison};
 use crate::runner::Conclusion;
 use joinder_model::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
-use joinder_model::ledger::file::LedgerEntry;
-use joinder_model::ledger::statistics::RoundOutcome;
 use joinder_model::text::markdown::{code_cell, code_span, escape_markdown};
 
 const PASSED_NOTE: &str = "Each line names a situation that was tested. *Passed* means that kubeadm and etcd did what the test expects. \
                            Some tests expect a failure, because no known version avoids it.";
 const NO_RESULT_NOTE: &str =
     "Each line names a situation to test. Call `joinder qualify` again to continue.";
-const TIMES_NOTE: &str = "the median, and the middle half of all rounds in brackets. \
-                          *No clear difference* means that chance can explain it; with few rounds, that can hide a real one";
 
 pub(crate) struct Page {
     pub(crate) markdown: String,
@@ -36,10 +30,10 @@ pub(crate) struct Page {
 impl Page {
     pub(crate) fn render(comparison: &Comparison) -> Self {
         let writer = PageWriter::new(comparison);
-        let times = compare_times(comparison);
+        let performance = Performance::compare(comparison);
 
         let headline = writer.headline(&writer.new_name, &writer.old_name);
-        let mut markdown = writer.overview(&headline, &times);
+        let mut markdown = writer.overview(&headline, &performance);
         if !comparison.is_quick {
             markdown += &writer.method_paragraph();
         }
@@ -47,13 +41,15 @@ impl Page {
         markdown += &writer.losses_section();
         markdown.extend(comparison.kubeadm.report().map(DiffReport::findings));
         markdown += &writer.test_sections();
-        markdown += &writer.times_section(&times);
+        markdown += &performance.sections(&writer.new_name, &writer.old_name);
         markdown.extend(comparison.kubeadm.report().map(DiffReport::background));
 
         let [new, old] = Side::BOTH.map(|side| comparison.candidate(side).label());
         Self {
             markdown,
-            headline: writer.headline(&new, &old) + &writer.describe_open_work(),
+            headline: writer.headline(&new, &old)
+                + &writer.describe_open_work()
+                + &writer.describe_reach(),
             conclusions: comparison.conclusions(),
         }
     }
@@ -208,6 +204,18 @@ impl<'a> PageWriter<'a> {
         format!(" The qualification is incomplete: {open_work}.")
     }
 
+    /// The sentence about `--diff` that follows the headline, with a space before it.
+    fn describe_reach(&self) -> String {
+        let reach = self
+            .comparison
+            .kubeadm
+            .report()
+            .and_then(|report| report.reach.as_ref());
+        reach
+            .map(|reach| format!(" {}", reach.summary()))
+            .unwrap_or_default()
+    }
+
     fn awaits_old_result(&self, test: &Test) -> bool {
         self.comparison.results(test, Side::New).has_failures()
             && self.comparison.results(test, Side::Old).conclusive_count() == 0
@@ -241,19 +249,20 @@ impl<'a> PageWriter<'a> {
     }
 
     /// The top of the page: the title, the headline, the number of tests in each section, and a summary of the times.
-    fn overview(&self, headline: &str, times: &[TimedOperation]) -> String {
+    fn overview(&self, headline: &str, performance: &Performance) -> String {
         let mut text = format!(
-            "# Kubernetes {} compared with {}\n\n**{headline}**{}\n\n",
+            "# Kubernetes {} compared with {}\n\n**{headline}**{}{}\n\n",
             self.new_name,
             self.old_name,
-            self.describe_open_work()
+            self.describe_open_work(),
+            self.describe_reach()
         );
 
         for (section, tests) in &self.sections {
             let _ = writeln!(text, "- {}: {}", self.heading(*section), tests.len());
         }
         if !self.comparison.is_quick {
-            let _ = writeln!(text, "- Times: {}", summarize_times(times));
+            text += &performance.summary();
         }
         let kubeadm = escape_markdown(&self.comparison.kubeadm.to_string());
         let _ = writeln!(text, "- What kubeadm writes: {kubeadm}");
@@ -410,36 +419,6 @@ impl<'a> PageWriter<'a> {
         }
         text
     }
-
-    /// Returns the section that compares how long the two versions take, or an empty text if there are no times.
-    fn times_section(&self, operations: &[TimedOperation]) -> String {
-        if operations.is_empty() {
-            return String::new();
-        }
-
-        let timed_test = escape_markdown(&self.comparison.test(TIMED_TEST_INDEX).summary);
-        let mut text = format!("\n## Times\n\n{timed_test}: {TIMES_NOTE}.\n\n");
-
-        let _ = writeln!(
-            text,
-            "| | {} | {} | ratio | |",
-            self.new_name, self.old_name
-        );
-        text += "|---|---|---|---|---|\n";
-        for TimedOperation { name, times } in operations {
-            let TimeComparison {
-                new,
-                old,
-                difference,
-            } = times;
-            let ratio = times.ratio_of_medians();
-            let _ = writeln!(
-                text,
-                "| {name} | {new} | {old} | {ratio:.2} | {difference} |"
-            );
-        }
-        text
-    }
 }
 
 fn count_tests(count: usize) -> String {
@@ -495,79 +474,4 @@ fn warn_of_newer_kubernetes(version: &str) -> Option<String> {
         "this joinder knows kubeadm's output up to 1.{NEWEST_KNOWN_MINOR}. If {major}.{minor} words it differently, tests may \
          fail or give no result for that reason alone."
     ))
-}
-
-/// A part of the first test, with its times in both versions.
-struct TimedOperation {
-    name: &'static str,
-    times: TimeComparison,
-}
-
-/// The operations whose times are compared.
-#[derive(Clone, Copy)]
-enum ComparedOperation {
-    Init,
-    Joins,
-}
-
-impl ComparedOperation {
-    /// Its name on the page, in Markdown.
-    fn name(self) -> &'static str {
-        match self {
-            Self::Init => "`kubeadm init`",
-            Self::Joins => "the joins",
-        }
-    }
-
-    fn duration_in(self, round: &LedgerEntry) -> Option<Duration> {
-        let milliseconds = match self {
-            Self::Init => round.millis.init,
-            Self::Joins => round.millis.joins,
-        };
-        milliseconds.map(Duration::from_millis)
-    }
-}
-
-/// Compares how long `kubeadm init` and the joins took with the two versions. The times are those of the first test,
-/// which is repeated for this purpose. An operation with too few measurements is left out.
-fn compare_times(comparison: &Comparison) -> Vec<TimedOperation> {
-    let Some(test) = comparison.tests().get(TIMED_TEST_INDEX) else {
-        return Vec::new();
-    };
-
-    let mut timed_operations = Vec::new();
-    for operation in [ComparedOperation::Init, ComparedOperation::Joins] {
-        let new_times = times_of_passed_rounds(comparison.rounds(test, Side::New), operation);
-        let old_times = times_of_passed_rounds(comparison.rounds(test, Side::Old), operation);
-        if let Some(times) = TimeComparison::new(&new_times, &old_times) {
-            let name = operation.name();
-            timed_operations.push(TimedOperation { name, times });
-        }
-    }
-    timed_operations
-}
-
-/// Returns how long the operation took in each of these rounds that has passed.
-fn times_of_passed_rounds<'a>(
-    rounds: impl Iterator<Item = &'a LedgerEntry>,
-    operation: ComparedOperation,
-) -> Vec<Duration> {
-    rounds
-        .filter(|round| round.outcome == RoundOutcome::Passed)
-        .filter_map(|round| operation.duration_in(round))
-        .collect()
-}
-
-/// Says in one line how the speed of the new version compares with that of the old one, such as "slower in the joins",
-/// or why it was not compared.
-fn summarize_times(operations: &[TimedOperation]) -> String {
-    if operations.is_empty() {
-        return format!("not compared, which takes {MIN_TIMED_ROUNDS} rounds with each version");
-    }
-
-    let summaries: Vec<String> = operations
-        .iter()
-        .map(|operation| format!("{} in {}", operation.times.difference, operation.name))
-        .collect();
-    summaries.join(", ")
 }

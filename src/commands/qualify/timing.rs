@@ -1,7 +1,6 @@
-//! Whether the times of two versions differ by more than chance can explain.
+//! Whether the times or the resource use of two versions differ by more than chance can explain.
 
-use std::fmt;
-use std::time::Duration;
+use std::cmp::Ordering;
 
 use joinder_model::ledger::statistics::quantile;
 
@@ -10,22 +9,23 @@ pub(super) const MIN_TIMED_ROUNDS: usize = 5;
 /// With each version, if there is time for them.
 pub(super) const MAX_TIMED_ROUNDS: usize = 20;
 
-pub(super) struct TimeComparison {
+pub(super) struct SampleComparison {
     pub(super) new: Quartiles,
     pub(super) old: Quartiles,
-    pub(super) difference: TimeDifference,
+    /// Of the new version to the old one. `Equal` if chance can explain the difference.
+    pub(super) order: Ordering,
 }
 
-impl TimeComparison {
-    /// Compares the times of the new version with those of the old one. `None` if either has too few.
-    pub(super) fn new(new: &[Duration], old: &[Duration]) -> Option<Self> {
+impl SampleComparison {
+    /// `None` if either version has too few samples.
+    pub(super) fn new(new: &[u64], old: &[u64]) -> Option<Self> {
         if new.len().min(old.len()) < MIN_TIMED_ROUNDS {
             return None;
         }
         Some(Self {
-            new: Quartiles::from_times(new)?,
-            old: Quartiles::from_times(old)?,
-            difference: TimeDifference::between(new, old),
+            new: Quartiles::from_samples(new)?,
+            old: Quartiles::from_samples(old)?,
+            order: compare_by_ranks(new, old),
         })
     }
 
@@ -34,84 +34,48 @@ impl TimeComparison {
     }
 }
 
-/// In seconds.
 pub(super) struct Quartiles {
-    lower: f64,
-    median: f64,
-    upper: f64,
+    pub(super) lower: f64,
+    pub(super) median: f64,
+    pub(super) upper: f64,
 }
 
 impl Quartiles {
-    fn from_times(times: &[Duration]) -> Option<Self> {
+    #[expect(clippy::cast_precision_loss, reason = "only a few digits are shown")]
+    fn from_samples(samples: &[u64]) -> Option<Self> {
         Some(Self {
-            lower: quantile(times, 0.25)?.as_secs_f64(),
-            median: quantile(times, 0.5)?.as_secs_f64(),
-            upper: quantile(times, 0.75)?.as_secs_f64(),
+            lower: quantile(samples, 0.25)? as f64,
+            median: quantile(samples, 0.5)? as f64,
+            upper: quantile(samples, 0.75)? as f64,
         })
     }
 }
 
-impl fmt::Display for Quartiles {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{:.1} s ({:.1}–{:.1})",
-            self.median, self.lower, self.upper
-        )
+/// The Mann-Whitney test. Each new sample is paired with each old one. If both versions are equal, the new sample is the larger one
+/// about as often as the smaller one.
+fn compare_by_ranks(new: &[u64], old: &[u64]) -> Ordering {
+    let larger_pairs = count_larger_pairs(new, old);
+    let smaller_pairs = count_larger_pairs(old, new);
+
+    if larger_pairs.abs_diff(smaller_pairs) <= max_imbalance_by_chance(new.len(), old.len()) {
+        Ordering::Equal
+    } else {
+        larger_pairs.cmp(&smaller_pairs)
     }
 }
 
-/// How the new version compares with the old one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TimeDifference {
-    Unclear,
-    Slower,
-    Faster,
-}
-
-impl TimeDifference {
-    /// Decides with the Mann-Whitney test whether the `new` times differ from the `old` ones by more than chance.
-    ///
-    /// Each new time is paired with each old one. If both versions are equally fast, the new time is the longer one
-    /// about as often as the shorter one.
-    fn between(new: &[Duration], old: &[Duration]) -> Self {
-        let slower_pairs = count_longer_pairs(new, old);
-        let faster_pairs = count_longer_pairs(old, new);
-        let imbalance = slower_pairs.abs_diff(faster_pairs);
-
-        if imbalance <= max_imbalance_by_chance(new.len(), old.len()) {
-            Self::Unclear
-        } else if slower_pairs > faster_pairs {
-            Self::Slower
-        } else {
-            Self::Faster
-        }
-    }
-}
-
-impl fmt::Display for TimeDifference {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unclear => "no clear difference",
-            Self::Slower => "slower",
-            Self::Faster => "faster",
-        })
-    }
-}
-
-/// Returns two standard deviations of the imbalance between slower and faster pairs, rounded down. For two equally fast
-/// versions with `n` and `m` times, a larger imbalance has a chance of less than 5 %.
+/// Returns two standard deviations of the imbalance between larger and smaller pairs, rounded down. For two equal
+/// versions with `n` and `m` samples, a larger imbalance has a chance of less than 5 %.
 fn max_imbalance_by_chance(n: usize, m: usize) -> usize {
     // This is the variance of Mann-Whitney's U, times 4 because the imbalance changes by 2 when U changes by 1.
     let variance = n * m * (n + m + 1) / 3;
     (4 * variance).isqrt()
 }
 
-/// In how many pairs of one time from each list the time from `times` is the longer one.
-fn count_longer_pairs(times: &[Duration], others: &[Duration]) -> usize {
+fn count_larger_pairs(samples: &[u64], others: &[u64]) -> usize {
     let mut count = 0;
-    for time in times {
-        count += others.iter().filter(|other| time > *other).count();
+    for sample in samples {
+        count += others.iter().filter(|other| sample > *other).count();
     }
     count
 }
@@ -122,14 +86,13 @@ mod tests {
 
     #[test]
     fn a_difference_that_chance_explains_is_not_reported() {
-        let old = [25, 31, 31, 32, 32].map(Duration::from_secs);
+        let old = [25, 31, 31, 32, 32];
         for (new, expected) in [
-            ([30, 33, 34, 34, 35], "no clear difference"),
-            ([33; 5], "slower"),
-            ([20; 5], "faster"),
+            ([30, 33, 34, 34, 35], Ordering::Equal),
+            ([33; 5], Ordering::Greater),
+            ([20; 5], Ordering::Less),
         ] {
-            let difference = TimeDifference::between(&new.map(Duration::from_secs), &old);
-            assert_eq!(difference.to_string(), expected);
+            assert_eq!(compare_by_ranks(&new, &old), expected);
         }
     }
 }

@@ -11,4 +11,6 @@ mod preflight;
 mod resource_checks;
 
 pub(super) use doctor_command::doctor;
-pub(super) use preflight::{count_fitting_clusters, inotify_warning, preflight};
+pub(super) use preflight::{
+    count_fitting_clusters, count_fitting_idle_clusters, inotify_warning, preflight,
+};

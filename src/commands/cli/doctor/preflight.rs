@@ -63,6 +63,13 @@ pub(crate) fn count_fitting_clusters<'a>(
     resource_checks::count_fitting_clusters(&facts, processors)
 }
 
+/// Like [`count_fitting_clusters`], for clusters that mostly wait, so that one CPU is enough for each.
+pub(crate) fn count_fitting_idle_clusters(engine: &EngineInfo, node_count: usize) -> usize {
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let facts = facts_of_engine(engine.clone(), node_count);
+    resource_checks::count_fitting_clusters(&facts, usize::MAX).min(processors)
+}
+
 fn describe_failures(failures: &[Check]) -> String {
     let mut text = "the cluster cannot work with this container engine".to_owned();
     for Check {

@@ -830,3 +830,44 @@ fn a_quick_qualification_needs_the_steps_of_the_old_build() {
         Conclusion::Inconclusive
     );
 }
+
+#[test]
+fn a_quick_qualification_repeats_a_failure_only_while_it_may_be_chance() {
+    let next_side = |rounds: &[RoundRow]| {
+        let mut comparison = compare_releases(&ledger(rounds));
+        comparison.is_quick = true;
+        comparison.tests.retain(|test| test.workflow == BUG_ONE);
+        next_round(&comparison, &[]).map(|round| round.side)
+    };
+    let (fails, old_passes) = ((BUG_ONE, NEW, Fails), (BUG_ONE, OLD, Passes));
+
+    assert_eq!(next_side(&[fails]), Some(Side::Old));
+    assert_eq!(next_side(&[fails, old_passes]), Some(Side::New));
+    assert_eq!(next_side(&[fails, old_passes, fails]), None);
+    assert!(next_side(&[fails, old_passes, (BUG_ONE, NEW, Passes)]).is_some());
+}
+
+#[test]
+fn twice_the_memory_is_reported_and_only_informs() {
+    let rounds = |version, mebibytes: u64| {
+        let resources = json!({"etcd": {"rss_bytes": mebibytes << 20, "cpu_ms": 4_000}});
+        with_keys(
+            &ledger(&[(JOIN, version, Passes); 5]),
+            &json!({"resources": resources}),
+        )
+    };
+
+    let page = Page::render(&compare_releases(&(rounds(NEW, 80) + &rounds(OLD, 40))));
+
+    assert!(
+        page.markdown
+            .contains("- Resource use: 2.00 times the memory of etcd\n"),
+        "{}",
+        page.markdown
+    );
+    assert!(
+        page.markdown
+            .contains("| memory of etcd | 80.0 MiB (80.0–80.0) | 40.0 MiB")
+    );
+    assert!(!page.conclusions.contains(&Conclusion::Failed));
+}

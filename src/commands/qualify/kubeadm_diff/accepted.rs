@@ -8,6 +8,7 @@ use joinder_system::file::write_atomic;
 use joinder_system::input;
 
 use super::changes::Change;
+use super::example::{Example, ScenarioId};
 
 const MAX_FILE_SIZE: u64 = 64 << 20;
 const TITLE: &str = "# Intended changes of kubeadm";
@@ -62,9 +63,21 @@ impl BlockHeader {
         })
     }
 
+    /// The header that the change has today, by the rules of the joinder that has written this one.
+    fn find_current(&self, change: &Change) -> Option<Self> {
+        let in_0_4 = change
+            .header_in_0_4
+            .iter()
+            .filter(|_| self.scenario_set.is_none());
+        in_0_4
+            .chain([&change.diff])
+            .filter_map(|text| Self::parse(text))
+            .find(|current| current.id == self.id)
+    }
+
     /// A block accepts what it shows, and not the same change in further scenarios.
     fn accepts(&self, change: &Change) -> bool {
-        let Some(current) = Self::parse(&change.diff).filter(|_| self.id == change.id) else {
+        let Some(current) = self.find_current(change) else {
             return false;
         };
         match (&self.scenario_set, &current.scenario_set) {
@@ -155,20 +168,23 @@ impl AcceptedChanges {
 
         let mut removed = Vec::new();
         for text in std::mem::take(&mut self.paragraphs) {
-            let Some(BlockHeader { id, .. }) = BlockHeader::parse(&text) else {
+            let Some(header) = BlockHeader::parse(&text) else {
                 self.paragraphs.push(text);
                 continue;
             };
-            match changes.iter().find(|change| change.id == id) {
+            match changes
+                .iter()
+                .find(|change| header.find_current(change).is_some())
+            {
                 Some(change) => self.paragraphs.push(with_header_of(change, &text)),
-                None if names_any_scenario(&text, compared) => removed.push(id),
+                None if names_any_scenario(&text, compared) => removed.push(header.id),
                 None => self.paragraphs.push(text),
             }
         }
 
         for change in changes {
             if !self.accepts(change) {
-                self.paragraphs.push(change.diff.clone());
+                self.paragraphs.push(change.to_block());
             }
         }
         removed
@@ -188,8 +204,10 @@ fn with_header_of(change: &Change, block: &str) -> String {
 }
 
 fn names_any_scenario(block: &str, scenarios: &BTreeSet<String>) -> bool {
-    block
-        .lines()
-        .filter_map(|line| line.strip_prefix("# "))
-        .any(|name| scenarios.contains(name))
+    let mut ids = block.lines().filter_map(Example::id_in_comment);
+    ids.any(|id| {
+        scenarios
+            .iter()
+            .any(|name| ScenarioId::from_name(name).hash == id.hash)
+    })
 }

@@ -1,32 +1,24 @@
 //! What differs between the observations of two builds. Each change is reported once, however many scenarios show it.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use joinder_containers::image::cache_key;
-use joinder_model::event::upstream::timeout::reports_timeout;
-use joinder_system::secret::{MASK, is_secret_name, mask};
 use joinder_system::terminal::make_printable;
 use serde::{Deserialize, Serialize};
 
-use super::observation::{Fields, Observation, Observations, Outcome, Subject, smallest_first};
-use super::requests::deletion;
-use super::scenario::flag_name;
+use super::edit::{Edit, compare, plain_words};
+use super::example::Example;
+use super::observation::{Observation, Observations, Outcome, Subject, smallest_first};
 
 const ID_DIGITS: usize = 12;
 const SCENARIO_SET_DIGITS: usize = 8;
 const MAX_SHOWN_VARIANTS: usize = 3;
 const MAX_SHOWN_SUBJECTS: usize = 4;
 const MAX_MESSAGE_CHARS: usize = 400;
-
-/// How one field differs.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Edit {
-    /// Empty for the subject as a whole.
-    pub(super) field: String,
-    removed: Vec<String>,
-    added: Vec<String>,
-}
+/// A change that appears in fewer of the scenarios of another one probably has a different cause.
+const MIN_SHARED_PERCENT: usize = 25;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Change {
@@ -36,6 +28,15 @@ pub(super) struct Change {
     /// Without secrets.
     #[serde(default)]
     edits: Vec<LocatedEdit>,
+    /// Shows the first edit of `diff`. Changes that appear together have the same one. Absent in the results of joinder 0.4.
+    #[serde(default)]
+    pub(super) example: Option<Example>,
+    /// The first line that `diff` would have with only the scenarios of joinder 0.4, whose files of accepted changes name it so.
+    #[serde(default)]
+    pub(super) header_in_0_4: Option<String>,
+    /// What the example must still show if it is made smaller.
+    #[serde(skip)]
+    pub(super) shown_edits: Vec<Edit>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -48,6 +49,16 @@ struct LocatedEdit {
 }
 
 impl Change {
+    /// Its block in the file of accepted changes.
+    pub(super) fn to_block(&self) -> String {
+        match &self.example {
+            Some(example) => self
+                .diff
+                .replacen('\n', &format!("\n{}", example.to_comment()), 1),
+            None => self.diff.clone(),
+        }
+    }
+
     /// Whether the `listed` changes make each of its edits to the same files and objects.
     pub(super) fn repeats(&self, listed: &[Self]) -> bool {
         self.edits.iter().all(|own| {
@@ -75,11 +86,12 @@ impl Change {
     }
 }
 
-/// One edit, with the smallest scenario that shows it.
+/// One edit, wherever it appears.
 struct Variant<'a> {
     edit: Edit,
     subjects: BTreeSet<Subject>,
-    scenario: &'a str,
+    /// The smallest first.
+    scenarios: Vec<&'a str>,
     message: &'a str,
 }
 
@@ -100,10 +112,56 @@ enum GroupKey {
     Field(String),
 }
 
+/// The change in the most scenarios comes first, followed by those that appear together with it.
 pub(super) fn find_changes(old: &Observations, new: &Observations) -> Vec<Change> {
+    let groups_in_0_4 = group_edits(old, new, |observation| !observation.is_newer_than_0_4);
+    let mut remaining = Vec::from_iter(group_edits(old, new, |_| true));
+    remaining.sort_by_key(|(_, group)| Reverse(group.scenarios.len()));
+
+    let mut changes = Vec::new();
+    while let Some(example) = choose_example(remaining.iter().map(|(_, group)| group), new) {
+        let together: Vec<_> = remaining
+            .extract_if(.., |(_, group)| group.scenarios.contains(example))
+            .collect();
+        for (key, group) in together {
+            let header_in_0_4 = groups_in_0_4.get(&key).map(Group::header);
+            changes.push(group.to_change(example, new, header_in_0_4.clone()));
+
+            for (key, echo) in remaining.extract_if(.., |(_, other)| other.only_echoes(&group)) {
+                let own_header = groups_in_0_4.get(&key).map(Group::header);
+                changes.push(echo.to_change(example, new, own_header.or(header_in_0_4.clone())));
+            }
+        }
+    }
+    changes
+}
+
+/// The smallest scenario that shows the first group, and with it the groups that appear in many of its scenarios.
+fn choose_example<'a: 'b, 'b>(
+    mut groups: impl Iterator<Item = &'b Group<'a>>,
+    new: &Observations,
+) -> Option<&'a str> {
+    let first = groups.next()?;
+    let mut candidates = first.scenarios.clone();
+    for group in groups {
+        let shared = &candidates & &group.scenarios;
+        if shared.len() * 100 >= first.scenarios.len() * MIN_SHARED_PERCENT {
+            candidates = shared;
+        }
+    }
+    candidates
+        .into_iter()
+        .min_by_key(|name| new[*name].scenario_size)
+}
+
+fn group_edits<'a>(
+    old: &'a Observations,
+    new: &'a Observations,
+    is_included: fn(&Observation) -> bool,
+) -> BTreeMap<GroupKey, Group<'a>> {
     let mut groups: BTreeMap<GroupKey, Group<'_>> = BTreeMap::new();
     for (scenario, new) in smallest_first(new) {
-        let Some(old) = old.get(scenario) else {
+        let Some(old) = old.get(scenario).filter(|_| is_included(new)) else {
             continue;
         };
         for (subject, edit) in compare(old, new) {
@@ -123,244 +181,83 @@ pub(super) fn find_changes(old: &Observations, new: &Observations) -> Vec<Change
             groups.entry(key).or_default().add(Variant {
                 edit,
                 subjects: [subject].into(),
-                scenario,
+                scenarios: vec![scenario],
                 message,
             });
         }
     }
-    groups.values().map(Group::to_change).collect()
-}
-
-/// If the outcomes differ, that is the only edit: all others follow from it.
-pub(super) fn compare(old: &Observation, new: &Observation) -> Vec<(Subject, Edit)> {
-    if old.outcome == Outcome::Unknown || new.outcome == Outcome::Unknown {
-        return Vec::new();
-    }
-    if old.outcome != new.outcome {
-        return vec![(
-            Subject::Exit(new.command.clone()),
-            Edit::of_subject(&old.outcome.to_string(), &new.outcome.to_string()),
-        )];
-    }
-
-    let subjects: BTreeSet<&Subject> = old
-        .documents
-        .iter()
-        .chain(&new.documents)
-        .map(|(subject, _)| subject)
-        .collect();
-    let mut edits = Vec::new();
-    for subject in subjects {
-        for edit in compare_documents(subject, old.document(subject), new.document(subject)) {
-            edits.push((subject.clone(), edit));
-        }
-    }
-    if edits.is_empty() && matches!(new.outcome, Outcome::Exited(1..)) {
-        let edit = compare_errors(&old.message, &new.message);
-        edits.extend(edit.map(|edit| (Subject::Exit(new.command.clone()), edit)));
-    }
-    edits
-}
-
-/// An error that was only reworded, or wrapped in more context, keeps at least half of the words of its cause.
-fn compare_errors(old: &str, new: &str) -> Option<Edit> {
-    let has_cause_of = |error: &str, other: &str| {
-        let mut clauses = other.rsplit(": ").map(plain_words);
-        let cause = clauses.find(|words| !words.is_empty()).unwrap_or_default();
-        cause
-            .intersection(&plain_words(&error.replace(':', " ")))
-            .count()
-            * 2
-            >= cause.len()
-    };
-    // A wait reports its last attempt, which the deadline may or may not have cut short.
-    let is_same_wait = (reports_timeout(old) || reports_timeout(new))
-        && old.split(": ").next() == new.split(": ").next();
-    if is_same_wait || has_cause_of(old, new) || has_cause_of(new, old) {
-        return None;
-    }
-
-    let [removed, added] = [old, new].map(|error| vec![without_variable_parts(error)]);
-    Some(Edit {
-        field: "error".to_owned(),
-        removed,
-        added,
-    })
-}
-
-/// Temporary paths and ports would give the change another ID in each run.
-fn without_variable_parts(error: &str) -> String {
-    let words = error.split_whitespace().map(|word| {
-        if word.contains(|c: char| c.is_ascii_digit() || c == '/') {
-            "…"
-        } else {
-            word
-        }
-    });
-    words.collect::<Vec<_>>().join(" ")
-}
-
-fn compare_documents(subject: &Subject, old: Option<&Fields>, new: Option<&Fields>) -> Vec<Edit> {
-    if old == new {
-        return Vec::new();
-    }
-    if subject.is_stored() && describe_action(old) != describe_action(new) {
-        return vec![Edit::of_subject(describe_action(old), describe_action(new))];
-    }
-
-    let paths: BTreeSet<&String> = old.into_iter().chain(new).flat_map(Fields::keys).collect();
-    paths
-        .into_iter()
-        .flat_map(|path| compare_values(path, values_of(old, path), values_of(new, path)))
-        .collect()
-}
-
-fn values_of<'a>(document: Option<&'a Fields>, path: &str) -> &'a [String] {
-    document
-        .and_then(|fields| fields.get(path))
-        .map_or(&[], Vec::as_slice)
-}
-
-fn describe_action(document: Option<&Fields>) -> &'static str {
-    match document {
-        None => "not touched",
-        Some(fields) if *fields == deletion() => "deleted",
-        Some(_) => "written",
-    }
-}
-
-/// In a command line, each flag counts as a field of its own, and so does the order of the flags.
-fn compare_values(path: &str, old: &[String], new: &[String]) -> Vec<Edit> {
-    if old == new {
-        return Vec::new();
-    }
-    let flags: BTreeSet<Option<&str>> = old
-        .iter()
-        .chain(new)
-        .map(|value| flag_name(value))
-        .collect();
-
-    let mut edits = Vec::new();
-    for flag in flags {
-        let select = |values: &[String]| {
-            values
-                .iter()
-                .filter(|value| flag_name(value) == flag)
-                .cloned()
-                .collect::<Vec<_>>()
-        };
-        let field = flag.map_or_else(|| path.to_owned(), |name| format!("{path}[--{name}]"));
-        edits.extend(Edit::between(field, &select(old), &select(new)));
-    }
-    if edits.is_empty() {
-        edits.push(Edit::of_order(path, old, new));
-    }
-    edits
-}
-
-impl Edit {
-    fn without_secrets(&self) -> Self {
-        let mask_all = |values: &[String]| {
-            values
-                .iter()
-                .map(|value| mask_value(&self.field, value))
-                .collect()
-        };
-        Self {
-            field: self.field.clone(),
-            removed: mask_all(&self.removed),
-            added: mask_all(&self.added),
-        }
-    }
-
-    fn of_subject(old: &str, new: &str) -> Self {
-        Self {
-            field: String::new(),
-            removed: vec![old.to_owned()],
-            added: vec![new.to_owned()],
-        }
-    }
-
-    /// Shows the first position at which two lists of the same values differ.
-    fn of_order(path: &str, old: &[String], new: &[String]) -> Self {
-        let first_difference = old.iter().zip(new).find(|(old, new)| old != new);
-        let (removed, added) = first_difference
-            .map(|(old, new)| (format!("{old} before {new}"), format!("{new} before {old}")))
-            .into_iter()
-            .unzip();
-        Self {
-            field: format!("{path}(order)"),
-            removed,
-            added,
-        }
-    }
-
-    /// Leaves out the values that both lists have, unless only their order or number differs.
-    fn between(field: String, old: &[String], new: &[String]) -> Option<Self> {
-        if old == new {
-            return None;
-        }
-        let removed: Vec<String> = old
-            .iter()
-            .filter(|value| !new.contains(value))
-            .cloned()
-            .collect();
-        let added: Vec<String> = new
-            .iter()
-            .filter(|value| !old.contains(value))
-            .cloned()
-            .collect();
-        if removed.is_empty() && added.is_empty() {
-            return Some(Self {
-                field,
-                removed: old.to_vec(),
-                added: new.to_vec(),
-            });
-        }
-        Some(Self {
-            field,
-            removed,
-            added,
-        })
-    }
+    groups
 }
 
 impl<'a> Group<'a> {
     fn add(&mut self, variant: Variant<'a>) {
-        self.scenarios.insert(variant.scenario);
+        self.scenarios.extend(&variant.scenarios);
         match self
             .variants
             .iter_mut()
             .find(|known| known.edit == variant.edit)
         {
-            Some(known) => known.subjects.extend(variant.subjects),
+            Some(known) => {
+                known.subjects.extend(variant.subjects);
+                known.scenarios.extend(variant.scenarios);
+            }
             None => self.variants.push(variant),
         }
     }
 
-    fn to_change(&self) -> Change {
+    /// Whether kubeadm only prints or pulls the values that the `other` group has changed.
+    fn only_echoes(&self, other: &Self) -> bool {
+        self.variants.iter().all(|own| {
+            own.subjects
+                .iter()
+                .all(|subject| matches!(subject, Subject::Output | Subject::Pulls))
+                && other
+                    .variants
+                    .iter()
+                    .any(|variant| variant.edit.has_values_of(&own.edit))
+        })
+    }
+
+    fn id(&self) -> String {
         let contents: Vec<String> = self
             .variants
             .iter()
             .map(|variant| {
-                serde_json::json!([variant.edit, variant.subjects, variant.scenario]).to_string()
+                serde_json::json!([variant.edit, variant.subjects, variant.scenarios[0]])
+                    .to_string()
             })
             .collect();
-        let mut id = cache_key(&contents);
-        id.truncate(ID_DIGITS);
+        cache_key(&contents)[..ID_DIGITS].to_owned()
+    }
 
+    fn header(&self) -> String {
         let names: Vec<&str> = self.scenarios.iter().copied().collect();
-        let mut diff = format!(
-            "@@ {id} @@ in {} of the scenarios, set {}\n",
+        format!(
+            "@@ {} @@ in {} of the scenarios, set {}\n",
+            self.id(),
             names.len(),
             &cache_key(&names)[..SCENARIO_SET_DIGITS]
-        );
-        diff.extend(
-            self.variants
-                .iter()
-                .take(MAX_SHOWN_VARIANTS)
-                .map(Variant::to_diff),
-        );
+        )
+    }
+
+    fn to_change(
+        &self,
+        example: &str,
+        new: &Observations,
+        header_in_0_4: Option<String>,
+    ) -> Change {
+        let (in_example, elsewhere): (Vec<_>, Vec<_>) = self
+            .variants
+            .iter()
+            .partition(|variant| variant.scenarios.contains(&example));
+        let first_diffs = in_example.iter().map(|variant| variant.to_diff());
+        let other_diffs = elsewhere.iter().map(|variant| {
+            let name = variant.scenarios[0];
+            new[name].example(name).to_comment() + &variant.to_diff()
+        });
+
+        let mut diff = self.header();
+        diff.extend(first_diffs.chain(other_diffs).take(MAX_SHOWN_VARIANTS));
         if self.variants.len() > MAX_SHOWN_VARIANTS {
             let _ = writeln!(
                 diff,
@@ -369,7 +266,13 @@ impl<'a> Group<'a> {
             );
         }
         Change {
-            id,
+            id: self.id(),
+            example: Some(new[example].example(example)),
+            header_in_0_4,
+            shown_edits: in_example
+                .iter()
+                .map(|variant| variant.edit.clone())
+                .collect(),
             diff: make_printable(&diff),
             edits: self
                 .variants
@@ -385,19 +288,9 @@ impl<'a> Group<'a> {
 
 impl Variant<'_> {
     fn to_diff(&self) -> String {
-        let mut diff = format!("# {}\n  {}\n", self.scenario, list_subjects(&self.subjects));
-        let separator = if self.edit.field.is_empty() { "" } else { ": " };
-        for (sign, values) in [('-', &self.edit.removed), ('+', &self.edit.added)] {
-            for value in values {
-                let _ = writeln!(
-                    diff,
-                    "{sign}   {}{separator}{}",
-                    self.edit.field,
-                    mask_value(&self.edit.field, value)
-                );
-            }
-        }
-        if !self.message.is_empty() {
+        let mut diff = format!("  {}\n{}", list_subjects(&self.subjects), self.edit);
+        // If only the error differs, the edit already has it.
+        if !self.message.is_empty() && self.edit.field.is_empty() {
             let message: String = self
                 .message
                 .replace('\n', " ")
@@ -410,17 +303,6 @@ impl Variant<'_> {
     }
 }
 
-/// In `env[DB_PASSWORD].value`, only the field shows that the value is a secret.
-fn mask_value(field: &str, value: &str) -> String {
-    let name = field
-        .strip_suffix("].value")
-        .and_then(|item| item.rsplit('[').next());
-    if name.is_some_and(is_secret_name) {
-        return MASK.to_owned();
-    }
-    mask(value).into_owned()
-}
-
 fn list_subjects(subjects: &BTreeSet<Subject>) -> String {
     let mut names: Vec<String> = subjects
         .iter()
@@ -431,13 +313,4 @@ fn list_subjects(subjects: &BTreeSet<Subject>) -> String {
         names.push(format!("and {} more", subjects.len() - MAX_SHOWN_SUBJECTS));
     }
     names.join(", ")
-}
-
-/// Without names, paths and numbers, which differ between scenarios.
-fn plain_words(message: &str) -> BTreeSet<String> {
-    message
-        .split_whitespace()
-        .filter(|word| word.chars().all(char::is_alphabetic))
-        .map(str::to_owned)
-        .collect()
 }

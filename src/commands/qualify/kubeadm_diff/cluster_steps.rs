@@ -14,9 +14,6 @@ use super::placeholders::Placeholders;
 use super::requests::deletion;
 use super::store;
 
-/// kubeadm lists the members in the order of their random IDs.
-const INITIAL_CLUSTER_FLAG: &str = "--initial-cluster=";
-
 /// Collects the observations of one round from its events.
 #[derive(Default)]
 pub(crate) struct StepRecorder {
@@ -143,23 +140,12 @@ fn find_effects(before: &Snapshot, after: &Snapshot) -> Vec<(Subject, Fields)> {
 fn list_documents(snapshot: &Snapshot) -> BTreeMap<Subject, Fields> {
     let mut documents = BTreeMap::new();
     for (path, fields) in snapshot.files() {
-        documents.insert(Subject::File(path), with_sorted_members(fields.clone()));
+        documents.insert(Subject::File(path), fields.clone());
     }
     for (name, fields) in snapshot.objects.iter().flatten() {
         documents.insert(Subject::Object(name.clone()), fields.clone());
     }
     documents
-}
-
-fn with_sorted_members(mut fields: Fields) -> Fields {
-    for value in fields.values_mut().flatten() {
-        if let Some(list) = value.strip_prefix(INITIAL_CLUSTER_FLAG) {
-            let mut members: Vec<&str> = list.split(',').collect();
-            members.sort_unstable();
-            *value = format!("{INITIAL_CLUSTER_FLAG}{}", members.join(","));
-        }
-    }
-    fields
 }
 
 #[cfg(test)]
@@ -215,7 +201,7 @@ mod tests {
         );
 
         assert!(find_changes(&old, &same).is_empty());
-        let diff = &find_changes(&old, &other)[0].diff;
+        let diff = find_changes(&old, &other)[0].to_block();
         assert!(
             diff.contains("# test; task: join\n  cp2:/etcd.yaml\n"),
             "{diff}"

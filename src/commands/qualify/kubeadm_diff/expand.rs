@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::DiffError;
 use super::help::{CommandHelp, Commands};
+use super::host_facts::reverse_host_facts;
+use super::pairs::cover_pairs;
 use super::scenario::{EMPTY_STATE, Scenario, flag_name};
-use super::suite::{self, FlagMode, Inputs, Suite, Variation};
+use super::suite::{self, FILE_COUNT_IN_0_4, FlagMode, Inputs, SUITE_FILES, Suite, Variation};
 
 const DEFAULT_IDLE_SECONDS: u32 = 4;
 /// A command that lacks one of these would do something else than its suite intends.
@@ -17,6 +19,24 @@ pub(super) struct Expander<'a> {
 }
 
 impl Expander<'_> {
+    /// The scenarios of each file.
+    pub(super) fn expand_built_in(&self) -> Result<Vec<Vec<Scenario>>, DiffError> {
+        let mut files = Vec::new();
+        let mut names_in_0_4 = BTreeSet::new();
+        for (index, yaml) in SUITE_FILES.into_iter().enumerate() {
+            let mut scenarios = self.expand_file(yaml)?;
+            for scenario in &mut scenarios {
+                scenario.is_newer_than_0_4 =
+                    index >= FILE_COUNT_IN_0_4 && !names_in_0_4.contains(&scenario.name());
+                if !scenario.is_newer_than_0_4 {
+                    names_in_0_4.insert(scenario.name());
+                }
+            }
+            files.push(scenarios);
+        }
+        Ok(files)
+    }
+
     pub(super) fn expand_file(&self, yaml: &str) -> Result<Vec<Scenario>, DiffError> {
         let mut scenarios = Vec::new();
         for suite in suite::parse::<Vec<Suite>>(yaml)? {
@@ -66,21 +86,34 @@ impl Expander<'_> {
             .collect()
     }
 
-    fn expand_command(&self, suite: &Suite, args: String) -> Result<Vec<Scenario>, DiffError> {
+    fn make_base(&self, suite: &Suite, args: String) -> Result<Scenario, DiffError> {
+        let descriptions = &self.inputs.descriptions;
         let mut base = Scenario {
             state: suite.from.as_deref().unwrap_or(EMPTY_STATE).to_owned(),
             setup: suite.setup.iter().cloned().collect(),
+            last_setup: suite.then.clone(),
             args,
             compares_output: suite.output,
             idle_seconds: suite.idle_seconds.unwrap_or(DEFAULT_IDLE_SECONDS),
             saved_as: suite.save.clone(),
             ..Scenario::default()
         };
+        if let Some(state) = &suite.from {
+            base.circumstances
+                .push(look_up(&descriptions.states, state)?.clone());
+        }
+        base.circumstances.extend(suite.given.clone());
         if let Some(name) = &suite.config {
             base.config.clone_from(look_up(&self.inputs.configs, name)?);
             base.config_description.push(name.clone());
+            base.circumstances
+                .extend(descriptions.configs.get(name).cloned());
         }
+        Ok(base)
+    }
 
+    fn expand_command(&self, suite: &Suite, args: String) -> Result<Vec<Scenario>, DiffError> {
+        let base = self.make_base(suite, args)?;
         let mut scenarios = Vec::new();
         if suite.only.is_empty() {
             scenarios.push(base.clone());
@@ -98,11 +131,17 @@ impl Expander<'_> {
             }
             scenarios.push(scenario);
         }
+        for settings in cover_pairs(&suite.pairs) {
+            scenarios.push(base.with_combination(settings));
+        }
         Ok(scenarios)
     }
 
     fn list_variations(&self, suite: &Suite, base: &Scenario) -> Result<Vec<Variation>, DiffError> {
-        let mut variations = Vec::new();
+        let mut variations = suite.with.clone();
+        if let Some(command) = &suite.host_facts {
+            variations.extend(reverse_host_facts(command)?);
+        }
         for name in suite.vary.iter().chain(&suite.only) {
             variations.extend_from_slice(look_up(&self.inputs.variations, name)?);
         }

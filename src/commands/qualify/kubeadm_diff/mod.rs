@@ -5,21 +5,30 @@
 //! `cluster_steps.rs` adds observations from real clusters.
 
 mod accepted;
+mod changed_lines;
 mod changes;
 mod cluster_steps;
+mod coverage;
+mod edit;
 mod error;
+mod example;
 mod expand;
 mod help;
+mod host_facts;
 mod kubeadm_output;
 mod observation;
 mod observe;
+mod pairs;
 mod placeholders;
 mod problems;
 mod record;
+mod reduce;
+mod repeat;
 mod report;
 mod requests;
 mod run;
 mod scenario;
+mod scenario_runner;
 mod session;
 mod store;
 mod suite;
@@ -27,8 +36,10 @@ mod suite;
 mod tests;
 
 pub(crate) use accepted::AcceptedChanges;
+pub(crate) use changed_lines::ChangedLines;
 pub(super) use cluster_steps::{StepRecorder, steps_path};
 pub(crate) use error::DiffError;
+pub(crate) use example::ScenarioId;
 pub(crate) use report::{DiffReport, Gate, GateScope};
 pub(crate) use run::DiffRunner;
 pub(crate) use session::KubeadmBuild;

@@ -6,6 +6,9 @@ use std::fmt;
 pub(super) use joinder_model::event::snapshot::Fields;
 use serde::{Deserialize, Serialize};
 
+use super::coverage::Profile;
+use super::example::Example;
+
 /// By the name of the scenario.
 pub(super) type Observations = BTreeMap<String, Observation>;
 
@@ -22,6 +25,7 @@ pub(super) enum Subject {
     Preflight,
     Services,
     Help,
+    Pulls,
 }
 
 impl Subject {
@@ -49,6 +53,7 @@ impl fmt::Display for Subject {
             Self::Preflight => f.write_str("failed preflight checks"),
             Self::Services => f.write_str("calls of systemctl"),
             Self::Help => f.write_str("help"),
+            Self::Pulls => f.write_str("images that it tries to pull"),
         }
     }
 }
@@ -90,6 +95,10 @@ pub(super) struct Observation {
     /// The first word of kubeadm's arguments.
     pub(super) command: String,
     pub(super) scenario_size: usize,
+    #[serde(default)]
+    pub(super) description: Option<Example>,
+    #[serde(default)]
+    pub(super) is_newer_than_0_4: bool,
     pub(super) relations: Relations,
     pub(super) outcome: Outcome,
     /// Explains an outcome other than success.
@@ -102,6 +111,13 @@ pub(super) struct Observation {
 }
 
 impl Observation {
+    pub(super) fn example(&self, name: &str) -> Example {
+        self.description.clone().unwrap_or_else(|| Example {
+            command: name.to_owned(),
+            ..Example::default()
+        })
+    }
+
     pub(super) fn has_succeeded(&self) -> bool {
         self.outcome == Outcome::Exited(0)
     }
@@ -118,6 +134,9 @@ pub(super) struct BuildResults {
     pub(super) observations: Observations,
     /// Commands and flags of its `--help` that no scenario has.
     pub(super) untried: BTreeSet<String>,
+    /// Only measured for `--diff`.
+    #[serde(default)]
+    pub(super) coverage: Option<Profile>,
     /// The dry runs with the user's `--config`, by name.
     #[serde(skip)]
     pub(super) own_dry_runs: Vec<String>,

@@ -1,6 +1,6 @@
 //! Turns the record of a scenario into an observation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use joinder_model::event::upstream::kubeadm::find_error;
 use joinder_system::process::Pipe;
@@ -20,6 +20,8 @@ use joinder_cluster::snapshot::credentials::PEM_START;
 pub(super) struct Observer {
     /// That of the kubeadm which has made the records.
     version: Version,
+    /// That of the API server, as in `v1.36.3`.
+    pub(super) server_version: Option<String>,
     cache: FieldCache,
 }
 
@@ -27,6 +29,7 @@ impl Observer {
     pub(super) fn new(version: Version) -> Self {
         Self {
             version,
+            server_version: None,
             cache: FieldCache::default(),
         }
     }
@@ -41,6 +44,8 @@ impl Observer {
                 .unwrap_or_default()
                 .to_owned(),
             scenario_size: scenario.size(),
+            description: Some(scenario.describe()),
+            is_newer_than_0_4: scenario.is_newer_than_0_4,
             relations: scenario.relations.clone(),
             outcome,
             message: mask(&message).into_owned(),
@@ -73,6 +78,10 @@ impl Observer {
             Subject::Preflight,
             kubeadm_output::failed_preflight_checks(&record.stderr),
         ));
+        documents.extend(list_document(
+            Subject::Pulls,
+            pulled_images(&record.runtime_log),
+        ));
 
         observation.documents = apply_placeholders(documents, &placeholders);
         observation
@@ -80,6 +89,9 @@ impl Observer {
 
     fn prepare_placeholders(&mut self, record: &Record) -> Placeholders {
         let mut placeholders = Placeholders::new(&self.version, record.time);
+        if let Some(version) = &self.server_version {
+            placeholders.learn_version(version);
+        }
         for (age, files) in [("existing", &record.before), ("new", &record.after)] {
             for (path, file) in files
                 .iter()
@@ -178,6 +190,13 @@ fn read_error(stderr: &str) -> String {
         .map(|line| (Pipe::Err, line.to_owned()))
         .collect();
     find_error(&lines).unwrap_or_else(|| last_line(stderr).to_owned())
+}
+
+fn pulled_images(containerd_log: &str) -> BTreeSet<&str> {
+    let requests = containerd_log.split(r#"PullImage \""#).skip(1);
+    requests
+        .filter_map(|rest| rest.split('\\').next())
+        .collect()
 }
 
 fn last_line(text: &str) -> &str {

@@ -2,6 +2,7 @@
 //!
 //! A placeholder keeps what matters: which file has the key, and how far away a time is.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
@@ -27,6 +28,8 @@ const RANDOM_FIELDS: [&str; 4] = [
     ".token-secret",
     ".jws-kubeconfig-abcdef",
 ];
+/// kubeadm lists the members in the order of their random IDs.
+const INITIAL_CLUSTER_FLAG: &str = "--initial-cluster=";
 const SHA256_DIGITS: usize = 64;
 const SECONDS_PER_HOUR: i64 = 3600;
 
@@ -59,6 +62,13 @@ impl Placeholders {
             texts,
             key_names: BTreeMap::new(),
         }
+    }
+
+    /// Another version that is as little a change as the build's own.
+    pub(super) fn learn_version(&mut self, version: &str) {
+        self.learn_text(version, "$VERSION");
+        // `v1.36.1` is also the start of `v1.36.12`.
+        self.texts.sort_by_key(|(text, _)| Reverse(text.len()));
     }
 
     pub(super) fn learn_text(&mut self, text: &str, placeholder: &'static str) {
@@ -137,6 +147,11 @@ impl Placeholders {
             && let Ok(seconds) = value.parse()
         {
             return describe_time(seconds);
+        }
+        if let Some(list) = value.strip_prefix(INITIAL_CLUSTER_FLAG) {
+            let mut members: Vec<&str> = list.split(',').collect();
+            members.sort_unstable();
+            return self.replace_in_text(&format!("{INITIAL_CLUSTER_FLAG}{}", members.join(",")));
         }
         self.replace_in_text(value)
     }

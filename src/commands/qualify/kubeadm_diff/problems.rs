@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::changes::{Edit, compare};
+use super::edit::{Edit, compare};
+use super::example::Example;
 use super::observation::{Observation, Observations, Outcome, Subject, smallest_first};
 
 /// kubeadm stores its input there, which does not show that it has used it.
@@ -32,6 +33,8 @@ pub(super) struct Problem {
     pub(super) description: String,
     /// The smallest first.
     pub(super) scenarios: Vec<String>,
+    #[serde(default)]
+    pub(super) example: Option<Example>,
 }
 
 pub(super) fn find_problems(old_build: &Observations, new_build: &Observations) -> Vec<Problem> {
@@ -66,6 +69,7 @@ pub(super) fn find_problems(old_build: &Observations, new_build: &Observations) 
         .map(|((affected, description), scenarios)| Problem {
             affected,
             description,
+            example: new_build[&scenarios[0]].description.clone(),
             scenarios,
         })
         .collect()

@@ -23,6 +23,10 @@ pub(super) struct Record {
     pub(super) time: Timestamp,
     /// The exit code, `waits` or `timeout`; empty if kubeadm was not started.
     pub(super) exit: String,
+    /// kubeadm's arguments and configuration file, as the shell has expanded them.
+    pub(super) input: String,
+    /// What containerd has logged.
+    pub(super) runtime_log: String,
     pub(super) stdout: String,
     pub(super) stderr: String,
     /// The output of everything but kubeadm.
@@ -44,7 +48,9 @@ impl Record {
                 b"./before" => record.before = read_files(entry)?,
                 b"./after" => record.after = read_files(entry)?,
                 b"./stdout" => record.stdout = read_text(entry)?,
-                b"./stderr" => record.stderr = read_text(entry)?,
+                b"./stderr" => record.stderr = without_coverage_errors(&read_text(entry)?),
+                b"./input" => record.input = read_text(entry)?,
+                b"./runtime-log" => record.runtime_log = read_text(entry)?,
                 b"./setup" => record.setup = read_text(entry)?,
                 b"./services" => record.services = read_text(entry)?,
                 b"./requests" => record.requests = read_text(entry)?,
@@ -58,6 +64,14 @@ impl Record {
         }
         Ok(record)
     }
+}
+
+/// After `--rootfs`, a kubeadm that was built with `-cover` does not find the directory for its counters.
+fn without_coverage_errors(stderr: &str) -> String {
+    let lines = stderr.split_inclusive('\n');
+    lines
+        .filter(|line| !line.starts_with("error: coverage "))
+        .collect()
 }
 
 fn read_files(archive: impl Read) -> io::Result<Files> {

@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::accepted::AcceptedChanges;
 use super::changes::{Change, find_changes};
+use super::coverage::Reach;
+use super::example::Example;
 use super::observation::{BuildResults, Observation, Observations, Outcome};
 use super::problems::{Affected, Problem, find_problems};
 use super::store;
@@ -56,11 +58,17 @@ pub(crate) struct DiffReport {
     compared_count: usize,
     /// How many steps of tests with clusters were compared.
     step_count: usize,
-    changes: Vec<Change>,
+    pub(super) changes: Vec<Change>,
     problems: Vec<Problem>,
     /// The scenarios without a result, by the reason.
     undecided: BTreeMap<String, Vec<String>>,
     untried: BTreeSet<String>,
+    /// How much of the user's `--diff` the scenarios have executed.
+    #[serde(default)]
+    pub(in crate::qualify) reach: Option<Reach>,
+    /// Repeats the scenario whose ID is appended.
+    #[serde(default)]
+    pub(in crate::qualify) repeat_command: String,
     /// The IDs of the new and the old image, if they are custom builds. Absent in the results of joinder 0.4.
     #[serde(default)]
     pub(in crate::qualify) image_ids: [Option<String>; 2],
@@ -85,7 +93,7 @@ impl DiffReport {
                 Some(unknown) => undecided
                     .entry(unknown.message.clone())
                     .or_default()
-                    .push(scenario.clone()),
+                    .push(with_new.example(scenario).to_string()),
                 None => compared_names.extend(with_old.map(|_| scenario.clone())),
             }
         }
@@ -122,7 +130,7 @@ impl DiffReport {
 
         let mut changes = find_changes(&old, &new);
         changes.retain(|change| !change.repeats(&self.changes));
-        let diff = diff_block(changes.iter().filter(|change| !self.is_accepted(change)));
+        let diff = self.list_changes(changes.iter().filter(|change| !self.is_accepted(change)));
         self.changes.extend(changes);
         section(&format!("Changes of kubeadm in {test}"), &diff)
     }
@@ -197,15 +205,26 @@ impl DiffReport {
         let undecided: String = self
             .undecided
             .iter()
-            .map(|(reason, scenarios)| list_item(reason, scenarios))
+            .map(|(reason, scenarios)| list_item(reason, scenarios, None))
             .collect();
         [
             section(
                 "New problems of kubeadm",
                 &self.list_problems(Affected::New),
             ),
-            section("Changes of kubeadm", &diff_block(self.open_changes())),
+            section(
+                "Changes of kubeadm",
+                &self.list_changes(self.open_changes()),
+            ),
             section("Scenarios without a result", &undecided),
+            section(
+                "Changed lines that no scenario has executed",
+                &self
+                    .reach
+                    .as_ref()
+                    .map(Reach::to_markdown)
+                    .unwrap_or_default(),
+            ),
         ]
         .concat()
     }
@@ -218,7 +237,7 @@ impl DiffReport {
             .filter(|change| self.is_accepted(change));
         let untried: Vec<String> = self.untried.iter().map(|name| code_span(name)).collect();
         [
-            section("Accepted changes of kubeadm", &diff_block(accepted)),
+            section("Accepted changes of kubeadm", &self.list_changes(accepted)),
             section(
                 "Fixed problems of kubeadm",
                 &self.list_problems(Affected::Old),
@@ -252,9 +271,37 @@ impl DiffReport {
     }
 
     fn list_problems(&self, affected: Affected) -> String {
-        self.problems_of(affected)
-            .map(|problem| list_item(&problem.description, &problem.scenarios))
-            .collect()
+        let mut text = String::new();
+        for problem in self.problems_of(affected) {
+            let example = problem.example.as_ref();
+            text += &list_item(&problem.description, &problem.scenarios, example);
+            if let Some(command) =
+                example.and_then(|example| example.repeat_command(&self.repeat_command))
+            {
+                let _ = writeln!(text, "  - Repeat it: {command}");
+            }
+        }
+        text
+    }
+
+    /// Changes with the same example share a heading and a diff.
+    fn list_changes<'a>(&self, changes: impl Iterator<Item = &'a Change>) -> String {
+        let mut remaining: Vec<&Change> = changes.collect();
+        let mut text = String::new();
+        while let Some(Change { example, .. }) = remaining.first().copied() {
+            let together = remaining.extract_if(.., |change| change.example == *example);
+            let diffs: Vec<&str> = together.map(|change| change.diff.as_str()).collect();
+
+            text.extend(
+                example
+                    .iter()
+                    .map(|example| example.to_markdown(&self.repeat_command)),
+            );
+            // The language follows the opening fence.
+            let block = code_block(diffs.concat().trim_end()).replacen('\n', "diff\n", 1);
+            let _ = writeln!(text, "{}\n", block.trim_end());
+        }
+        text
     }
 }
 
@@ -285,29 +332,14 @@ fn section(heading: &str, body: &str) -> String {
     }
 }
 
-fn list_item(description: &str, scenarios: &[String]) -> String {
-    let example = scenarios.first().map_or("", String::as_str);
+fn list_item(description: &str, scenarios: &[String], example: Option<&Example>) -> String {
+    let example = example
+        .map(Example::to_string)
+        .or_else(|| scenarios.first().cloned());
     format!(
         "- {}\n  - In {} of the scenarios, such as {}\n",
         code_span(description.trim_end()),
         scenarios.len(),
-        code_span(example)
+        code_span(&example.unwrap_or_default())
     )
-}
-
-fn join_diffs<'a>(changes: impl IntoIterator<Item = &'a Change>) -> String {
-    let diffs: Vec<&str> = changes
-        .into_iter()
-        .map(|change| change.diff.as_str())
-        .collect();
-    diffs.join("\n")
-}
-
-fn diff_block<'a>(changes: impl Iterator<Item = &'a Change>) -> String {
-    let diff = join_diffs(changes);
-    if diff.is_empty() {
-        return diff;
-    }
-    // The language follows the opening fence.
-    code_block(diff.trim_end()).replacen('\n', "diff\n", 1)
 }

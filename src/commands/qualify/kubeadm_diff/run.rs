@@ -1,6 +1,5 @@
 //! Runs all scenarios with both builds, unless a build's results are stored.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -9,21 +8,30 @@ use joinder_containers::engine::ContainerEngine;
 use joinder_containers::image::cache_key;
 use joinder_system::stop::Stop;
 use semver::Version;
+use tempfile::TempDir;
+use tokio::sync::Semaphore;
 
+use super::changed_lines::ChangedLines;
+use super::coverage::Profile;
 use super::error::DiffError;
+use super::example::ScenarioId;
 use super::expand::Expander;
 use super::help::{CommandHelp, Commands};
 use super::observation::{BuildResults, Observation, Observations, Outcome, Subject};
-use super::observe::Observer;
-use super::record::Record;
+use super::reduce::reduce_examples;
+use super::repeat::{Repetition, repeat_scenario};
 use super::report::DiffReport;
 use super::scenario::Scenario;
+use super::scenario_runner::ScenarioRunner;
 use super::session::{KubeadmBuild, SCRIPTS, Session, SessionSpec};
 use super::store;
-use super::suite::{self, INPUTS, Inputs, OWN_CONFIG_SUITES, SUITE_FILES};
+use super::suite::{self, HOST_FACTS, INPUTS, Inputs, OWN_CONFIG_SUITES, SUITE_FILES};
 
 /// The last version of joinder that has changed how a record becomes an observation. Stored results of older ones do not count.
-const OBSERVER_VERSION: &str = "0.4.0-dev";
+const OBSERVER_VERSION: &str = "0.5.0-dev";
+
+/// Most containers have an API server, which takes 300 MB. Two builds share these, and one alone gets one for each file.
+static CONTAINER_SLOTS: Semaphore = Semaphore::const_new(SUITE_FILES.len());
 
 pub(crate) struct DiffRunner<'a> {
     pub(crate) engine: &'a dyn ContainerEngine,
@@ -31,6 +39,9 @@ pub(crate) struct DiffRunner<'a> {
     /// Where the results of each build are stored.
     pub(crate) directory: &'a Path,
     pub(crate) own_config: Option<&'a Path>,
+    pub(crate) changed_lines: Option<&'a ChangedLines>,
+    /// Whether the binaries also have to work in a real cluster.
+    pub(crate) has_cluster: bool,
 }
 
 impl DiffRunner<'_> {
@@ -39,13 +50,51 @@ impl DiffRunner<'_> {
         old: &KubeadmBuild,
         new: &KubeadmBuild,
     ) -> Result<DiffReport, DiffError> {
-        if old.id == new.id {
-            let results = self.provide_results(new).await?;
-            return Ok(DiffReport::new(&results, &results));
+        let for_new = self.provide_results(new, self.changed_lines.is_some());
+        let (old_results, new_results) = if old.id == new.id {
+            (None, for_new.await?)
+        } else {
+            // Neither is dropped if the other fails, because each has containers to remove.
+            let (old, new) = join(self.provide_results(old, false), for_new).await;
+            (Some(old?), new?)
+        };
+
+        let mut report =
+            DiffReport::new(old_results.as_ref().unwrap_or(&new_results), &new_results);
+        if let (Some(profile), Some(lines)) = (&new_results.coverage, self.changed_lines) {
+            report.reach = Some(profile.measure_reach(lines));
         }
-        // Neither is dropped if the other fails, because each has containers to remove.
-        let (old, new) = join(self.provide_results(old), self.provide_results(new)).await;
-        Ok(DiffReport::new(&old?, &new?))
+        if !report.changes.is_empty() {
+            self.reduce_examples(&mut report, old, new).await?;
+        }
+        Ok(report)
+    }
+
+    pub(crate) async fn repeat(
+        &self,
+        id: &ScenarioId,
+        old: &KubeadmBuild,
+        new: &KubeadmBuild,
+    ) -> Result<Repetition, DiffError> {
+        repeat_scenario(id, &self.session_spec(old), &self.session_spec(new)).await
+    }
+
+    /// Fails if the changed lines cannot be measured with this build, or on this machine.
+    pub(crate) async fn check_coverage(&self, build: &KubeadmBuild) -> Result<(), DiffError> {
+        if self.changed_lines.is_none() {
+            return Ok(());
+        }
+        let directory = tempfile::tempdir()?;
+        let count_once = async |session: &mut Session| {
+            session.read_version().await?;
+            session.download_coverage(directory.path()).await
+        };
+        self.session_spec(build).run(count_once).await?;
+
+        if directory.path().read_dir()?.next().is_none() {
+            return Err(DiffError::NoCoverage);
+        }
+        Profile::read(directory.path(), self.stop).await.map(drop)
     }
 
     /// Fails if the build has a binary of the user that is no kubeadm for this version of Kubernetes.
@@ -57,19 +106,41 @@ impl DiffRunner<'_> {
         let Some(path) = build.kubeadm.clone() else {
             return Ok(());
         };
-        match self.session_spec(build).run(read_version).await {
-            Ok(version) if fits(&version, kubernetes) => Ok(()),
-            Ok(version) => Err(DiffError::WrongVersion {
-                path,
-                actual: version.to_string(),
-                expected: kubernetes.to_string(),
-            }),
+        match self.session_spec(build).run(Session::read_version).await {
+            Ok(version) if version.major == 0 => Err(DiffError::NoStamp { path }),
+            Ok(version) => match advise_on_mismatch(&version, kubernetes, self.has_cluster) {
+                None => Ok(()),
+                Some(advice) => Err(DiffError::WrongVersion {
+                    path,
+                    actual: version.to_string(),
+                    expected: kubernetes.to_string(),
+                    advice,
+                }),
+            },
             Err(DiffError::Prepare { output, .. }) => Err(DiffError::NotKubeadm {
                 path,
                 reason: output.lines().next().unwrap_or_default().to_owned(),
             }),
             Err(error) => Err(error),
         }
+    }
+
+    async fn reduce_examples(
+        &self,
+        report: &mut DiffReport,
+        old: &KubeadmBuild,
+        new: &KubeadmBuild,
+    ) -> Result<(), DiffError> {
+        // No combination depends on a build's help.
+        let expander = Expander {
+            inputs: &suite::parse(INPUTS)?,
+            commands: &Commands::new(),
+        };
+        let (old, new) = (self.session_spec(old), self.session_spec(new));
+        for scenarios in expander.expand_built_in()? {
+            reduce_examples(&mut report.changes, &scenarios, &old, &new).await?;
+        }
+        Ok(())
     }
 
     fn session_spec<'a>(&'a self, build: &'a KubeadmBuild) -> SessionSpec<'a> {
@@ -81,15 +152,21 @@ impl DiffRunner<'_> {
         }
     }
 
-    async fn provide_results(&self, build: &KubeadmBuild) -> Result<BuildResults, DiffError> {
+    async fn provide_results(
+        &self,
+        build: &KubeadmBuild,
+        needs_coverage: bool,
+    ) -> Result<BuildResults, DiffError> {
         let spec = self.session_spec(build);
         let inputs = suite::parse(INPUTS)?;
         let path = self.results_path(build).await?;
 
-        let mut results = if let Ok(stored) = store::load(&path) {
+        let mut results = if let Ok(stored) = store::load::<BuildResults>(&path)
+            && (stored.coverage.is_some() || !needs_coverage)
+        {
             stored
         } else {
-            let results = run_built_in_scenarios(&spec, &inputs).await?;
+            let results = run_built_in_scenarios(&spec, &inputs, needs_coverage).await?;
             store_if_complete(&path, &results)
                 .map_err(|source| DiffError::WriteFile { path, source })?;
             results
@@ -104,7 +181,7 @@ impl DiffRunner<'_> {
             let scenarios = expander.expand_file(OWN_CONFIG_SUITES)?;
             results
                 .observations
-                .extend(run_in_container(&spec, &scenarios).await?);
+                .extend(run_in_container(&spec, &scenarios, None).await?);
             let dry_runs = scenarios.iter().filter(|scenario| scenario.is_dry_run());
             results.own_dry_runs = dry_runs.map(Scenario::name).collect();
         }
@@ -120,6 +197,7 @@ impl DiffRunner<'_> {
             &engine.host.kernel,
             &engine.cgroup_version,
             INPUTS,
+            HOST_FACTS,
         ];
         parts.extend(SUITE_FILES);
         parts.extend(SCRIPTS.map(|(_, script)| script));
@@ -129,62 +207,61 @@ impl DiffRunner<'_> {
     }
 }
 
-/// A build of the next minor version fits while that has no release, and so no node image.
-fn fits(kubeadm: &Version, kubernetes: &Version) -> bool {
-    let is_next_unreleased =
-        kubeadm.minor == kubernetes.minor + 1 && kubeadm.patch == 0 && !kubeadm.pre.is_empty();
-    kubeadm.major == kubernetes.major && (kubeadm.minor == kubernetes.minor || is_next_unreleased)
+/// `None` if they fit. A build of a later minor version does while that has no release, and so no node image.
+pub(super) fn advise_on_mismatch(
+    kubeadm: &Version,
+    kubernetes: &Version,
+    has_cluster: bool,
+) -> Option<String> {
+    let minor = kubeadm.minor;
+    let is_unreleased = kubeadm.patch == 0 && !kubeadm.pre.is_empty();
+    match minor.checked_sub(kubernetes.minor) {
+        Some(0) => None,
+        Some(distance) if is_unreleased && (distance == 1 || !has_cluster) => None,
+        // kubeadm refuses to upgrade such a cluster.
+        Some(_) if is_unreleased => Some(format!(
+            "name release/latest-1.{}, or use --quick --no-cluster",
+            minor - 1
+        )),
+        None if !kubeadm.pre.is_empty() => Some(format!(
+            "name v1.{minor}, or if the branch is newer than that, run `git fetch --tags` for Kubernetes' own repository and build it again"
+        )),
+        _ => Some(format!("name v1.{minor}")),
+    }
 }
 
 async fn run_built_in_scenarios(
     spec: &SessionSpec<'_>,
     inputs: &Inputs,
+    needs_coverage: bool,
 ) -> Result<BuildResults, DiffError> {
-    let commands = spec.run(read_commands).await?;
+    let counters = needs_coverage.then(tempfile::tempdir).transpose()?;
+    let counters = counters.as_ref().map(TempDir::path);
+    let commands = spec.run(Session::read_commands).await?;
     let expander = Expander {
         inputs,
         commands: &commands,
     };
-    let mut files = Vec::new();
-    for yaml in SUITE_FILES {
-        files.push(expander.expand_file(yaml)?);
-    }
+    let files = expander.expand_built_in()?;
 
-    let mut observations: Observations = commands
-        .iter()
-        .map(|(command, help)| observe_help(command, help))
-        .collect();
-    for result in join_all(
-        files
+    let mut results = BuildResults {
+        observations: commands
             .iter()
-            .map(|scenarios| run_in_container(spec, scenarios)),
-    )
-    .await
-    {
-        observations.extend(result?);
+            .map(|(command, help)| observe_help(command, help))
+            .collect(),
+        untried: expander.list_untried(&files.iter().flatten().collect::<Vec<_>>()),
+        ..BuildResults::default()
+    };
+    let runs = files
+        .iter()
+        .map(|scenarios| run_in_container(spec, scenarios, counters));
+    for observations in join_all(runs).await {
+        results.observations.extend(observations?);
     }
-    let scenarios: Vec<&Scenario> = files.iter().flatten().collect();
-    Ok(BuildResults {
-        observations,
-        untried: expander.list_untried(&scenarios),
-        own_dry_runs: Vec::new(),
-    })
-}
-
-async fn read_commands(session: &mut Session) -> Result<Commands, DiffError> {
-    let mut commands = Commands::new();
-    let mut pending = vec![String::new()];
-    while let Some(command) = pending.pop() {
-        let help = CommandHelp::parse(
-            &session
-                .output_of(&format!("kubeadm {command} --help"))
-                .await?,
-        );
-        let subcommands = help.subcommands.iter().filter(|name| *name != "help");
-        pending.extend(subcommands.map(|name| format!("{command} {name}").trim_start().to_owned()));
-        commands.insert(command, help);
+    if let Some(directory) = counters {
+        results.coverage = Some(Profile::read(directory, spec.stop).await?);
     }
-    Ok(commands)
+    Ok(results)
 }
 
 fn observe_help(command: &str, help: &CommandHelp) -> (String, Observation) {
@@ -200,54 +277,22 @@ fn observe_help(command: &str, help: &CommandHelp) -> (String, Observation) {
 async fn run_in_container(
     spec: &SessionSpec<'_>,
     scenarios: &[Scenario],
+    coverage_directory: Option<&Path>,
 ) -> Result<Observations, DiffError> {
-    spec.run(async |session| run_scenarios(session, scenarios).await)
-        .await
-}
-
-async fn run_scenarios(
-    session: &mut Session,
-    scenarios: &[Scenario],
-) -> Result<Observations, DiffError> {
-    session.output_of("start_session").await?;
-    let mut observer = Observer::new(read_version(session).await?);
-
-    let mut observations = Observations::new();
-    // For each state that could not be reached, the reason.
-    let mut missing_states: BTreeMap<&String, String> = BTreeMap::new();
-    for scenario in scenarios {
-        let observation = if let Some(reason) = missing_states.get(&scenario.state) {
-            Observation {
-                message: reason.clone(),
-                ..Observation::default()
-            }
-        } else {
-            let record = Record::from_archive(&session.request(&scenario.script()).await?)?;
-            observer.observe(scenario, &record)
-        };
-
-        if let Some(state) = &scenario.saved_as
-            && !observation.has_succeeded()
-        {
-            missing_states.insert(
-                state,
-                format!(
-                    "the node `{state}` could not be made: {}",
-                    observation.message
-                ),
-            );
+    let _slot = CONTAINER_SLOTS.acquire().await;
+    spec.run(async |session| {
+        let mut runner = ScenarioRunner::start(session, spec.build).await?;
+        let mut observations = Observations::new();
+        for scenario in scenarios {
+            let (observation, _record) = runner.run(scenario).await?;
+            observations.insert(scenario.name(), observation);
         }
-        observations.insert(scenario.name(), observation);
-    }
-    Ok(observations)
-}
-
-async fn read_version(session: &mut Session) -> Result<Version, DiffError> {
-    let output = session
-        .output_of("timeout 1m kubeadm version --output=short")
-        .await?;
-    Version::parse(output.trim().trim_start_matches('v'))
-        .map_err(|_| session.error(&format!("`kubeadm version` prints `{}`", output.trim())))
+        if let Some(directory) = coverage_directory {
+            session.download_coverage(directory).await?;
+        }
+        Ok(observations)
+    })
+    .await
 }
 
 /// A scenario without a result may get one in the next call.

@@ -1,9 +1,11 @@
 //! One call of kubeadm, with all that is prepared for it.
 
 use std::fmt::Write as _;
+use std::rc::Rc;
 
 use serde_json::Value;
 
+use super::example::{Example, ScenarioId};
 use super::observation::Relations;
 use super::suite::{Config, Variation};
 
@@ -22,10 +24,32 @@ pub(super) struct Scenario {
     pub(super) idle_seconds: u32,
     pub(super) saved_as: Option<String>,
     pub(super) relations: Relations,
+    /// Runs after `setup`.
+    pub(super) last_setup: Option<String>,
+    /// The state, the configuration and the setup, in words.
+    pub(super) circumstances: Vec<String>,
+    pub(super) is_newer_than_0_4: bool,
+    pub(super) combination: Option<Rc<Combination>>,
+}
+
+/// What a scenario with many settings is made of.
+pub(super) struct Combination {
+    base: Scenario,
+    pub(super) settings: Vec<Variation>,
+}
+
+impl Combination {
+    /// `None` if an index is too large.
+    pub(super) fn select(&self, indexes: &[usize]) -> Option<Scenario> {
+        let settings = indexes
+            .iter()
+            .map(|index| self.settings.get(*index).cloned());
+        Some(self.base.with_combination(settings.collect::<Option<_>>()?))
+    }
 }
 
 impl Scenario {
-    /// Identifies the scenario in both builds, and tells the reader what was run.
+    /// Identifies the scenario in both builds.
     pub(super) fn name(&self) -> String {
         let mut name = format!("kubeadm {}", self.args);
         if !self.config_description.is_empty() {
@@ -40,17 +64,33 @@ impl Scenario {
         name
     }
 
+    pub(super) fn id(&self) -> ScenarioId {
+        ScenarioId::from_name(&self.name())
+    }
+
+    pub(super) fn describe(&self) -> Example {
+        Example {
+            id: Some(self.id()),
+            command: format!("kubeadm {}", self.args.replace("$CONFIG", "kubeadm.yaml")),
+            circumstances: self.circumstances.clone(),
+        }
+    }
+
+    pub(super) fn with_combination(&self, settings: Vec<Variation>) -> Self {
+        let mut combined = self.clone();
+        for setting in &settings {
+            combined.apply(setting);
+        }
+        combined.combination = Some(Rc::new(Combination {
+            base: self.clone(),
+            settings,
+        }));
+        combined
+    }
+
     pub(super) fn with_variation(&self, variation: &Variation) -> Self {
         let mut varied = self.clone();
-        varied.saved_as = None;
-        varied.setup.extend(variation.setup.clone());
-        if let Some(args) = &variation.args {
-            let _ = write!(varied.args, " {args}");
-        }
-        for (path, value) in &variation.set {
-            varied.set_field(path, value);
-        }
-
+        varied.apply(variation);
         varied.relations.arrives.clone_from(&variation.arrives);
         if variation.setup.is_none() {
             varied.relations.without_setting = Some(self.name());
@@ -58,12 +98,35 @@ impl Scenario {
         varied
     }
 
+    fn apply(&mut self, variation: &Variation) {
+        self.saved_as = None;
+        self.setup.extend(variation.setup.clone());
+        if let Some(args) = &variation.args {
+            let _ = write!(self.args, " {args}");
+        }
+        for (path, value) in &variation.set {
+            self.set_field(path, value);
+        }
+        self.circumstances.extend(variation.given.clone());
+    }
+
+    /// A path that ends with `+` adds to a list.
     fn set_field(&mut self, path: &str, value: &Value) {
-        let mut keys = path.split('.');
+        self.config_description.push(format!("{path}={value}"));
+        let name = path
+            .trim_end_matches('+')
+            .replacen('.', "Configuration.", 1);
+        self.circumstances.push(format!("`{name}: {value}`"));
+
+        let mut keys = path.trim_end_matches('+').split('.');
         let kind = format!("{}Configuration", keys.next().unwrap_or_default());
         let document = self.config.entry(kind).or_default();
-        *keys.fold(document, |parent, key| &mut parent[key]) = value.clone();
-        self.config_description.push(format!("{path}={value}"));
+        match (keys.fold(document, |parent, key| &mut parent[key]), value) {
+            (Value::Array(items), Value::Array(added)) if path.ends_with('+') => {
+                items.extend_from_slice(added);
+            }
+            (field, _) => *field = value.clone(),
+        }
     }
 
     pub(super) fn is_dry_run(&self) -> bool {
@@ -89,7 +152,7 @@ impl Scenario {
         if !self.config.is_empty() {
             let _ = writeln!(script, "cat >$CONFIG <<END\n{}END", self.config_text());
         }
-        for setup in &self.setup {
+        for setup in self.setup.iter().chain(&self.last_setup) {
             let _ = writeln!(script, "{{ {setup}; }} || return");
         }
         let _ = writeln!(script, "record_kubeadm {} {}", self.idle_seconds, self.args);

@@ -10,14 +10,18 @@ use joinder_containers::image::container_that_may_mount;
 use joinder_system::process::Pipe;
 use joinder_system::stop::Stop;
 use joinder_system::{random, wait};
+use semver::Version;
 use tokio::io::AsyncWriteExt;
 
 use super::error::DiffError;
+use super::help::{CommandHelp, Commands};
 
-pub(super) const SCRIPTS: [(&str, &str); 3] = [
+pub(super) const SCRIPTS: [(&str, &str); 5] = [
     ("/compare/session.sh", include_str!("node/session.sh")),
     ("/compare/servers.sh", include_str!("node/servers.sh")),
     ("/compare/setup.sh", include_str!("node/setup.sh")),
+    ("/compare/stand_in.sh", include_str!("node/stand_in.sh")),
+    ("/compare/foreign.sh", include_str!("node/foreign.sh")),
 ];
 const OWN_CONFIG_PATH: &str = "/compare/own-config.yaml";
 /// `session.sh` prefers the binaries in this directory to those of the image.
@@ -30,6 +34,9 @@ const NAME_SUFFIX_LENGTH: usize = 8;
 pub(crate) struct KubeadmBuild {
     pub(crate) image: String,
     pub(crate) kubeadm: Option<PathBuf>,
+    /// The versions in the image, as in `v1.36.3` and `3.6.8`.
+    pub(crate) kubernetes: String,
+    pub(crate) etcd: String,
     /// Differs if the contents of either do.
     pub(crate) id: String,
 }
@@ -52,6 +59,33 @@ impl SessionSpec<'_> {
         &self,
         work: impl AsyncFnOnce(&mut Session) -> Result<T, DiffError>,
     ) -> Result<T, DiffError> {
+        self.with_container(async |session| self.until_stopped(work(session)).await)
+            .await
+    }
+
+    /// Like [`Self::run`], with a container for each of two builds.
+    pub(super) async fn run_pair<T>(
+        old: &SessionSpec<'_>,
+        new: &SessionSpec<'_>,
+        work: impl AsyncFnOnce(&mut Session, &mut Session) -> Result<T, DiffError>,
+    ) -> Result<T, DiffError> {
+        // Only the inner call is stopped, so that both remove their container.
+        old.with_container(async |first| new.run(async |second| work(first, second).await).await)
+            .await
+    }
+
+    async fn until_stopped<T>(
+        &self,
+        work: impl Future<Output = Result<T, DiffError>>,
+    ) -> Result<T, DiffError> {
+        let result = self.stop.soft.run_until_cancelled(work).await;
+        result.unwrap_or(Err(DiffError::Stopped))
+    }
+
+    async fn with_container<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Session) -> Result<T, DiffError>,
+    ) -> Result<T, DiffError> {
         let name = format!("joinder-kubeadm-{}", random::word(NAME_SUFFIX_LENGTH)?);
         let mut container = ContainerSpec {
             // It ends by itself if joinder is killed.
@@ -62,12 +96,7 @@ impl SessionSpec<'_> {
         self.engine.create_container(&container).await?;
 
         let result = match self.open_shell(&name).await {
-            Ok(mut session) => self
-                .stop
-                .soft
-                .run_until_cancelled(work(&mut session))
-                .await
-                .unwrap_or(Err(DiffError::Stopped)),
+            Ok(mut session) => Box::pin(work(&mut session)).await,
             Err(error) => Err(error),
         };
         self.engine.remove_container(&name).await?;
@@ -105,6 +134,40 @@ impl SessionSpec<'_> {
 }
 
 impl Session {
+    pub(super) async fn read_version(&mut self) -> Result<Version, DiffError> {
+        let output = self
+            .output_of("timeout 1m kubeadm version --output=short")
+            .await?;
+        // Without a stamp, it is `v0.0.0-master+$Format:%H$`.
+        let version = output
+            .trim()
+            .trim_start_matches('v')
+            .trim_end_matches("+$Format:%H$");
+        Version::parse(version)
+            .map_err(|_| self.error(&format!("`kubeadm version` prints `{}`", output.trim())))
+    }
+
+    pub(super) async fn read_commands(&mut self) -> Result<Commands, DiffError> {
+        let mut commands = Commands::new();
+        let mut pending = vec![String::new()];
+        while let Some(command) = pending.pop() {
+            let help =
+                CommandHelp::parse(&self.output_of(&format!("kubeadm {command} --help")).await?);
+            let subcommands = help.subcommands.iter().filter(|name| *name != "help");
+            pending.extend(
+                subcommands.map(|name| format!("{command} {name}").trim_start().to_owned()),
+            );
+            commands.insert(command, help);
+        }
+        Ok(commands)
+    }
+
+    /// Copies what a kubeadm that was built with `-cover` has counted so far.
+    pub(super) async fn download_coverage(&mut self, directory: &Path) -> Result<(), DiffError> {
+        let archive = self.request("reply_with_coverage").await?;
+        Ok(tar::Archive::new(archive.as_slice()).unpack(directory)?)
+    }
+
     /// Returns the output of a command that must succeed.
     pub(super) async fn output_of(&mut self, command: &str) -> Result<String, DiffError> {
         let reply = self.request(&format!("reply_to {command}")).await?;

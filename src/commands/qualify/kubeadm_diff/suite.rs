@@ -10,14 +10,23 @@ use super::error::DiffError;
 
 pub(super) const INPUTS: &str = include_str!("scenarios/inputs.yaml");
 /// Each file runs in a container of its own, so that one can use the CPU while kubeadm sleeps in another.
-pub(super) const SUITE_FILES: [&str; 6] = [
+pub(super) const SUITE_FILES: [&str; 12] = [
     include_str!("scenarios/files.yaml"),
     include_str!("scenarios/join.yaml"),
     include_str!("scenarios/upgrade.yaml"),
     include_str!("scenarios/spoiled.yaml"),
     include_str!("scenarios/unusual.yaml"),
     include_str!("scenarios/hardened.yaml"),
+    include_str!("scenarios/hosts.yaml"),
+    include_str!("scenarios/credentials.yaml"),
+    include_str!("scenarios/lone-node.yaml"),
+    include_str!("scenarios/foreign.yaml"),
+    include_str!("scenarios/pairs.yaml"),
+    include_str!("scenarios/obstacles.yaml"),
 ];
+/// The first files have the scenarios of joinder 0.4. They must stay as they are, because its accepted changes are identified by them.
+pub(super) const FILE_COUNT_IN_0_4: usize = 6;
+pub(super) const HOST_FACTS: &str = include_str!("scenarios/host-facts.yaml");
 pub(super) const OWN_CONFIG_SUITES: &str = include_str!("scenarios/own-config.yaml");
 
 /// The documents of a kubeadm configuration, by kind.
@@ -26,9 +35,18 @@ pub(super) type Config = BTreeMap<String, Value>;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Inputs {
+    /// What a reader is told of each saved state and configuration, by its name.
+    pub(super) descriptions: Descriptions,
     pub(super) configs: BTreeMap<String, Config>,
     pub(super) flags: FlagValues,
     pub(super) variations: BTreeMap<String, Vec<Variation>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Descriptions {
+    pub(super) states: BTreeMap<String, String>,
+    pub(super) configs: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]
@@ -46,6 +64,10 @@ pub(super) struct Suite {
     pub(super) from: Option<String>,
     /// Shell code that runs before kubeadm.
     pub(super) setup: Option<String>,
+    /// What `setup` does, in words. Without it, the setup only makes the stand-ins work.
+    pub(super) given: Option<String>,
+    /// Shell code that runs after the setup of a variation.
+    pub(super) then: Option<String>,
     /// The configuration that is written to `$CONFIG`.
     pub(super) config: Option<String>,
     /// kubeadm's arguments. `*` stands for each command below, which gets only the arguments that it accepts.
@@ -59,6 +81,14 @@ pub(super) struct Suite {
     /// Like `vary`, but the commands do not also run as they are.
     #[serde(default)]
     pub(super) only: Vec<String>,
+    /// Variations that no other file needs.
+    #[serde(default)]
+    pub(super) with: Vec<Variation>,
+    /// Settings, each with its alternatives. Adds scenarios in which each two of them meet.
+    #[serde(default)]
+    pub(super) pairs: Vec<Vec<Variation>>,
+    /// Adds a variation for each fact about the host that this command of `host-facts.yaml` looks at.
+    pub(super) host_facts: Option<String>,
     /// Adds variations for the flags in `--help`.
     pub(super) flags: Option<FlagMode>,
     /// Adds a variation for each feature gate in `--help`.
@@ -89,6 +119,8 @@ pub(super) struct Variation {
     /// Fields by their path, which begins with the kind without `Configuration`.
     pub(super) set: BTreeMap<String, Value>,
     pub(super) setup: Option<String>,
+    /// What `setup` does, in words.
+    pub(super) given: Option<String>,
     pub(super) args: Option<String>,
     /// Parts of the input that must appear in one field of the result, in this order.
     pub(super) arrives: Vec<String>,

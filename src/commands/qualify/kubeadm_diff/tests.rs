@@ -13,9 +13,12 @@ use super::observation::BuildResults;
 use super::observe::Observer;
 use super::record::{File, Record};
 use super::report::{DiffReport, Gate, GateScope};
+use super::run::advise_on_mismatch;
 use super::scenario::{EMPTY_STATE, Scenario};
 use super::store;
-use super::suite::{self, INPUTS, OWN_CONFIG_SUITES, SUITE_FILES};
+use super::suite::{
+    self, FILE_COUNT_IN_0_4, INPUTS, Inputs, OWN_CONFIG_SUITES, SUITE_FILES, Suite,
+};
 use crate::runner::Conclusion;
 
 /// Shortened from kubeadm 1.36.3.
@@ -205,9 +208,10 @@ fn a_change_is_reported_once_with_its_smallest_scenario() {
 
     assert_finds(&report, "\n@@ ");
     assert_finds(&report, "in 2 of the scenarios");
+    assert_finds(&report, "### `kubeadm reset`");
     assert_finds(
         &report,
-        "\n# kubeadm reset\n  /etcd.yaml\n-   containers[etcd].command[--a]: --a=1\n+   containers[etcd].command[--a]: --a=3\n",
+        "\n  /etcd.yaml\n-   containers[etcd].command[--a]: --a=1\n+   containers[etcd].command[--a]: --a=3\n",
     );
 }
 
@@ -541,4 +545,134 @@ fn the_results_and_the_accepted_changes_of_a_release_still_count() {
             report.findings()
         );
     }
+}
+
+#[test]
+fn a_change_that_0_4_has_accepted_may_also_appear_in_newer_scenarios() {
+    let mut scenarios = expand("- run: [init --known, init]");
+    scenarios[1].is_newer_than_0_4 = true;
+    let old = ["--a=1", "--a=3"].map(wrote_flags);
+    let new = ["--a=2", "--a=4"].map(wrote_flags);
+    let accepted = report(&scenarios[..1], &old, &new).accept_all().0.to_text();
+    let (as_released, _) = accepted.split_once(", set ").expect("a header");
+
+    for (file, new, expected) in [
+        (as_released, &new, Conclusion::Passed),
+        (
+            as_released,
+            &["--a=5", "--a=4"].map(wrote_flags),
+            Conclusion::Failed,
+        ),
+        (&accepted, &new, Conclusion::Failed),
+    ] {
+        let mut report = report(&scenarios, &old, new);
+        report.require_acceptance(file);
+        assert_eq!(report.conclusion(), expected, "{file}");
+    }
+}
+
+/// Files that joinder 0.4 has accepted depend on the names and sizes.
+#[test]
+fn the_scenarios_of_0_4_stay_as_they_are() {
+    let scenarios = SUITE_FILES[..FILE_COUNT_IN_0_4]
+        .iter()
+        .copied()
+        .flat_map(expand);
+    let names: Vec<String> = scenarios
+        .map(|scenario| format!("{} {}", scenario.name(), scenario.size()))
+        .collect();
+
+    assert_eq!(
+        &joinder_containers::image::cache_key(&names)[..12],
+        "01f927863b94"
+    );
+}
+
+#[test]
+fn changes_in_the_same_scenarios_share_a_block_and_the_widest_is_first() {
+    let scenarios = expand("- {run: [init, join], only: [hosts]}\n- run: [reset]");
+    let old = vec![wrote_flags("--a=1, --y=1, --z=1"); scenarios.len()];
+    let mut new = vec![wrote_flags("--a=1, --y=2, --z=2"); scenarios.len() - 1];
+    new.push(wrote_flags("--a=2, --y=1, --z=1"));
+    let mut report = report(&scenarios, &old, &new);
+    report.repeat_command = "joinder --scenario".into();
+
+    let findings = report.findings();
+
+    let [_, widest, other] = findings.split("### ").collect::<Vec<_>>()[..] else {
+        panic!("{findings}");
+    };
+    assert!(
+        widest.starts_with("`kubeadm init`\n\n- the umask is 0\n"),
+        "{widest}"
+    );
+    assert!(widest.contains("--y=2") && widest.contains("--z=2"));
+    let id = scenarios.last().expect("reset").id();
+    assert!(other.contains("--a=2") && other.contains(&format!("`joinder --scenario {id}`")));
+}
+
+#[test]
+fn each_variation_says_in_words_what_its_setup_does() {
+    let inputs: Inputs = suite::parse(INPUTS).expect("valid");
+    let mut variations: Vec<_> = inputs.variations.into_values().flatten().collect();
+    for yaml in SUITE_FILES {
+        for suite in suite::parse::<Vec<Suite>>(yaml).expect("valid") {
+            variations.extend(suite.with.into_iter().chain(suite.pairs.concat()));
+        }
+    }
+
+    for variation in variations {
+        assert_eq!(
+            variation.setup.is_some(),
+            variation.given.is_some(),
+            "{:?}",
+            variation.setup
+        );
+    }
+}
+
+#[test]
+fn a_branch_fits_the_release_that_it_follows() {
+    for (stamp, has_cluster, advice) in [
+        ("1.36.3-5+0123456789abcd", true, None),
+        ("1.37.0-alpha.0.5+abc-dirty", true, None),
+        ("1.38.0-alpha.0.5+abc", false, None),
+        ("1.38.0-alpha.0.5+abc", true, Some("release/latest-1.37")),
+        ("1.30.0-alpha.0.9999+abc", true, Some("git fetch --tags")),
+        ("1.37.1", false, Some("name v1.37")),
+    ] {
+        let actual = advise_on_mismatch(
+            &stamp.parse().expect("a version"),
+            &Version::new(1, 36, 3),
+            has_cluster,
+        );
+        assert_eq!(actual.is_some(), advice.is_some(), "{stamp}");
+        assert!(
+            actual
+                .unwrap_or_default()
+                .contains(advice.unwrap_or_default()),
+            "{stamp}"
+        );
+    }
+}
+
+#[test]
+fn the_pull_of_a_changed_image_belongs_to_that_change() {
+    let mut scenarios = expand("- run: [init, join, config images pull]");
+    scenarios[2].is_newer_than_0_4 = true;
+    let [old, new] = ["etcd:1", "etcd:2"].map(|image| {
+        let pull = Record {
+            runtime_log: format!(r#"msg="PullImage \"{image}\"""#),
+            ..printed("")
+        };
+        [wrote_flags(image), wrote_flags(image), pull]
+    });
+    let accepted = report(&scenarios[..2], &old, &new).accept_all().0.to_text();
+    let (as_released, _) = accepted.split_once(", set ").expect("a header");
+    let mut report = report(&scenarios, &old, &new);
+
+    assert_finds(&report, "### ");
+    assert_finds(&report, "images that it tries to pull\n-   etcd:1");
+    report.require_acceptance(as_released);
+    assert_eq!(report.conclusion(), Conclusion::Passed);
 }

@@ -2,29 +2,7 @@
 # What kubeadm talks to. containerd, etcd and the API server are real, and the latter two get the flags of kubeadm's manifests.
 # systemd, the kubelet and the controllers are stand-ins that do only what kubeadm waits for, because the real ones take minutes.
 
-install_stand_ins() {
-  local name
-  for name in systemctl kubelet; do
-    printf '#!/bin/bash\nact_as_%s "$@"\n' "$name" >"/compare/bin/$name"
-    chmod +x "/compare/bin/$name"
-  done
-}
-
-act_as_kubelet() {
-  echo "Kubernetes ${KUBELET_VERSION:-$VERSION}"
-}
-
-act_as_systemctl() {
-  case $1 in
-  status) echo 'Loaded: loaded' ;;
-  is-active) [[ " ${ACTIVE_SERVICES-kubelet} " = *" $2 "* ]] && echo active ;;
-  is-enabled) ;;
-  *)
-    echo "$*" >>"$RECORD/services"
-    [[ $* != *'start kubelet' || -z ${KUBELET_STARTS-} ]] || start_kubelet >>"$RECORD/setup" 2>&1
-    ;;
-  esac
-}
+API_FLAGS=(-fsSk -H 'Authorization: Bearer stand-in')
 
 # retry COMMAND...: until it succeeds, for as long as the last background process lives.
 retry() {
@@ -34,8 +12,29 @@ retry() {
   done
 }
 
+# Mounts the images of the API server and etcd. A node image may have several of each, and may not have unpacked them.
+mount_servers() {
+  # In joinder's own images, the entry point would link the store.
+  [[ ! -d /kind/store || -e /var/lib/containerd/.linked ]] || cp --archive --symbolic-link --no-clobber /kind/store/. /var/lib/containerd
+  containerd >"$WORK/images.log" 2>&1 &
+  retry test -S /run/containerd/containerd.sock || ! tail -n 3 "$WORK/images.log" || return
+  mount_image kube-apiserver "${1/+/_}" && mount_image etcd "$2" || return
+  kill "$!"
+  wait "$!" || true
+}
+
+# mount_image COMPONENT VERSION: the newest one if no tag has that version.
+mount_image() {
+  local present image
+  present=$(ctr --namespace k8s.io images ls -q | grep -E "/$1(-[a-z0-9]+)?:") || ! echo "the node image has no image of $1" || return
+  image=$(grep -m 1 -E ":v?$2(-[0-9]+)?\$" <<<"$present" || sort -V <<<"$present" | tail -n 1)
+  mkdir -p "$WORK/images/$1"
+  ctr --namespace k8s.io images mount "$image" "$WORK/images/$1" >/dev/null
+}
+
+# This one has no images.
 start_containerd() {
-  containerd --root /var/compare-containerd >"$WORK/containerd.log" 2>&1 &
+  containerd --root /var/compare-containerd >>"$WORK/containerd.log" 2>&1 &
   retry crictl --runtime-endpoint unix:///run/containerd/containerd.sock info || ! tail -n 3 "$WORK/containerd.log"
 }
 
@@ -71,6 +70,7 @@ bootstrap_kubelet() {
 # Creates the mirror pods of these manifests.
 publish_pods() {
   local manifest component name pods=/api/v1/namespaces/kube-system/pods
+  read_cluster_variables
   name=$(node_name)
   for manifest; do
     [ -e "$manifest" ] || continue
@@ -79,9 +79,11 @@ publish_pods() {
       jq --arg node "$name" --arg hash "$(cksum <"$manifest")" '
         .metadata |= {name: "\(.name)-\($node)", labels, annotations: (.annotations + {"kubernetes.io/config.hash": $hash})}
         | .spec.nodeName = $node' >"$WORK/pod.json"
-    api DELETE "$pods/$component-$name?gracePeriodSeconds=0" </dev/null
-    api POST "$pods" <"$WORK/pod.json"
-    patch_object "$pods/$component-$name/status" '{"status": {"phase": "Running"}}'
+    # One curl for all three, because starting it takes longer than a request.
+    curl "${API_FLAGS[@]}" -X DELETE "https://$ENDPOINT$pods/$component-$name?gracePeriodSeconds=0" \
+      --next "${API_FLAGS[@]}" -H 'Content-Type: application/json' -d "@$WORK/pod.json" "https://$ENDPOINT$pods" \
+      --next "${API_FLAGS[@]}" -H 'Content-Type: application/merge-patch+json' -X PATCH -d '{"status": {"phase": "Running"}}' \
+      "https://$ENDPOINT$pods/$component-$name/status"
   done >/dev/null
 }
 
@@ -96,7 +98,7 @@ read_cluster_variables() {
 
 # Prints the flags in the manifest of $1. Their paths lead to a copy of the files, which no scenario changes.
 flags_of() {
-  sed -nE "s|=/|=$WORK/servers/|; s|^ +- (--.*)|\1|p" "/etc/kubernetes/manifests/$1.yaml"
+  sed -nE "s|=/|=${SERVER_FILES:-$WORK/servers}/|; s|127.0.0.1|${LOOPBACK:-&}|; s|^ +- (--.*)|\1|p" "/etc/kubernetes/manifests/$1.yaml"
 }
 
 api_server_flag() {
@@ -105,10 +107,9 @@ api_server_flag() {
 
 # start_server NAME FLAG...
 start_server() {
-  local flags binary
+  local flags
   mapfile -t flags < <(flags_of "$1")
-  binary=$(find /kind /var/lib/containerd -path "*/fs/usr/local/bin/$1" -print -quit 2>/dev/null)
-  GOMAXPROCS=1 GOGC=200 "${binary:-$1}" "${flags[@]}" "${@:2}" >"$WORK/$1.log" 2>&1 </dev/null &
+  GOMAXPROCS=1 GOGC=200 "$WORK/images/$1/usr/local/bin/$1" "${flags[@]}" "${@:2}" >>"$WORK/$1.log" 2>&1 </dev/null &
 }
 
 start_servers() {
@@ -126,7 +127,7 @@ rules:
 END
   start_server etcd --unsafe-no-fsync
   start_server kube-apiserver --token-auth-file="$WORK/tokens.csv" --disable-admission-plugins=ServiceAccount \
-    --watch-cache=false --enable-priority-and-fairness=false \
+    --watch-cache=false --enable-priority-and-fairness=false --endpoint-reconciler-type=none \
     --audit-policy-file="$WORK/audit.yaml" --audit-log-path="$WORK/audit.log"
 
   ENDPOINT=192.0.2.10:$(api_server_flag secure-port)
@@ -136,6 +137,22 @@ END
   echo "ENDPOINT=$ENDPOINT CA_FILE=$CA_FILE CA_HASH=$CA_HASH ETCD=$(api_server_flag etcd-servers)" \
     "ETCD_CERT=$(api_server_flag etcd-certfile) ETCD_KEY=$(api_server_flag etcd-keyfile)" >"$WORK/cluster"
   start_health_endpoints
+}
+
+# Starts the etcd of a joining node once its manifest exists. It shares the loopback device with the first member.
+run_second_etcd() {
+  # etcd compares the source address of a peer with its certificate.
+  ip route replace local 192.0.2.10 dev eth0 table local src 192.0.2.11
+  {
+    until [ -e /etc/kubernetes/manifests/etcd.yaml ]; do
+      [ ! -e "$RECORD/after" ] || exit
+      sleep 0.3
+    done
+    mkdir -p "$WORK/second"
+    archive_files - | tar -C "$WORK/second" -x
+    SERVER_FILES=$WORK/second LOOPBACK=127.0.0.2 start_server etcd --unsafe-no-fsync
+  } &
+  trap 'touch "$RECORD/after"; wait' EXIT
 }
 
 # Responds to health checks at the ports that kubeadm has configured, and at no others.
@@ -164,7 +181,7 @@ respond_at() {
 # api METHOD PATH [CONTENT_TYPE]: the body is the standard input.
 api() {
   read_cluster_variables
-  curl -fsSk -X "$1" -H 'Authorization: Bearer stand-in' -H "Content-Type: ${3:-application/json}" --data-binary @- "https://$ENDPOINT$2"
+  curl "${API_FLAGS[@]}" -X "$1" -H "Content-Type: ${3:-application/json}" --data-binary @- "https://$ENDPOINT$2"
 }
 
 patch_object() {

@@ -2,34 +2,53 @@
 # The shell in which the scenarios of one container run. It has its own network namespace, so kubeadm reaches nothing outside.
 # shellcheck source-path=SCRIPTDIR
 
-# The stand-ins are child processes of kubeadm, and need these variables and functions.
-set -a
-WORK=/run/compare
-RECORD=$WORK/record
+export LC_ALL=C
+export WORK=/run/compare
+export RECORD=$WORK/record
 export CONFIG=/tmp/kubeadm.yaml
 # What is restored before each scenario, and recorded before and after kubeadm. Scenarios keep their own files in /srv.
 WATCHED='etc/kubernetes var/lib/kubelet var/lib/etcd srv'
 PATH=/compare/bin:$PATH
+# Without it, a kubeadm that was built with -cover prints a warning.
+export GOCOVERDIR=/run/coverage
+[ -d "$GOCOVERDIR" ] || mkdir -m 777 "$GOCOVERDIR"
+export CONTAINERD_SUPPRESS_DEPRECATION_WARNINGS=1
 # shellcheck source=servers.sh
 . /compare/servers.sh
 # shellcheck source=setup.sh
 . /compare/setup.sh
+# shellcheck source=foreign.sh
+. /compare/foreign.sh
 
+# start_session KUBERNETES ETCD: the versions in the image.
 start_session() {
   mkdir -p /compare/bin "$WORK"/{states,servers} "$RECORD"
   touch "$WORK/audit.log"
   unset {http,https,no}_proxy {HTTP,HTTPS,NO}_PROXY KUBECONFIG
+  remove_prerelease_stamp "${1%%[-+]*}" || return
   export MINOR VERSION PREVIOUS
   VERSION=$(kubeadm version -o short | grep -oE '^v[0-9]+\.[0-9]+\.[0-9]+') || return
   MINOR=$(cut -d. -f2 <<<"$VERSION")
   PREVIOUS=v1.$((MINOR - 1)).99
 
   create_network || return
-  install_stand_ins
+  install /compare/stand_in.sh /compare/bin/systemctl
+  install /compare/stand_in.sh /compare/bin/kubelet
+  mount_servers "$1" "$2" || return
   start_containerd || return
   become_node first
   write_patches
   save_state empty
+}
+
+# make stamps a branch as a pre-release, such as v1.36.3-5+0123456789abcd, and kubeadm's rules for versions then refuse what they allow
+# for the release $1. So this container's copy gets the stamp of that release, filled up with build metadata, which no rule reads.
+remove_prerelease_stamp() {
+  local stamp neutral=$1+0
+  stamp=$(kubeadm version -o short) || return
+  [[ ${stamp%%+*} = *-* && ${#stamp} -ge ${#neutral} ]] || return 0
+  while ((${#neutral} < ${#stamp})); do neutral+=0; done
+  OLD=$stamp NEW=$neutral perl -0777 -pi -e 's/\Q$ENV{OLD}\E/$ENV{NEW}/g' "$(command -v kubeadm)"
 }
 
 create_network() {
@@ -92,6 +111,11 @@ reply_with() {
   stat -c %s "$1" && cat "$1"
 }
 
+reply_with_coverage() {
+  tar -C "$GOCOVERDIR" -cf /tmp/reply .
+  reply_with /tmp/reply
+}
+
 # reply_to COMMAND...: prints the size of the reply, then the command's output, and its exit code in the last line.
 reply_to() {
   "$@" </dev/null >/tmp/reply 2>&1
@@ -105,6 +129,10 @@ record_kubeadm() {
   mapfile earlier_requests <"$WORK/audit.log"
   archive_files "$RECORD/before"
   : >"$RECORD/services"
+  {
+    [[ $* != *"$CONFIG"* ]] || printf '$ cat %s\n%s\n' "$CONFIG" "$(<"$CONFIG")"
+    echo "\$ kubeadm ${*:2}"
+  } >"$RECORD/input"
 
   # The pipe ends with kubeadm. In so short a process, Go's garbage collector and further threads only cost time.
   {
@@ -148,5 +176,3 @@ is_busy() {
   done
   return 1
 }
-
-set +a

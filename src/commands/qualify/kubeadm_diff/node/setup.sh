@@ -8,6 +8,8 @@ export SYSTEM=/api/v1/namespaces/kube-system
 SLOW_PHASES=$(echo preflight certs/{apiserver{,-kubelet-client,-etcd-client},front-proxy-{ca,client},etcd-{ca,server,peer,healthcheck-client},sa} \
   kubeconfig/{super-admin,kubelet,controller-manager,scheduler})
 export SLOW_PHASES=${SLOW_PHASES// /,}
+# The phases of init that need an API server.
+export API_PHASES=wait-control-plane,upload-config,upload-certs,mark-control-plane,bootstrap-token,addon,show-join-command
 
 # Runs this command after the scenario.
 undo() {
@@ -88,6 +90,18 @@ follow_manifests() {
   trap 'touch "$RECORD/after"; wait' EXIT
 }
 
+# Marks each Job as complete, as its controller would.
+complete_jobs() {
+  local job jobs=/apis/batch/v1/namespaces/kube-system/jobs time=2000-01-01T00:00:00Z
+  while sleep 0.3 && [ ! -e "$RECORD/after" ]; do
+    for job in $(api GET $jobs | jq -r '.items[].metadata.name'); do
+      edit_object "$jobs/$job/status" ".status = {startTime: \"$time\", completionTime: \"$time\",
+        conditions: [{type: (\"SuccessCriteriaMet\", \"Complete\"), status: \"True\"}]}"
+    done
+  done &
+  trap 'touch "$RECORD/after"; wait' EXIT
+}
+
 # Makes the node and the cluster look as if they had the previous minor version, so that an upgrade has work to do.
 pretend_previous_version() {
   sed -i -E "s/:$VERSION\$/:$PREVIOUS/; s|(image: .*/etcd):.*|\1:3.5.0-0|" /etc/kubernetes/manifests/*.yaml
@@ -138,4 +152,89 @@ occupy_ports() {
 
 run_as_nobody() {
   export AS_USER='setpriv --reuid 65534 --regid 65534 --clear-groups'
+}
+
+is_watched() {
+  [[ $1 =~ ^/(${WATCHED// /|})(/|$) ]]
+}
+
+# A file of the kernel or the engine cannot be moved, so it becomes empty.
+hide_path() {
+  if is_watched "$1"; then
+    rm -rf "$1"
+  elif mv "$1" "$1.hidden"; then
+    undo "rm -rf $1; mv $1.hidden $1"
+  elif [ -f "$1" ]; then
+    mount --bind /dev/null "$1" && undo umount "$1"
+  fi
+}
+
+# Its name decides whether it becomes a binary, a socket, a file or a directory.
+create_path() {
+  local top=$1
+  [ ! -e "$1" ] || return 0
+  until [ -e "${top%/*}/" ]; do top=${top%/*}; done
+  undo rm -rf "$top"
+  mkdir -p "${1%/*}/"
+  case $1 in
+  *bin/*) ln -s /bin/true "$1" ;;
+  *.sock) ln -s /run/containerd/containerd.sock "$1" ;;
+  *.*) touch "$1" ;;
+  *) mkdir "$1" ;;
+  esac
+}
+
+start_service() {
+  export ACTIVE_SERVICES="${ACTIVE_SERVICES-kubelet} $1"
+}
+
+stop_service() {
+  local active=${ACTIVE_SERVICES-kubelet}
+  export ACTIVE_SERVICES=${active/$1/}
+}
+
+disable_service() {
+  export DISABLED_SERVICE=$1
+}
+
+use_openrc() {
+  local name
+  hide_path /compare/bin/systemctl
+  hide_path /usr/bin/systemctl
+  for name in openrc rc-service rc-update; do
+    printf '#!/bin/sh\necho %s "$*" >>%s\n' "$name" "$RECORD/services" >"/compare/bin/$name"
+    chmod +x "/compare/bin/$name"
+    undo rm "/compare/bin/$name"
+  done
+}
+
+# Makes the images that kubeadm tries to pull a part of the result.
+record_pulls() {
+  : >"$WORK/containerd.log"
+  undo cp "$WORK/containerd.log" "$RECORD/runtime-log"
+}
+
+# Makes the ClusterConfiguration of the scenario that of the cluster.
+store_config() {
+  patch_object "$SYSTEM/configmaps/kubeadm-config" \
+    "$(jq -Rs '{data: {ClusterConfiguration: (split("---\n")[] | select(startswith("kind: ClusterConfiguration")))}}' "$CONFIG")"
+}
+
+DENIABLE='configmaps secrets nodes roles clusterrolebindings deployments daemonsets'
+
+# Creates the users for `deny` in advance, because permissions take a moment to apply.
+create_restricted_users() {
+  jq -n --arg all "$DENIABLE" '
+    ["pods", "rolebindings", "clusterroles", "serviceaccounts", "services", "jobs"] as $others
+    | ($all / " ") as $all | $all[] as $denied | {read: [], write: ["get", "list", "watch"]} | to_entries[] | "no-\(.key)-\($denied)" as $name
+    | {apiVersion: "rbac.authorization.k8s.io/v1", metadata: {$name}} + (
+      {kind: "ClusterRole", rules: [{apiGroups: ["*"], resources: ($all - [$denied] + $others), verbs: ["*"]},
+        {apiGroups: ["*"], resources: [$denied], verbs: (.value + ["bind", "escalate"])}]},
+      {kind: "ClusterRoleBinding", roleRef: {kind: "ClusterRole", $name}, subjects: [{kind: "User", $name}]})' |
+    kubectl --kubeconfig /etc/kubernetes/super-admin.conf create --validate=false -f -
+}
+
+# deny read|write RESOURCE: for the user of /srv/user.conf.
+deny() {
+  sed "s/^  user:\$/&\n    as: no-$1-$2/" /etc/kubernetes/super-admin.conf >/srv/user.conf
 }

@@ -13,6 +13,7 @@
   run: [init phase preflight --config=$CONFIG --dry-run]
   vary: [unfit-hosts]
 - config: plain
+  given: the ports of the control plane are in use
   setup: occupy_ports 6443 2379 2380 10257 10259
   run: [init phase preflight --config=$CONFIG --dry-run]
 - config: plain
@@ -48,6 +49,7 @@
   flags: each
 
 - config: plain
+  given: the other two CAs exist
   setup: kubeadm init phase certs etcd-ca --config=$CONFIG && kubeadm init phase certs front-proxy-ca --config=$CONFIG
   run: [init phase certs ca --config=$CONFIG]
   save: authorities

@@ -5,6 +5,7 @@
   idleSeconds: 20
   save: hardened
 - from: hardened
+  given: the command runs on a new node
   setup: become_node second && enable_kubelet
   run: [join --discovery-file=/srv/discovery.conf --ignore-preflight-errors=all]
   vary: [discovery-files]

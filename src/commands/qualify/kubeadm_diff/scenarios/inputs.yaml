@@ -1,10 +1,33 @@
 # The inputs that the other files combine with kubeadm's commands. No file says what kubeadm should make of them.
+descriptions:
+  states:
+    authorities: the node has only the three CAs
+    initialized: the node has run `kubeadm init`
+    unusual: the node has run `kubeadm init` with its own name, ports, directories and patches
+    hardened: the cluster has no add-ons, and refuses anonymous requests
+    outdated: the cluster has the previous minor version
+    restricted: the cluster has the previous minor version
+    new-node: the node is new, and another one has run `kubeadm init`
+    prepared: the node has the certificates and manifests of a second control-plane node
+    worker: the node has joined as a worker
+    second-member: the node has joined as the second member of etcd
+  # The others have only what their command needs.
+  configs:
+    with-endpoint: the cluster has a `controlPlaneEndpoint`
+    unusual: nearly nothing in kubeadm.yaml has its default
+    hardened: kubeadm.yaml disables add-ons and anonymous requests
+    v1beta3: kubeadm.yaml has the API version v1beta3
+    worker: kubeadm.yaml is for a worker
+    control-plane: kubeadm.yaml is for a control-plane node
+    impatient: kubeadm.yaml has a short timeout for API calls
+    all-commands: kubeadm.yaml has the documents of init, a control-plane join and upgrade
+
 # Configurations choose ECDSA, because RSA keys would take nine tenths of the time.
 configs:
   plain:
     InitConfiguration: {bootstrapTokens: [{token: $TOKEN}], certificateKey: $KEY}
     ClusterConfiguration: {kubernetesVersion: $VERSION, encryptionAlgorithm: ECDSA-P256}
-  with-endpoint:
+  with-endpoint: &with-endpoint
     InitConfiguration: {bootstrapTokens: [{token: $TOKEN}], certificateKey: $KEY, nodeRegistration: {imagePullPolicy: Never}}
     ClusterConfiguration: {kubernetesVersion: $VERSION, encryptionAlgorithm: ECDSA-P256, controlPlaneEndpoint: api.example.test}
   unusual:
@@ -76,12 +99,12 @@ configs:
   worker:
     JoinConfiguration:
       discovery: &discovery {bootstrapToken: {token: $TOKEN, apiServerEndpoint: $ENDPOINT, caCertHashes: [$CA_HASH]}}
-  control-plane:
+  control-plane: &control-plane
     JoinConfiguration:
       discovery: *discovery
       nodeRegistration: {imagePullPolicy: Never}
       controlPlane: {certificateKey: $KEY, localAPIEndpoint: {advertiseAddress: 192.0.2.11}}
-  upgrade:
+  upgrade: &upgrade
     UpgradeConfiguration:
       apply: {kubernetesVersion: $VERSION, forceUpgrade: true, imagePullPolicy: Never, ignorePreflightErrors: [all]}
       node: {imagePullPolicy: Never, ignorePreflightErrors: [all]}
@@ -89,6 +112,12 @@ configs:
       diff: {kubernetesVersion: $VERSION}
   reset:
     ResetConfiguration: {force: true}
+  all-commands:
+    <<: [*with-endpoint, *control-plane, *upgrade]
+  # kubeadm gives up before it counts as waiting, so that its error is compared. With less time, a busy machine would fail good calls.
+  impatient:
+    InitConfiguration: {bootstrapTokens: [{token: $TOKEN}], certificateKey: $KEY, timeouts: {kubernetesAPICall: 5s}}
+    ClusterConfiguration: {kubernetesVersion: $VERSION}
 
 # Values for the flags that `--help` lists. A flag that takes no value needs no entry.
 flags:
@@ -159,6 +188,7 @@ variations:
   - set: {Cluster.controllerManager.extraArgs: &listen [{name: bind-address, value: 0.0.0.0}, {name: secure-port, value: "9999"}], Cluster.scheduler.extraArgs: *listen}
   - set: {Cluster.etcd.local.extraArgs: [{name: advertise-client-urls, value: "https://192.0.2.11:3379"}, {name: listen-metrics-urls, value: "https://[::1]:3381,http://127.0.0.1:1"}, {name: name, value: own}]}
   - set: {Cluster.apiServer.extraEnvs: &envs [{name: ZZ, value: own-value}, {name: HTTP_PROXY, value: own}, {name: AA, valueFrom: {fieldRef: {fieldPath: status.podIP}}}], Cluster.scheduler.extraEnvs: *envs}
+    given: HTTP_PROXY is set
     setup: export HTTP_PROXY=http://127.0.0.1:3128
     arrives: [own-value]
   - set: {Cluster.controllerManager.extraVolumes: &volumes [{name: own, hostPath: /srv/own, mountPath: /own, pathType: File}, {name: ca-certs, hostPath: /srv/ca, mountPath: /ca, readOnly: true}], Cluster.scheduler.extraVolumes: *volumes}
@@ -167,6 +197,7 @@ variations:
   - {set: {Cluster.etcd.local: {serverCertSANs: [198.51.100.8], peerCertSANs: [198.51.100.9]}}, arrives: [198.51.100.9]}
   - {set: {Cluster.etcd.local: {dataDir: /srv/etcd, imageRepository: registry.example.test/etcd, imageTag: 3.5.9-7}}, arrives: [3.5.9-7]}
   - set: {Cluster.etcd.external: {endpoints: ["https://192.0.2.11:2", "https://192.0.2.10:1"], caFile: /srv/a/ca.crt, certFile: /srv/a/b/c.crt, keyFile: /srv/ab/c.key}}
+    given: the files of the external etcd exist
     setup: mkdir -p a/b ab && echo ca >a/ca.crt && echo cert >a/b/c.crt && echo key >ab/c.key
     arrives: ["192.0.2.11:2", "192.0.2.10:1"]
   - set: {Cluster.etcd.external: {endpoints: ["http://192.0.2.11:2"], httpEndpoints: ["http://192.0.2.11:3"]}}
@@ -187,6 +218,7 @@ variations:
   - set: {Init.nodeRegistration.taints: []}
   - {set: {Kubelet.clusterDNS: [10.96.0.99, 10.96.0.11]}, arrives: [10.96.0.99, 10.96.0.11]}
   - set: {Kubelet: {resolvConf: "", rotateCertificates: false, staticPodPath: /srv/pods, clusterDomain: own.test, healthzBindAddress: "::1", authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}, authorization: {mode: AlwaysAllow}, featureGates: {Own: true}}}
+    given: systemd-resolved is active
     setup: export ACTIVE_SERVICES=systemd-resolved
   - set: {Kubelet: {healthzPort: 0, containerRuntimeEndpoint: "unix:///srv/own.sock"}}
   - {set: {KubeProxy: {mode: ipvs, bindAddress: 192.0.2.11, clusterCIDR: 10.48.0.0/16, clientConnection: {kubeconfig: /own}}}, arrives: [10.48.0.0/16]}
@@ -252,107 +284,181 @@ variations:
   - set: {Reset: {unmountFlags: [MNT_DETACH], cleanupTmpDir: true}, Upgrade: {apply: {etcdUpgrade: false}, node: {patches: {}}}}
 
   spoiled-config:
-  - setup: spoil empty $CONFIG
-  - setup: spoil garbage $CONFIG
-  - setup: spoil bare $CONFIG
-  - setup: spoil wrong-kind $CONFIG
+  - given: kubeadm.yaml is empty
+    setup: spoil empty $CONFIG
+  - given: kubeadm.yaml is not YAML
+    setup: spoil garbage $CONFIG
+  - given: kubeadm.yaml has only apiVersion and kind
+    setup: spoil bare $CONFIG
+  - given: kubeadm.yaml holds a Service
+    setup: spoil wrong-kind $CONFIG
 
   spoiled-patches:
-  - setup: spoil missing patches
-  - setup: spoil empty patches/kube-scheduler+json.json
-  - setup: spoil garbage patches/kube-apiserver1.yaml
-  - setup: "echo 'spec: null' >patches/kube-apiserver1.yaml"
-  - setup: echo '[null]' >patches/kube-scheduler+json.json
-  - setup: touch patches/kube-apiserver+other.yaml
+  - given: the directory of the patches is missing
+    setup: spoil missing patches
+  - given: a JSON patch is empty
+    setup: spoil empty patches/kube-scheduler+json.json
+  - given: a patch is not YAML
+    setup: spoil garbage patches/kube-apiserver1.yaml
+  - given: a patch sets spec to null
+    setup: "echo 'spec: null' >patches/kube-apiserver1.yaml"
+  - given: a JSON patch has null as an operation
+    setup: echo '[null]' >patches/kube-scheduler+json.json
+  - given: the name of a patch has an unknown type
+    setup: touch patches/kube-apiserver+other.yaml
 
   hosts:
-  - setup: default_route
-  - setup: default_route dev lo
-  - setup: export ACTIVE_SERVICES='systemd-resolved firewalld'
-  - setup: export HTTPS_PROXY=http://127.0.0.1:3128 no_proxy=192.0.2.0/24,.example.test
-  - setup: hostname UPPER.Example.Test
-  - setup: add_second_runtime
-  - setup: link_directory /etc/kubernetes
-  - setup: umask 0
+  - given: the node has no default route
+    setup: default_route
+  - given: the default route leads to the loopback device
+    setup: default_route dev lo
+  - given: systemd-resolved and firewalld are active
+    setup: export ACTIVE_SERVICES='systemd-resolved firewalld'
+  - given: HTTPS_PROXY and no_proxy are set
+    setup: export HTTPS_PROXY=http://127.0.0.1:3128 no_proxy=192.0.2.0/24,.example.test
+  - given: the host name has capital letters
+    setup: hostname UPPER.Example.Test
+  - given: the node also has a socket of CRI-O
+    setup: add_second_runtime
+  - given: /etc/kubernetes is a symbolic link
+    setup: link_directory /etc/kubernetes
+  - given: the umask is 0
+    setup: umask 0
 
   unfit-hosts:
-  - setup: run_as_nobody
-  - setup: export KUBELET_VERSION=v1.$((MINOR + 1)).0
-  - setup: export KUBELET_VERSION=v1.$((MINOR - 3)).0
-  - setup: export KUBELET_VERSION=v1.$((MINOR - 4)).0
-  - setup: occupy_ports 10250
-  - setup: undo sysctl net.ipv4.ip_forward=1; sysctl net.ipv4.ip_forward=0
-  - setup: mkdir -p /var/lib/etcd/member /etc/kubernetes/pki && touch /etc/kubernetes/{{,bootstrap-}kubelet.conf,pki/ca.crt,manifests/{etcd,kube-{apiserver,scheduler,controller-manager}}.yaml}
+  - given: the user is not root
+    setup: run_as_nobody
+  - given: the kubelet is one minor version newer
+    setup: export KUBELET_VERSION=v1.$((MINOR + 1)).0
+  - given: the kubelet is three minor versions older
+    setup: export KUBELET_VERSION=v1.$((MINOR - 3)).0
+  - given: the kubelet is four minor versions older
+    setup: export KUBELET_VERSION=v1.$((MINOR - 4)).0
+  - given: port 10250 is in use
+    setup: occupy_ports 10250
+  - given: IP forwarding is off
+    setup: undo sysctl net.ipv4.ip_forward=1; sysctl net.ipv4.ip_forward=0
+  - given: the node has the files of an earlier cluster
+    setup: mkdir -p /var/lib/etcd/member /etc/kubernetes/pki && touch /etc/kubernetes/{{,bootstrap-}kubelet.conf,pki/ca.crt,manifests/{etcd,kube-{apiserver,scheduler,controller-manager}}.yaml}
 
   mounts:
-  - setup: mount_volume
-  - setup: mount_volume && exec 7</var/lib/kubelet/pods/a/volume/file
-  - setup: mount_at /var/lib --make-shared && mount_at /var/lib/kubelet --make-shared && mount_volume
-  - setup: link_directory /var/lib/kubelet && mount_volume
-  - setup: mount_at /var/lib/etcd
-  - setup: link_directory /etc/kubernetes/pki
+  - given: a pod's volume is mounted
+    setup: mount_volume
+  - given: a pod's volume is mounted and busy
+    setup: mount_volume && exec 7</var/lib/kubelet/pods/a/volume/file
+  - given: /var/lib/kubelet is a shared mount, and has a pod's volume
+    setup: mount_at /var/lib --make-shared && mount_at /var/lib/kubelet --make-shared && mount_volume
+  - given: /var/lib/kubelet is a symbolic link, and has a pod's volume
+    setup: link_directory /var/lib/kubelet && mount_volume
+  - given: /var/lib/etcd is a mount point
+    setup: mount_at /var/lib/etcd
+  - given: /etc/kubernetes/pki is a symbolic link
+    setup: link_directory /etc/kubernetes/pki
 
   authorities:
-  - setup: rm /etc/kubernetes/pki/{,front-proxy-,etcd/}ca.key
-  - setup: rm /etc/kubernetes/pki/etcd/ca.key
-  - setup: rm /etc/kubernetes/{pki/ca.key,super-admin.conf}
-  - setup: cat /etc/kubernetes/pki/front-proxy-ca.crt >>/etc/kubernetes/pki/ca.crt
-  - setup: cd /etc/kubernetes && rm *.conf pki/api* && cat pki/front-proxy-ca.crt >>pki/ca.crt
-  - setup: cd /etc/kubernetes/pki && cp etcd/ca.* .
-  - setup: cd /etc/kubernetes/pki && cp apiserver-kubelet-client.crt apiserver.crt && cp apiserver-kubelet-client.key apiserver.key
-  - setup: cd /etc/kubernetes/pki && openssl x509 -in apiserver.crt -CA ca.crt -CAkey ca.key -days 0 -out expired && mv expired apiserver.crt && sleep 1
+  - given: no CA has its key
+    setup: rm /etc/kubernetes/pki/{,front-proxy-,etcd/}ca.key
+  - given: etcd's CA has no key
+    setup: rm /etc/kubernetes/pki/etcd/ca.key
+  - given: ca.key and super-admin.conf are missing
+    setup: rm /etc/kubernetes/{pki/ca.key,super-admin.conf}
+  - given: ca.crt is a bundle of two CAs
+    setup: cat /etc/kubernetes/pki/front-proxy-ca.crt >>/etc/kubernetes/pki/ca.crt
+  - given: ca.crt is a bundle, and the kubeconfigs and the API server's certificates are missing
+    setup: cd /etc/kubernetes && rm *.conf pki/api* && cat pki/front-proxy-ca.crt >>pki/ca.crt
+  - given: the cluster's CA was replaced
+    setup: cd /etc/kubernetes/pki && cp etcd/ca.* .
+  - given: apiserver.crt is a client certificate
+    setup: cd /etc/kubernetes/pki && cp apiserver-kubelet-client.crt apiserver.crt && cp apiserver-kubelet-client.key apiserver.key
+  - given: apiserver.crt has expired
+    setup: cd /etc/kubernetes/pki && openssl x509 -in apiserver.crt -CA ca.crt -CAkey ca.key -days 0 -out expired && mv expired apiserver.crt && sleep 1
 
   spoiled-credentials:
-  - setup: spoil missing /etc/kubernetes/pki/ca.crt
-  - setup: spoil bare /etc/kubernetes/pki/ca.key
-  - setup: spoil empty /etc/kubernetes/pki/apiserver.crt
-  - setup: spoil directory /etc/kubernetes/pki/etcd/ca.crt
-  - setup: spoil missing /etc/kubernetes/super-admin.conf
+  - given: ca.crt is missing
+    setup: spoil missing /etc/kubernetes/pki/ca.crt
+  - given: ca.key is an empty PEM block
+    setup: spoil bare /etc/kubernetes/pki/ca.key
+  - given: apiserver.crt is empty
+    setup: spoil empty /etc/kubernetes/pki/apiserver.crt
+  - given: etcd/ca.crt is a directory
+    setup: spoil directory /etc/kubernetes/pki/etcd/ca.crt
+  - given: super-admin.conf is missing
+    setup: spoil missing /etc/kubernetes/super-admin.conf
 
   spoiled-kubeconfigs:
-  - setup: for file in $(find /etc/kubernetes /srv -name '*.conf'); do spoil empty $file; done
-  - setup: remove_key clusters $(find /etc/kubernetes /srv -name '*.conf')
-  - setup: remove_key contexts $(find /etc/kubernetes /srv -name '*.conf')
-  - setup: remove_key users $(find /etc/kubernetes /srv -name '*.conf' ! -name admin.conf)
+  - given: all kubeconfigs are empty
+    setup: for file in $(find /etc/kubernetes /srv -name '*.conf'); do spoil empty $file; done
+  - given: no kubeconfig has clusters
+    setup: remove_key clusters $(find /etc/kubernetes /srv -name '*.conf')
+  - given: no kubeconfig has contexts
+    setup: remove_key contexts $(find /etc/kubernetes /srv -name '*.conf')
+  - given: no kubeconfig but admin.conf has users
+    setup: remove_key users $(find /etc/kubernetes /srv -name '*.conf' ! -name admin.conf)
 
   spoiled-node:
-  - setup: spoil missing /var/lib/kubelet/kubeadm-flags.env
-  - setup: spoil empty /var/lib/kubelet/kubeadm-flags.env
-  - setup: spoil missing /var/lib/kubelet/config.yaml
-  - setup: spoil missing /var/lib/kubelet/instance-config.yaml
-  - setup: spoil bare /var/lib/kubelet/instance-config.yaml
-  - setup: spoil bare /etc/kubernetes/kubelet.conf
-  - setup: spoil bare /etc/kubernetes/manifests/etcd.yaml
-  - setup: spoil missing /etc/kubernetes/manifests/etcd.yaml
-  - setup: spoil wrong-kind /etc/kubernetes/manifests/kube-apiserver.yaml
+  - given: kubeadm-flags.env is missing
+    setup: spoil missing /var/lib/kubelet/kubeadm-flags.env
+  - given: kubeadm-flags.env is empty
+    setup: spoil empty /var/lib/kubelet/kubeadm-flags.env
+  - given: the kubelet's config.yaml is missing
+    setup: spoil missing /var/lib/kubelet/config.yaml
+  - given: instance-config.yaml is missing
+    setup: spoil missing /var/lib/kubelet/instance-config.yaml
+  - given: instance-config.yaml has only apiVersion and kind
+    setup: spoil bare /var/lib/kubelet/instance-config.yaml
+  - given: kubelet.conf has no clusters, contexts or users
+    setup: spoil bare /etc/kubernetes/kubelet.conf
+  - given: etcd.yaml has only apiVersion and kind
+    setup: spoil bare /etc/kubernetes/manifests/etcd.yaml
+  - given: etcd.yaml is missing
+    setup: spoil missing /etc/kubernetes/manifests/etcd.yaml
+  - given: kube-apiserver.yaml holds a Service
+    setup: spoil wrong-kind /etc/kubernetes/manifests/kube-apiserver.yaml
 
   spoiled-objects:
-  - setup: delete_object $SYSTEM/pods/kube-apiserver-first
-  - setup: delete_object $SYSTEM/pods/etcd-first
-  - setup: delete_object $SYSTEM/pods && rm /etc/kubernetes/manifests/*
-  - setup: edit_object $SYSTEM/pods/kube-apiserver-first '.spec.containers[0].image = "untagged"'
-  - setup: edit_object /api/v1/nodes/first 'del(.metadata.annotations, .metadata.labels)'
-  - setup: edit_object /api/v1/nodes/first/status '.status.conditions[0].status = "False"'
-  - setup: edit_object /api/v1/nodes/first/status '.status.nodeInfo.kubeletVersion = "v1.20.0"'
-  - setup: edit_object $SYSTEM/configmaps/kubeadm-config 'del(.data)'
-  - setup: edit_object $SYSTEM/configmaps/kubelet-config '.data[] = ""'
+  - given: the API server's mirror pod is missing
+    setup: delete_object $SYSTEM/pods/kube-apiserver-first
+  - given: etcd's mirror pod is missing
+    setup: delete_object $SYSTEM/pods/etcd-first
+  - given: all manifests and mirror pods are missing
+    setup: delete_object $SYSTEM/pods && rm /etc/kubernetes/manifests/*
+  - given: the image of the API server's mirror pod has no tag
+    setup: edit_object $SYSTEM/pods/kube-apiserver-first '.spec.containers[0].image = "untagged"'
+  - given: the Node has no labels or annotations
+    setup: edit_object /api/v1/nodes/first 'del(.metadata.annotations, .metadata.labels)'
+  - given: the Node is not Ready
+    setup: edit_object /api/v1/nodes/first/status '.status.conditions[0].status = "False"'
+  - given: the Node reports the kubelet v1.20.0
+    setup: edit_object /api/v1/nodes/first/status '.status.nodeInfo.kubeletVersion = "v1.20.0"'
+  - given: the ConfigMap kubeadm-config has no data
+    setup: edit_object $SYSTEM/configmaps/kubeadm-config 'del(.data)'
+  - given: the ConfigMap kubelet-config is empty
+    setup: edit_object $SYSTEM/configmaps/kubelet-config '.data[] = ""'
 
   addons:
-  - setup: delete_object $SYSTEM/configmaps/kube-proxy && delete_object $SYSTEM/configmaps/coredns
-  - setup: delete_object /apis/apps/v1/namespaces/kube-system/deployments/coredns
-  - setup: edit_object $SYSTEM/configmaps/coredns 'del(.data)'
-  - setup: >-
+  - given: the ConfigMaps kube-proxy and coredns are missing
+    setup: delete_object $SYSTEM/configmaps/kube-proxy && delete_object $SYSTEM/configmaps/coredns
+  - given: the Deployment coredns is missing
+    setup: delete_object /apis/apps/v1/namespaces/kube-system/deployments/coredns
+  - given: the ConfigMap coredns has no data
+    setup: edit_object $SYSTEM/configmaps/coredns 'del(.data)'
+  - given: CoreDNS is older, and has seven replicas and a further zone
+    setup: >-
       edit_object $SYSTEM/configmaps/coredns '.data.Corefile += "own.test:53 {\n    errors\n}\n"' &&
       edit_object /apis/apps/v1/namespaces/kube-system/deployments/coredns '.spec.replicas = 7 | .spec.template.spec.containers[0].image = "coredns:v1.11.1"'
-  - setup: >-
+  - given: kubeadm-config disables both add-ons
+    setup: >-
       edit_object $SYSTEM/configmaps/kubeadm-config '.data[] |= gsub("(?<addon>dns|proxy): {}"; "\(.addon): {disabled: true}")'
-  - setup: hostname second && sed -i s/$PREVIOUS/v1.20.0/ /etc/kubernetes/manifests/* && publish_pods /etc/kubernetes/manifests/kube-apiserver.yaml && hostname first
+  - given: another control-plane node is not upgraded yet
+    setup: hostname second && sed -i s/$PREVIOUS/v1.20.0/ /etc/kubernetes/manifests/* && publish_pods /etc/kubernetes/manifests/kube-apiserver.yaml && hostname first
 
   stored-configs:
-  - setup: >-
+  - given: kubeadm-config names an external etcd
+    setup: >-
       rm -f /etc/kubernetes/manifests/etcd.yaml &&
       edit_object $SYSTEM/configmaps/kubeadm-config '.data[] |= sub("local:\n.*"; "external: {endpoints: [\"http://192.0.2.11:1\"]}")'
-  - setup: edit_object $SYSTEM/configmaps/kubeadm-config '.data[] |= sub("controlPlaneEndpoint.*"; "")'
+  - given: kubeadm-config has no controlPlaneEndpoint
+    setup: edit_object $SYSTEM/configmaps/kubeadm-config '.data[] |= sub("controlPlaneEndpoint.*"; "")'
 
   discovery:
   - set: {Join.discovery.bootstrapToken.token: abcdef.wrong56789abcdef}
@@ -363,18 +469,22 @@ variations:
   - set: {Join.discovery.bootstrapToken.caCertHashes: [], Join.discovery.bootstrapToken.unsafeSkipCAVerification: true}
   - set: {Join.discovery.bootstrapToken.caCertHashes: ["sha256:$KEY"], Join.discovery.bootstrapToken.unsafeSkipCAVerification: true}
   - set: {Join.discovery: {file: {kubeConfigPath: /srv/discovery.conf}}}
-  - {set: {Join.discovery: {file: {kubeConfigPath: /srv/discovery.conf}, tlsBootstrapToken: $TOKEN}}, setup: sed -i /client-/d discovery.conf}
-  - setup: edit_object /api/v1/namespaces/kube-public/configmaps/cluster-info '.data.kubeconfig += "#"'
-  - setup: &no-clusters "edit_object /api/v1/namespaces/kube-public/configmaps/cluster-info '.data.kubeconfig = \"{apiVersion: v1, kind: Config}\"' && sign_cluster_info"
-  - {set: {Join.discovery: {file: {kubeConfigPath: /srv/discovery.conf}}}, setup: *no-clusters}
+  - {set: {Join.discovery: {file: {kubeConfigPath: /srv/discovery.conf}, tlsBootstrapToken: $TOKEN}}, given: the discovery file has no credentials, setup: sed -i /client-/d discovery.conf}
+  - given: cluster-info was changed after it was signed
+    setup: edit_object /api/v1/namespaces/kube-public/configmaps/cluster-info '.data.kubeconfig += "#"'
+  - given: cluster-info has no cluster
+    setup: &no-clusters "edit_object /api/v1/namespaces/kube-public/configmaps/cluster-info '.data.kubeconfig = \"{apiVersion: v1, kind: Config}\"' && sign_cluster_info"
+  - {set: {Join.discovery: {file: {kubeConfigPath: /srv/discovery.conf}}}, given: cluster-info has no cluster, setup: *no-clusters}
 
   external-etcd:
   - set: {Cluster.etcd.external: {endpoints: [$ETCD], caFile: /etc/kubernetes/pki/etcd/ca.crt, certFile: $ETCD_CERT, keyFile: $ETCD_KEY}}
   - set: {Cluster.etcd.external: {endpoints: [$ETCD], caFile: /srv/missing.crt, certFile: $ETCD_CERT, keyFile: $ETCD_KEY}}
 
   discovery-files:
-  - setup: "sed -i 's|certificate-authority-data:.*|certificate-authority: /srv/ca.crt|' discovery.conf && cp $CA_FILE ca.crt"
-  - setup: "sed -i '/client-certificate-data/d; s|client-key-data:.*|tokenFile: /srv/token|' discovery.conf && printf $TOKEN >token"
+  - given: the discovery file names its CA by path
+    setup: "sed -i 's|certificate-authority-data:.*|certificate-authority: /srv/ca.crt|' discovery.conf && cp $CA_FILE ca.crt"
+  - given: the discovery file has a tokenFile
+    setup: "sed -i '/client-certificate-data/d; s|client-key-data:.*|tokenFile: /srv/token|' discovery.conf && printf $TOKEN >token"
 
   join-fields:
   - {set: {Join.nodeRegistration.name: other.example.test}, arrives: [other.example.test]}
@@ -384,6 +494,7 @@ variations:
     arrives: [own-taint]
   - set: {Join.patches.directory: /srv/patches, Join.caCertPath: /srv/own/ca.crt, Join.nodeRegistration.taints: []}
   - set: {Join.patches.directory: /srv/patches, Join.timeouts.kubeletHealthCheck: 1s}
+    given: a patch moves the kubelet's healthzPort to one at which nothing responds
     setup: "echo 'healthzPort: 1' >patches/kubeletconfiguration.yaml"
   - set: {Join.dryRun: true}
 
@@ -394,9 +505,12 @@ variations:
   shared-certificates:
   - set: {Join.controlPlane.certificateKey: "${KEY//0/f}"}
   - set: {Join.controlPlane.certificateKey: null}
-  - setup: edit_object $SYSTEM/secrets/kubeadm-certs '.data["sa.key"] = "YQ=="'
-  - setup: edit_object $SYSTEM/secrets/kubeadm-certs 'del(.data["ca.key"])'
-  - setup: delete_object $SYSTEM/secrets/kubeadm-certs
+  - given: sa.key in the Secret kubeadm-certs is damaged
+    setup: edit_object $SYSTEM/secrets/kubeadm-certs '.data["sa.key"] = "YQ=="'
+  - given: the Secret kubeadm-certs lacks ca.key
+    setup: edit_object $SYSTEM/secrets/kubeadm-certs 'del(.data["ca.key"])'
+  - given: the Secret kubeadm-certs is missing
+    setup: delete_object $SYSTEM/secrets/kubeadm-certs
 
   upgrade-fields:
   - set: {Upgrade.apply.etcdUpgrade: false, Upgrade.node.etcdUpgrade: false}
@@ -418,11 +532,11 @@ variations:
   reset-fields:
   - set: {Reset.dryRun: true}
   - set: {Reset.force: false}
-  - {set: {Reset.force: false}, setup: ANSWER=y}
+  - {set: {Reset.force: false}, given: the user confirms the prompt, setup: ANSWER=y}
   - set: {Reset.cleanupTmpDir: true}
-  - {set: {Reset.certificatesDir: /srv/pki}, setup: cp -r /etc/kubernetes/pki /srv}
+  - {set: {Reset.certificatesDir: /srv/pki}, given: /srv/pki has the certificates, setup: cp -r /etc/kubernetes/pki /srv}
   - set: {Reset.skipPhases: [remove-etcd-member]}
-  - {set: {Reset.unmountFlags: [MNT_DETACH]}, setup: mount_volume && exec 7</var/lib/kubelet/pods/a/volume/file}
+  - {set: {Reset.unmountFlags: [MNT_DETACH]}, given: a pod's volume is mounted and busy, setup: mount_volume && exec 7</var/lib/kubelet/pods/a/volume/file}
 
   upgrade-patches:
   - {set: {Upgrade.apply.patches.directory: /srv/patches}, arrives: [123m]}
@@ -432,9 +546,15 @@ variations:
   - args: --skip-phases=preflight,etcd-join,wait-control-plane
 
   late-dependencies:
-  - {set: {Cluster.controlPlaneEndpoint: "api.example.test:1"}, setup: rm /etc/kubernetes/*.conf}
+  - {set: {Cluster.controlPlaneEndpoint: "api.example.test:1"}, given: the kubeconfigs are missing, setup: rm /etc/kubernetes/*.conf}
   - set: {Kubelet.healthzPort: 1, Init.timeouts.kubeletHealthCheck: 300ms}
   - set: {Cluster.scheduler.extraArgs: [{name: secure-port, value: "1"}], Init.timeouts.controlPlaneComponentHealthCheck: 300ms}
-  - {set: {Init.localAPIEndpoint.bindPort: 1, Init.timeouts.kubernetesAPICall: 300ms}, setup: rm /etc/kubernetes/*.conf}
+  - {set: {Init.localAPIEndpoint.bindPort: 1, Init.timeouts.kubernetesAPICall: 300ms}, given: the kubeconfigs are missing, setup: rm /etc/kubernetes/*.conf}
   - set: {Kubelet.healthzPort: 1, Init.timeouts.kubeletHealthCheck: 3s}
+    given: a patch moves the kubelet's healthzPort to the one that responds
     setup: "echo 'healthzPort: 11248' >patches/kubeletconfiguration.yaml"
+
+  # No kubelet restarts the pods.
+  failed-upgrades:
+  - set: {Upgrade.timeouts.upgradeManifests: 300ms}
+  - set: {Upgrade.timeouts.upgradeManifests: 300ms, Upgrade.apply.etcdUpgrade: false}

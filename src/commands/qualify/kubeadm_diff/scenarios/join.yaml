@@ -5,6 +5,7 @@
   idleSeconds: 20
   save: initialized
 - from: initialized
+  given: the command runs on a new node
   setup: become_node second
   config: worker
   run: [config validate --config=$CONFIG]

@@ -19,17 +19,20 @@
   output: true
 
 - from: unusual
+  given: the command runs on a new node
   setup: become_node second && enable_kubelet
   config: worker
   run: [join --config=$CONFIG --ignore-preflight-errors=all]
   idleSeconds: 10
 - from: unusual
+  given: the command runs on a new node
   setup: become_node second && enable_kubelet
   run: [join $ENDPOINT --control-plane --token=$TOKEN --discovery-token-ca-cert-hash=$CA_HASH --certificate-key=$KEY --apiserver-advertise-address=192.0.2.11 --apiserver-bind-port=7443 --patches=/srv/patches --ignore-preflight-errors=all]
   only: [without-etcd]
   idleSeconds: 10
 
 - from: unusual
+  given: the cluster has the previous minor version
   setup: pretend_previous_version && follow_manifests
   config: upgrade
   run: [upgrade apply --config=$CONFIG]

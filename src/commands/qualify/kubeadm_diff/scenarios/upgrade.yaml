@@ -5,6 +5,7 @@
   idleSeconds: 20
   save: initialized
 - from: initialized
+  given: the cluster has the previous minor version
   setup: pretend_previous_version
   run: [upgrade diff $VERSION]
   save: outdated

@@ -1,0 +1,253 @@
+//! How two observations differ, field by field.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use joinder_model::event::upstream::timeout::reports_timeout;
+use joinder_system::secret::{MASK, is_secret_name, mask};
+use serde::{Deserialize, Serialize};
+
+use super::observation::{Fields, Observation, Outcome, Subject};
+use super::requests::deletion;
+use super::scenario::flag_name;
+
+/// How one field differs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Edit {
+    /// Empty for the subject as a whole.
+    pub(super) field: String,
+    pub(super) removed: Vec<String>,
+    added: Vec<String>,
+}
+
+/// If the outcomes differ, that is the only edit: all others follow from it.
+pub(super) fn compare(old: &Observation, new: &Observation) -> Vec<(Subject, Edit)> {
+    if old.outcome == Outcome::Unknown || new.outcome == Outcome::Unknown {
+        return Vec::new();
+    }
+    if old.outcome != new.outcome {
+        return vec![(
+            Subject::Exit(new.command.clone()),
+            Edit::of_subject(&old.outcome.to_string(), &new.outcome.to_string()),
+        )];
+    }
+
+    let subjects: BTreeSet<&Subject> = old
+        .documents
+        .iter()
+        .chain(&new.documents)
+        .map(|(subject, _)| subject)
+        .collect();
+    let mut edits = Vec::new();
+    for subject in subjects {
+        for edit in compare_documents(subject, old.document(subject), new.document(subject)) {
+            edits.push((subject.clone(), edit));
+        }
+    }
+    if edits.is_empty() && matches!(new.outcome, Outcome::Exited(1..)) {
+        let edit = compare_errors(&old.message, &new.message);
+        edits.extend(edit.map(|edit| (Subject::Exit(new.command.clone()), edit)));
+    }
+    edits
+}
+
+/// An error that was only reworded, or wrapped in more context, keeps at least half of the words of its cause.
+fn compare_errors(old: &str, new: &str) -> Option<Edit> {
+    let has_cause_of = |error: &str, other: &str| {
+        let mut clauses = other.rsplit(": ").map(plain_words);
+        let cause = clauses.find(|words| !words.is_empty()).unwrap_or_default();
+        cause
+            .intersection(&plain_words(&error.replace(':', " ")))
+            .count()
+            * 2
+            >= cause.len()
+    };
+    // A wait reports its last attempt, which the deadline may or may not have cut short.
+    let is_same_wait = (reports_timeout(old) || reports_timeout(new))
+        && old.split(": ").next() == new.split(": ").next();
+    if is_same_wait || has_cause_of(old, new) || has_cause_of(new, old) {
+        return None;
+    }
+
+    let [removed, added] = [old, new].map(|error| vec![without_variable_parts(error)]);
+    Some(Edit {
+        field: "error".to_owned(),
+        removed,
+        added,
+    })
+}
+
+/// Temporary paths and ports would give the change another ID in each run.
+fn without_variable_parts(error: &str) -> String {
+    let words = error.split_whitespace().map(|word| {
+        if word.contains(|c: char| c.is_ascii_digit() || c == '/') {
+            "…"
+        } else {
+            word
+        }
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+fn compare_documents(subject: &Subject, old: Option<&Fields>, new: Option<&Fields>) -> Vec<Edit> {
+    if old == new {
+        return Vec::new();
+    }
+    if subject.is_stored() && describe_action(old) != describe_action(new) {
+        return vec![Edit::of_subject(describe_action(old), describe_action(new))];
+    }
+
+    let paths: BTreeSet<&String> = old.into_iter().chain(new).flat_map(Fields::keys).collect();
+    paths
+        .into_iter()
+        .flat_map(|path| compare_values(path, values_of(old, path), values_of(new, path)))
+        .collect()
+}
+
+fn values_of<'a>(document: Option<&'a Fields>, path: &str) -> &'a [String] {
+    document
+        .and_then(|fields| fields.get(path))
+        .map_or(&[], Vec::as_slice)
+}
+
+fn describe_action(document: Option<&Fields>) -> &'static str {
+    match document {
+        None => "not touched",
+        Some(fields) if *fields == deletion() => "deleted",
+        Some(_) => "written",
+    }
+}
+
+/// In a command line, each flag counts as a field of its own, and so does the order of the flags.
+fn compare_values(path: &str, old: &[String], new: &[String]) -> Vec<Edit> {
+    if old == new {
+        return Vec::new();
+    }
+    let flags: BTreeSet<Option<&str>> = old
+        .iter()
+        .chain(new)
+        .map(|value| flag_name(value))
+        .collect();
+
+    let mut edits = Vec::new();
+    for flag in flags {
+        let select = |values: &[String]| {
+            values
+                .iter()
+                .filter(|value| flag_name(value) == flag)
+                .cloned()
+                .collect::<Vec<_>>()
+        };
+        let field = flag.map_or_else(|| path.to_owned(), |name| format!("{path}[--{name}]"));
+        edits.extend(Edit::between(field, &select(old), &select(new)));
+    }
+    if edits.is_empty() {
+        edits.push(Edit::of_order(path, old, new));
+    }
+    edits
+}
+
+impl Edit {
+    pub(super) fn has_values_of(&self, other: &Self) -> bool {
+        self.removed == other.removed && self.added == other.added
+    }
+
+    pub(super) fn without_secrets(&self) -> Self {
+        let mask_all = |values: &[String]| {
+            values
+                .iter()
+                .map(|value| mask_value(&self.field, value))
+                .collect()
+        };
+        Self {
+            field: self.field.clone(),
+            removed: mask_all(&self.removed),
+            added: mask_all(&self.added),
+        }
+    }
+
+    fn of_subject(old: &str, new: &str) -> Self {
+        Self {
+            field: String::new(),
+            removed: vec![old.to_owned()],
+            added: vec![new.to_owned()],
+        }
+    }
+
+    /// Shows the first position at which two lists of the same values differ.
+    fn of_order(path: &str, old: &[String], new: &[String]) -> Self {
+        let first_difference = old.iter().zip(new).find(|(old, new)| old != new);
+        let (removed, added) = first_difference
+            .map(|(old, new)| (format!("{old} before {new}"), format!("{new} before {old}")))
+            .into_iter()
+            .unzip();
+        Self {
+            field: format!("{path}(order)"),
+            removed,
+            added,
+        }
+    }
+
+    /// Leaves out the values that both lists have, unless only their order or number differs.
+    fn between(field: String, old: &[String], new: &[String]) -> Option<Self> {
+        if old == new {
+            return None;
+        }
+        let removed: Vec<String> = old
+            .iter()
+            .filter(|value| !new.contains(value))
+            .cloned()
+            .collect();
+        let added: Vec<String> = new
+            .iter()
+            .filter(|value| !old.contains(value))
+            .cloned()
+            .collect();
+        if removed.is_empty() && added.is_empty() {
+            return Some(Self {
+                field,
+                removed: old.to_vec(),
+                added: new.to_vec(),
+            });
+        }
+        Some(Self {
+            field,
+            removed,
+            added,
+        })
+    }
+}
+
+/// Lines of a diff, without secrets.
+impl fmt::Display for Edit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let field = &self.field;
+        let separator = if field.is_empty() { "" } else { ": " };
+        for (sign, values) in [('-', &self.removed), ('+', &self.added)] {
+            for value in values {
+                writeln!(f, "{sign}   {field}{separator}{}", mask_value(field, value))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// In `env[DB_PASSWORD].value`, only the field shows that the value is a secret.
+fn mask_value(field: &str, value: &str) -> String {
+    let name = field
+        .strip_suffix("].value")
+        .and_then(|item| item.rsplit('[').next());
+    if name.is_some_and(is_secret_name) {
+        return MASK.to_owned();
+    }
+    mask(value).into_owned()
+}
+
+/// Without names, paths and numbers, which differ between scenarios.
+pub(super) fn plain_words(message: &str) -> BTreeSet<String> {
+    message
+        .split_whitespace()
+        .filter(|word| word.chars().all(char::is_alphabetic))
+        .map(str::to_owned)
+        .collect()
+}
