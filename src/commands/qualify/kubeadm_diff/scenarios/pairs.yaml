@@ -42,7 +42,7 @@
     - {set: {Init.localAPIEndpoint.advertiseAddress: 192.0.2.11}, given: the node has no default route, setup: default_route}
   - - set: {Init.localAPIEndpoint.bindPort: 443}
   - - set: {Cluster.certificatesDir: /srv/pki/}
-    - {given: the cluster's CA exists, setup: kubeadm init phase certs ca --config=$CONFIG}
+    - {given: the cluster's CA exists, setup: kubeadm init phase certs ca --config=$CONFIG || true}
   - - set: {Cluster.kubernetesVersion: $PREVIOUS}
   - - set: {Init.nodeRegistration.name: own.example.test}
     - args: --node-name=own
