@@ -28,7 +28,7 @@ pub(super) struct Change {
     /// Without secrets.
     #[serde(default)]
     edits: Vec<LocatedEdit>,
-    /// Shows the first edit of `diff`. Changes that appear together have the same one. Absent in the results of joinder 0.4.
+    /// The scenario under which the page lists it. Changes that appear together have the same one. Absent in the results of joinder 0.4.
     #[serde(default)]
     pub(super) example: Option<Example>,
     /// The first line that `diff` would have with only the scenarios of joinder 0.4, whose files of accepted changes name it so.

@@ -35,7 +35,7 @@ pub(super) type Config = BTreeMap<String, Value>;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Inputs {
-    /// What a reader is told of each saved state and configuration, by its name.
+    /// How the page describes each saved state and configuration, by its name.
     pub(super) descriptions: Descriptions,
     pub(super) configs: BTreeMap<String, Config>,
     pub(super) flags: FlagValues,
