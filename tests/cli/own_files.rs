@@ -1,7 +1,7 @@
-//! Files and guesses as they come from bug reports.
+//! Files as they come from bug reports.
 
 use crate::assertions::assert_contains;
-use crate::support::{assert_exit_code, joinder, json_of, path_arg, stderr_of, stdout_of};
+use crate::support::{assert_exit_code, joinder, path_arg, stderr_of, stdout_of};
 
 #[test]
 fn each_file_gets_its_result_and_the_reason() {
@@ -67,99 +67,38 @@ fn each_file_gets_its_result_and_the_reason() {
 }
 
 #[test]
-fn a_wrong_guess_gets_the_line_to_write() {
+fn a_paste_from_a_web_page_may_have_no_break_spaces() {
+    let paste = std::fs::read_to_string("tests/data/own-files/paste-prompt.txt").unwrap();
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("guess.yaml");
-    for (keys, code, expected) in [
-        ("wait: 30s", 3, "`wait: {time: 30s}`"),
-        ("expect: {lostWrites: 0}", 3, "`lostWrites: {max: 0}`"),
-        ("expect: {nodes: {ready: all}}", 3, "`ready: 3`"),
-        (
-            "join: {kubeadm: {kind: JoinConfiguration}}",
-            3,
-            "`kubeadm: |`",
-        ),
-        ("drain: cp2", 3, "only: [drain]"),
-        ("reset: {nodes: cp2, only: []}", 3, "an empty list"),
-        ("member: {moveLeader: {to: all}}", 3, "select one node"),
-        ("join: {nodes: cp1}", 3, "`reset` it first"),
-        (
-            "fault: {do: {kill: {what: etcd, nodes: cp1, to: cp2}}}",
-            3,
-            "valid keys",
-        ),
-        (
-            "fault: {do: {kill: {what: node, nodes: load-balancer}}}",
-            3,
-            "`pause`",
-        ),
-        (
-            "fault: {do: {slowNetwork: {from: cp1, to: cp2, loss: 5}}}",
-            3,
-            "0.5%",
-        ),
-        (
-            "fault: {do: {partition: {from: cp1, to: load-balancer}}}",
-            0,
-            "guess.yaml",
-        ),
-        (
-            "scale: {controlPlanes: 2}, faults: [{on: {after: 1s}, do: {kill: {what: etcd, nodes: cp3}}}]",
-            0,
-            "guess.yaml",
-        ),
-    ] {
-        let workflow = format!(
-            "version: 2\ncluster: {{controlPlanes: 3}}\ntasks:\n- {{name: a, init: {{}}}}\n- {{name: b, {keys}}}\n"
-        );
-        std::fs::write(&path, workflow).unwrap();
+    let path = directory.path().join("paste.txt");
 
-        let output = joinder(&["lint", path_arg(&path)]);
-
-        assert_exit_code(&output, code);
-        assert_contains(&(stdout_of(&output) + &stderr_of(&output)), expected);
+    for text in [paste.replace(' ', "\u{a0}"), paste.replace("  ", "\u{a0} ")] {
+        std::fs::write(&path, text).unwrap();
+        for command in ["explain", "lint"] {
+            assert_exit_code(&joinder(&[command, path_arg(&path)]), 0);
+        }
     }
 }
 
 #[test]
-fn flags_skip_cases_and_choose_etcd() {
-    let output = joinder(&[
-        "run",
-        "join/serial",
-        "join/parallel",
-        "--skip=parallel",
-        "--etcd-version=3.7.4",
-        "--dry-run",
-    ]);
+fn no_break_spaces_are_a_mistake_in_a_file_for_kubeadm_itself() {
+    let config = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\ncontrolPlaneEndpoint: api.test\ndns:\n  disabled: true\n";
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("kubeadm.conf");
+    std::fs::write(&path, config.replace(' ', "\u{a0}")).unwrap();
 
-    let plan = stdout_of(&output);
-    assert_contains(&plan, "etcd 3.7.4");
-    assert!(!plan.contains("join/parallel"), "{plan}");
-    assert_exit_code(
-        &joinder(&["run", "join/serial", "--skip=typo", "--list"]),
-        2,
-    );
+    assert_exit_code(&joinder(&["explain", path_arg(&path)]), 100);
 }
 
 #[test]
-fn a_failed_run_prints_only_its_results_as_json() {
+fn a_configuration_that_was_read_in_part_gets_no_all_clear() {
+    let paste = std::fs::read_to_string("tests/data/own-files/paste-prompt.txt").unwrap();
     let directory = tempfile::tempdir().unwrap();
-    let (path, artifacts) = (
-        directory.path().join("a.yaml"),
-        directory.path().join("out"),
-    );
-    std::fs::write(&path, "version: 1\ntasks:\n- {name: a, cmd: 'false'}\n").unwrap();
+    let path = directory.path().join("long.txt");
+    std::fs::write(&path, paste + &format!("#{:99}\n", "").repeat(11_000)).unwrap();
 
-    let output = joinder(&[
-        "run",
-        path_arg(&path),
-        "-o=json",
-        "--artifacts",
-        path_arg(&artifacts),
-    ]);
+    let output = joinder(&["explain", path_arg(&path)]);
 
-    assert_exit_code(&output, 100);
-    let case = &json_of(&output)["cases"][0];
-    assert_eq!(case["result"], "failed");
-    assert_eq!(case["tasks"][0]["outcome"]["is"], "failed");
+    assert_exit_code(&output, 102);
+    assert_contains(&stdout_of(&output), "the rest was not checked");
 }

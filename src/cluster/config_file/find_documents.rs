@@ -19,7 +19,7 @@ pub(super) struct Paste {
 impl Paste {
     /// Returns `None` unless the text is clearly a paste, so that a YAML file with a mistake is never read in part.
     pub(super) fn find(text: &str) -> Option<Self> {
-        let text = replace_cr_line_ends(text);
+        let text = replace_no_break_spaces(&replace_cr_line_ends(text));
         let lines: Vec<&str> = text.lines().collect();
         if !lines.iter().copied().any(is_sign_of_paste) {
             return None;
@@ -53,6 +53,11 @@ impl Paste {
     }
 }
 
+/// A web page adds them to what is pasted from it. In a file of pure YAML they stay, because kubeadm would get them too.
+fn replace_no_break_spaces(text: &str) -> String {
+    text.replace('\u{a0}', " ")
+}
+
 fn is_sign_of_paste(line: &str) -> bool {
     if line.starts_with([' ', '\t', '#', '-']) || begins_with_key(line) {
         return false;
@@ -77,6 +82,7 @@ fn is_sign_of_paste(line: &str) -> bool {
 
 /// Returns each complete `ClusterConfiguration` and `JoinConfiguration` in any text, however it is indented.
 pub(super) fn find_kubeadm_documents(text: &str) -> Vec<String> {
+    let text = replace_no_break_spaces(text);
     let lines: Vec<&str> = text.lines().collect();
     find_maps(&lines, declares_cluster_or_join)
         .into_iter()

@@ -224,6 +224,8 @@ fn check_configuration(files: &LogsAndConfigs, output: Option<WatchOutput>) -> C
         "kubeadm, or a component that it starts, will refuse this configuration; the warnings say why\n".to_owned()
     } else if files.has_skipped_file {
         "the configuration has no known mistake, but another file was not read\n".to_owned()
+    } else if files.has_long_file {
+        "the first 1 MiB has no known mistake, but the rest was not checked\n".to_owned()
     } else {
         "nothing in this configuration is known to break a join\n".to_owned()
     };

@@ -197,7 +197,7 @@ fn looks_like_yaml(line: &str) -> bool {
     let begins_with_key = line
         .split_once(':')
         .is_some_and(|(key, _)| key != "error" && key.chars().all(|c| c.is_ascii_alphanumeric()));
-    line.is_empty() || line.starts_with([' ', '\t', '#', '-']) || begins_with_key
+    line.is_empty() || line.starts_with([' ', '\u{a0}', '\t', '#', '-']) || begins_with_key
 }
 
 /// Says why a file that begins with the bytes `head` cannot be used: it is empty or binary. The text is meant to
