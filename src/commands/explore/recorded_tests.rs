@@ -9,7 +9,7 @@ use super::baseline::{Baseline, GoodRuns};
 use super::explored_task::Subject;
 use super::fault_trials::{Trial, single_fault_trials};
 use super::finding::{Suspect, merge_suspects};
-use super::fixture::failure;
+use super::fixture::{failure, log_of_calls};
 use super::grouping::Grouping;
 use super::journal::{Attempt, Entry, Journal, SharedFailure, Verification, VerificationVerdict};
 use super::judge::{Judge, TrialResult};
@@ -17,13 +17,14 @@ use super::known_bugs::load_known_bugs;
 use super::options::Method;
 use super::schedule::count_groups_for_one_cluster;
 use super::search::add_good_runs;
+use super::series::{has_failed_without_change, plan_series};
 use super::symptom::{Severity, Symptom};
-use super::task_log::RunLog;
+use super::task_log::{RunLog, TaskLog};
 use super::trial_group::TrialGroup;
 use super::workflows::{plan_workflow, plan_yaml};
 use crate::runner::find_example;
 use joinder_model::record::read_events;
-use joinder_tasks::expect::Difference;
+use joinder_tasks::expect::{Difference, ExpectedState};
 
 fn subject(command: &str) -> Subject {
     let name = format!("explore/{command}");
@@ -452,5 +453,101 @@ fn the_failure_of_one_fault_explains_no_worse_or_other_failure_of_a_shared_run()
             journal.unexplained_failure_indexes().is_empty(),
             is_explained
         );
+    }
+}
+
+#[test]
+fn a_series_repeats_a_shared_group_and_has_no_kill() {
+    let join = subject("join");
+    let baseline = baseline(&join);
+    let trials = single_fault_trials(&join, &baseline, false);
+    let shared = group_trials(&join, &baseline, &trials, Method::Shared).remove(0);
+    let refusal = TrialGroup::Own(join_trial(CERTS_REFUSED));
+    let kill = TrialGroup::Own(join_trial("cp2: MemberAdd, killed after"));
+
+    for (command, groups, attempts) in [
+        ("upgrade", [&refusal, &refusal, &kill], 2),
+        ("upgrade", [&kill, &refusal, &refusal], 1),
+        ("upgrade", [&refusal, &shared, &kill], 12),
+        ("init", [&refusal, &refusal, &refusal], 1),
+    ] {
+        let series = plan_series(&subject(command), groups.map(Clone::clone).into());
+
+        assert_eq!(series.len(), attempts, "{command}: {}", groups[1]);
+    }
+}
+
+#[test]
+fn a_cluster_is_only_used_again_if_a_fault_has_ended_kubeadm_and_nothing_has_changed() {
+    let reset = subject("reset");
+    let mut baseline = baseline(&reset);
+    let trial = find_trial(&reset, &baseline, "cp2: get nodes, refused");
+    let workflow = reset.single_workflow(&baseline, &trial, None).workflow;
+    let run = read_run(&reset, &workflow, "reset-node-refused");
+    let failed = run.ended("reset").expect("it has run");
+    let attempt = |calls| TaskLog {
+        outcome: failed.outcome.clone(),
+        facts: failed.facts.clone(),
+        ..log_of_calls(calls)
+    };
+    assert!(
+        !has_failed_without_change(&attempt("MemberList!"), &baseline),
+        "its files are gone"
+    );
+
+    baseline.before = ExpectedState::default();
+    assert!(has_failed_without_change(
+        &attempt("MemberList!"),
+        &baseline
+    ));
+    for (reason, log) in [
+        ("no fault", attempt("MemberList")),
+        ("a write", attempt("MemberRemove MemberList!")),
+        (
+            "no facts",
+            TaskLog {
+                facts: None,
+                ..attempt("MemberList!")
+            },
+        ),
+        (
+            "no failure",
+            TaskLog {
+                outcome: None,
+                ..attempt("MemberList!")
+            },
+        ),
+    ] {
+        assert!(!has_failed_without_change(&log, &baseline), "{reason}");
+    }
+}
+
+#[test]
+fn only_clean_failures_at_calls_without_a_retry_share_a_table() {
+    let trials = [CERTS_REFUSED, "cp2: list pods, refused"].map(join_trial);
+    let unretried = |severity, error| Symptom {
+        lacks_retry: true,
+        ..failure(severity, error)
+    };
+    let other_error = "error execution phase check-etcd: no pods";
+
+    for (other, row_count) in [
+        (unretried(Severity::CleanFailure, other_error), 2),
+        (unretried(Severity::FailureWithRemains, other_error), 0),
+        (failure(Severity::CleanFailure, other_error), 0),
+    ] {
+        let first = unretried(Severity::CleanFailure, REFUSAL);
+        let mut journal = Journal::default();
+        journal.apply(failed_in_batch(&trials[0], first.clone()));
+        journal.apply(verified(
+            &trials[0],
+            VerificationVerdict::Confirmed,
+            Some(first),
+        ));
+        journal.apply(failed_in_batch(&trials[1], other));
+
+        let findings = merge_suspects(&journal, &trials).findings;
+
+        assert_eq!(findings[0].suspects_by_unretried_call().len(), row_count);
     }
 }

@@ -33,3 +33,38 @@ impl Trigger {
             && self.node == other.node
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusal(id: &str, call: &str, nth: u32, once: bool) -> Fault {
+        let fault = serde_json::json!({"id": id, "once": once, "on": {"one of": {"call": call}, "nth": nth}, "do": {"refuse": {}}});
+        serde_json::from_value(fault).expect("a fault")
+    }
+
+    #[test]
+    fn an_injected_fault_is_left_out_and_only_later_faults_of_its_call_move_up() {
+        let faults = [
+            refusal("injected", "list nodes", 1, true),
+            refusal("same call", "list nodes", 3, true),
+            refusal("other call", "list pods", 3, true),
+            refusal("injected, but not once", "get nodes", 1, false),
+        ];
+
+        let remaining = remaining_faults(&faults, |id| id.starts_with("injected"));
+
+        let occurrences: Vec<_> = remaining
+            .iter()
+            .map(|fault| (fault.id.as_str(), fault.on.occurrence()))
+            .collect();
+        assert_eq!(
+            occurrences,
+            [
+                ("same call", 2),
+                ("other call", 3),
+                ("injected, but not once", 1)
+            ]
+        );
+    }
+}
