@@ -425,10 +425,6 @@ impl ArmedFaults {
         self.proxies.get(&ProxyId::new(node, server))
     }
 
-    fn control_planes(&self) -> Vec<Arc<Node>> {
-        self.context.cluster.control_planes().cloned().collect()
-    }
-
     /// Waits until one of this task's proxies fails unexpectedly, and returns the reason. Never returns otherwise.
     pub async fn wait_for_proxy_failure(&self) -> String {
         // `select_all` panics on an empty list.
@@ -558,13 +554,10 @@ impl ArmedFaults {
         messages
     }
 
-    /// Publishes which control planes have an etcd member with a quorum, so that earlier problems are not blamed on the
+    /// Publishes which nodes have an etcd member with a quorum, so that earlier problems are not blamed on the
     /// faults. `before_or_after` is the first word of the note.
     async fn report_health(&self, before_or_after: &str) {
-        let (nodes, kind) = match self.context.cluster.etcd_service_nodes().as_slice() {
-            [] => (self.control_planes(), "control-plane"),
-            nodes => (nodes.iter().copied().cloned().collect(), "etcd"),
-        };
+        let nodes: Vec<Arc<Node>> = self.context.cluster.member_nodes().cloned().collect();
         let healthy = names_of_nodes_with_quorum(&nodes).await;
 
         let name_list = if healthy.is_empty() {
@@ -573,7 +566,7 @@ impl ArmedFaults {
             format!(": {}", healthy.join(", "))
         };
         self.context.events.note(format!(
-            "{before_or_after} the faults: {} of {} {kind} nodes have a member that answers with quorum{name_list}",
+            "{before_or_after} the faults: {} of {} nodes have a member that answers with quorum{name_list}",
             healthy.len(), nodes.len()
         ));
     }

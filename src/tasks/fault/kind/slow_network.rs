@@ -48,18 +48,22 @@ pub struct SlowNetwork {
 #[serde(try_from = "String")]
 struct Percentage(f64);
 
-impl TryFrom<String> for Percentage {
-    type Error = String;
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0:?} is not a percentage below 100%\nhelp: write it as in 0.5%; `partition` drops all packets"
+)]
+struct InvalidPercentage(String);
 
-    fn try_from(text: String) -> Result<Self, String> {
+impl TryFrom<String> for Percentage {
+    type Error = InvalidPercentage;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
         match text
             .strip_suffix('%')
             .and_then(|number| number.trim().parse().ok())
         {
             Some(number) if (0.0..100.0).contains(&number) => Ok(Self(number)),
-            _ => Err(format!(
-                "{text:?} is not a percentage below 100%\nhelp: write it as in 0.5%; `partition` drops all packets"
-            )),
+            _ => Err(InvalidPercentage(text)),
         }
     }
 }

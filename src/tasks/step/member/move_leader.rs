@@ -40,12 +40,35 @@ impl MoveLeader {
             .ok_or_else(|| StepError::failed(&request, "it is not in the member list"))?;
         run_etcdctl(&leader, &["move-leader", &member.id.to_string()])
             .await
-            .map_err(|error| StepError::EtcdRefused {
-                request,
-                reason: error.to_string(),
-            })?;
+            .map_err(|error| classify_error(request, error.to_string()))?;
 
         context.events.note(format!("{} is the leader", node.name));
         Ok(())
+    }
+}
+
+/// Only a response of etcd is a refusal that `fails` can expect. A timeout is not.
+fn classify_error(request: String, reason: String) -> StepError {
+    if reason.contains("etcdserver: ") {
+        StepError::EtcdRefused { request, reason }
+    } else {
+        StepError::failed(request, reason)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_is_no_refusal() {
+        for (reason, is_refusal) in [
+            ("etcdserver: bad leader transferee", true),
+            ("context deadline exceeded", false),
+        ] {
+            let error = classify_error(String::new(), reason.to_owned());
+
+            assert_eq!(matches!(error, StepError::EtcdRefused { .. }), is_refusal);
+        }
     }
 }
