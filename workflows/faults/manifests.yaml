@@ -2,14 +2,14 @@
 # Between the moment at which kubeadm has written etcd's manifest and the start of the pod, the manifest becomes another one: an image
 # that is not there, or a flag that etcd does not know. etcd never starts, and what kubeadm leaves is a learner without a name.
 version: 2
-summary: The manifest of the joining member's etcd names no image, or a flag that there is not
+summary: The manifest of the joining member's etcd has a missing image, or an unknown flag
 vars: {kubernetes: "{{ resolve `default` }}"}
 cluster:
   name: manifests
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-  timeouts: {etcdAPICall: 20s}
+  timeouts: {etcdAPICall: 30s}
 tasks:
 - name: init
   timeout: 4m
@@ -18,6 +18,8 @@ tasks:
   timeout: 5m
   join: {nodes: cp2}
   faults:
+  # otherwise the kubelet can start etcd before the manifest is changed
+  - {id: wait-for-image, on: {call: MemberAdd, node: cp2}, do: {pause: {what: kubelet, nodes: cp2}}, until: 8s}
   - {id: no-image, on: {event: learner-announced}, do: {manifest: {nodes: cp2, of: etcd, image: nowhere.invalid/etcd:none}}}
   expect:
     joins: {cp2: {fails: is not started, residue: unnamed-learner}}
@@ -28,6 +30,7 @@ tasks:
   timeout: 5m
   join: {nodes: cp2}
   faults:
+  - {id: wait-for-flag, on: {call: MemberAdd, node: cp2}, do: {pause: {what: kubelet, nodes: cp2}}, until: 8s}
   - {id: no-such-flag, on: {event: learner-announced}, do: {manifest: {nodes: cp2, of: etcd, flag: --no-such-flag=1}}}
   expect:
     joins: {cp2: {fails: is not started, residue: unnamed-learner}}

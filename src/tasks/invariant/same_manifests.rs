@@ -71,6 +71,12 @@ impl JoinCheck for Manifests {
                 flaws.extend(allowed.find_forbidden_differences(&manifest, nodes));
             }
         }
+
+        if let (Some(fault), Some(flaw)) = (join.context.state.active_fault(), flaws.first_mut()) {
+            *flaw = format!(
+                "{flaw} (the fault {fault} was active, so kubeadm may not have written this)"
+            );
+        }
         Ok(flaws)
     }
 }
