@@ -4,7 +4,7 @@
 #
 # kubeadm's backup of etcd is a plain copy of the database file, while etcd writes to it. etcd reuses pages that the beginning of the copy
 # still refers to, so the copy is damaged. kubeadm does not check it, and its rollback puts it in the place of the good data:
-# docs/findings/kubeadm-etcd-rollback.md.
+# docs/findings/kubeadm-torn-backup.md.
 #
 # It depends on how much is written during the copy. Here kubeadm is stopped for ten seconds in it, and makes up to five backups.
 version: 2

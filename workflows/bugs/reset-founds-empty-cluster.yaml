@@ -38,13 +38,11 @@ tasks:
   exec:
     nodes: cp1
     script: |
-      pki=/etc/kubernetes/pki/etcd
-      ask() { curl -fsS -m 2 --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "https://127.0.0.1:2379/v3/$1" -d "$2"; }
-      for _ in {1..60}; do
+      while ((SECONDS < 60)); do
         sleep 1
-        members=$(ask cluster/member/list '{}' 2>/dev/null | jq -r '[.members[].name] | join(" ")') || continue
+        members=$(etcdctl --command-timeout 1s member list -w json 2>/dev/null | jq -r '[.members[].name] | join(" ")') || continue
         [ "$members" = "$HOSTNAME" ] || continue
-        echo "etcd leads a cluster of its own, at revision $(ask kv/range '{"key": "AA=="}' | jq -r .header.revision)"
+        echo "etcd leads a cluster of its own, at revision $(etcdctl get probe -w json | jq -r .header.revision)"
         exit
       done
     output: {lacks: [a cluster of its own]}

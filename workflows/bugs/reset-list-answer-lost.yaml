@@ -45,15 +45,12 @@ tasks:
   exec:
     nodes: cp1
     script: |
-      pki=/etc/kubernetes/pki/etcd
-      ask() { curl -fsS -m 2 --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "https://127.0.0.1:2379/v3/$1" -d "$2"; }
       for _ in {1..5}; do
-        ask kv/range '{"key": "AA=="}' && exit
+        etcdctl --command-timeout 2s get probe -w json && exit
         sleep 1
       done
-      # this list needs no quorum
-      members=$(ask cluster/member/list '{}' | jq '.members | length')
-      [ "$members" = 1 ] || echo 'the member is still in the list'
+      # a member that is alone in its list leads
+      if etcdctl endpoint status | grep 'no leader'; then echo 'the member is still in the list'; fi
     output: {lacks: [the member is still in the list], contains: [revision]}
 - name: delete
   force: true

@@ -29,12 +29,7 @@ tasks:
   exec:
     nodes: cp1
     script: |
-      cat >/root/ids <<'END'
-      pki=/etc/kubernetes/pki/etcd
-      curl -fsS -m 2 --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key https://127.0.0.1:2379/v3/maintenance/status -d '{}' |
-        jq -er '"cluster \(.header.cluster_id), member \(.header.member_id)"'
-      END
-      bash /root/ids | tee /root/old-ids
+      etcdctl endpoint status -w fields | grep -E 'ClusterID|MemberID' | tee /root/old-ids
 - name: two are lost
   fault: {id: lost, do: {kill: {what: node, nodes: [cp2, cp3]}}}
 - name: restore with a new token
@@ -56,7 +51,7 @@ tasks:
       mv /var/lib/etcd/member "$held/"
       mv "$held/new/member" /var/lib/etcd/
       mv "$held/etcd.yaml" $manifest
-      until ids=$(bash /root/ids); do sleep 1; done
+      until ids=$(etcdctl endpoint status -w fields | grep -E 'ClusterID|MemberID'); do sleep 1; done
       if [ "$ids" = "$(cat /root/old-ids)" ]; then echo "the old IDs: $ids"; else echo "new IDs: $ids"; fi
     output: {contains: [new IDs]}
 - name: they return

@@ -67,11 +67,9 @@ tasks:
   exec:
     nodes: cp2
     script: |
-      pki=/etc/kubernetes/pki/etcd
-      ask() { curl -fsS -m 2 --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "https://127.0.0.1:2379/v3/$1" -d "$2"; }
-      until members=$(ask cluster/member/list '{}' 2>/dev/null | jq -r '[.members[].name] | join(" ")'); do sleep 1; done
+      until members=$(etcdctl --command-timeout 1s member list --consistency s -w json 2>/dev/null | jq -r '[.members[].name] | join(" ")'); do sleep 1; done
       echo "members: $members"
-      [ "$members" != "$HOSTNAME" ] || echo "etcd leads a cluster of its own, at revision $(ask kv/range '{"key": "AA=="}' | jq -r .header.revision)"
+      [ "$members" != "$HOSTNAME" ] || echo "etcd leads a cluster of its own, at revision $(etcdctl get probe -w json | jq -r .header.revision)"
     output: {lacks: [a cluster of its own]}
 - name: delete
   force: true

@@ -10,15 +10,6 @@ tasks:
 - name: init
   timeout: 5m
   init: {}
-- name: etcdctl in the first node
-  exec:
-    nodes: first
-    script: |
-      install /dev/stdin /usr/local/bin/etcdctl <<'END'
-      #!/bin/sh
-      pki=/etc/kubernetes/pki/etcd
-      exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key "$@"
-      END
 - name: may the first one join
   advise: {is: "yes"}
 - name: join

@@ -17,12 +17,7 @@ tasks:
 - name: note the version of etcd
   exec:
     nodes: first
-    script: |
-      cat >/root/etcd-version <<'END'
-      pki=/etc/kubernetes/pki/etcd
-      curl -fsS --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key https://127.0.0.1:2379/version | jq -er .etcdserver
-      END
-      bash /root/etcd-version | tee /root/etcd-version-before
+    script: etcdctl endpoint status -w json | jq -er '.[0].Status.version' | tee /root/etcd-version-before
 - name: back
   timeout: 20m
   upgrade: {to: v1.36, fails: start version}
@@ -39,7 +34,7 @@ tasks:
 - name: etcd is still the newer one
   exec:
     nodes: first
-    script: bash /root/etcd-version | diff /root/etcd-version-before -
+    script: etcdctl endpoint status -w json | jq -er '.[0].Status.version' | diff /root/etcd-version-before -
 - name: delete
   force: true
   delete: {}

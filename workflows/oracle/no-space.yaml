@@ -23,6 +23,7 @@ tasks:
   exec:
     nodes: first
     script: |
+      # etcdctl cannot raise an alarm
       pki=/etc/kubernetes/pki/etcd
       ask() { curl -sS --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key "https://127.0.0.1:2379/v3/$1" -d "$2"; }
       id=$(ask maintenance/status '{}' | sed 's/.*"member_id":"\([0-9]*\)".*/\1/')
