@@ -173,7 +173,7 @@ fn a_quick_qualification_refuses_at_once_what_cannot_work() {
             "its directory",
         ),
         ("v1.36.1 --quick --accepted tests", 4, "cannot read tests"),
-        ("v1.35.1 --quick --accept", 2, "changes only inform"),
+        ("v1.35.1 --quick --accept", 2, "changes do not fail"),
         ("v1.31.1 --quick", 2, "1.32 or newer"),
     ] {
         let output = joinder_in(

@@ -3,7 +3,7 @@
 use std::process::Output;
 
 use crate::assertions::assert_contains;
-use crate::support::{assert_exit_code, command, json_of, stderr_of, stdout_of};
+use crate::support::{assert_exit_code, command, joinder, json_of, path_arg, stderr_of, stdout_of};
 
 /// Runs a command line in a directory that has only `w.yaml`.
 fn run_with_workflow(line: &str, workflow: &str) -> Output {
@@ -68,6 +68,9 @@ fn a_wrong_guess_gets_the_right_command() {
         ("run join", 3, "did you mean join/,"),
         ("run joim/", 3, "did you mean join/,"),
         ("run join/first --retries 2", 2, "--repeat N"),
+        ("run join/first --fail-fast", 2, "--until-fail"),
+        ("run --junit out.xml join/first", 2, "junit_runner.xml"),
+        ("run join/first --timeout=5m", 2, "--patience"),
         ("explore join --budget 1d", 2, "as in 24h"),
         (
             "explore join v1.37 --image node:v1.35.0 --dry-run",
@@ -194,4 +197,127 @@ fn lint_warns_of_a_phase_that_never_comes() {
             "{phase}"
         );
     }
+}
+
+#[test]
+fn a_wrong_guess_gets_the_line_to_write() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("guess.yaml");
+    for (keys, code, expected) in [
+        ("wait: 30s", 3, "`wait: {time: 30s}`"),
+        ("expect: {lostWrites: 0}", 3, "`lostWrites: {max: 0}`"),
+        ("expect: {nodes: {ready: all}}", 3, "`ready: 3`"),
+        (
+            "join: {kubeadm: {kind: JoinConfiguration}}",
+            3,
+            "`kubeadm: |`",
+        ),
+        ("drain: cp2", 3, "only: [drain]"),
+        ("reset: {nodes: cp2, only: []}", 3, "an empty list"),
+        ("member: {moveLeader: {to: all}}", 3, "select one node"),
+        ("join: {nodes: cp1}", 3, "`reset` it first"),
+        (
+            "fault: {do: {kill: {what: etcd, nodes: cp1, to: cp2}}}",
+            3,
+            "valid keys",
+        ),
+        (
+            "fault: {do: {kill: {what: node, nodes: load-balancer}}}",
+            3,
+            "`pause`",
+        ),
+        (
+            "fault: {do: {slowNetwork: {from: cp1, to: cp2, loss: 5}}}",
+            3,
+            "0.5%",
+        ),
+        (
+            "fault: {do: {partition: {from: cp1, to: load-balancer}}}",
+            0,
+            "guess.yaml",
+        ),
+        (
+            "scale: {controlPlanes: 2}, faults: [{on: {after: 1s}, do: {kill: {what: etcd, nodes: cp3}}}]",
+            0,
+            "guess.yaml",
+        ),
+    ] {
+        let workflow = format!(
+            "version: 2\ncluster: {{controlPlanes: 3}}\ntasks:\n- {{name: a, init: {{}}}}\n- {{name: b, {keys}}}\n"
+        );
+        std::fs::write(&path, workflow).unwrap();
+
+        let output = joinder(&["lint", path_arg(&path)]);
+
+        assert_exit_code(&output, code);
+        assert_contains(&(stdout_of(&output) + &stderr_of(&output)), expected);
+    }
+}
+
+#[test]
+fn flags_skip_cases_and_choose_etcd() {
+    let output = joinder(&[
+        "run",
+        "join/serial",
+        "join/parallel",
+        "--skip=parallel",
+        "--etcd-version=3.7.4",
+        "--dry-run",
+    ]);
+
+    let plan = stdout_of(&output);
+    assert_contains(&plan, "etcd 3.7.4");
+    assert!(!plan.contains("join/parallel"), "{plan}");
+    assert_exit_code(
+        &joinder(&["run", "join/serial", "--skip=typo", "--list"]),
+        2,
+    );
+}
+
+#[test]
+fn a_failed_run_prints_only_its_results_as_json() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, artifacts) = (
+        directory.path().join("a.yaml"),
+        directory.path().join("out"),
+    );
+    std::fs::write(&path, "version: 1\ntasks:\n- {name: a, cmd: 'false'}\n").unwrap();
+
+    let output = joinder(&[
+        "run",
+        path_arg(&path),
+        "-o=json",
+        "--artifacts",
+        path_arg(&artifacts),
+    ]);
+
+    assert_exit_code(&output, 100);
+    let case = &json_of(&output)["cases"][0];
+    assert_eq!(case["result"], "failed");
+    assert_eq!(case["tasks"][0]["outcome"]["is"], "failed");
+}
+
+#[test]
+fn the_list_of_examples_fits_a_terminal_and_begins_with_ten_for_newcomers() {
+    let output = joinder(&["get", "workflows", "-o=table"]);
+    let table = stdout_of(&output);
+
+    for line in table.lines().chain(stderr_of(&output).lines()) {
+        assert!(line.chars().count() <= 100, "{line}");
+    }
+    let (featured, others) = table.split_once("\n\n").unwrap();
+    let rows: Vec<&str> = featured
+        .lines()
+        .skip(1)
+        .filter(|line| !line.starts_with(' '))
+        .collect();
+    assert_eq!(rows.len(), 10, "{featured}");
+    assert!(
+        rows[0].starts_with("join/first ") && rows[9].starts_with("lifecycle/restore "),
+        "{featured}"
+    );
+    assert!(
+        !featured.contains("(needs:") && others.contains("(needs: release"),
+        "{table}"
+    );
 }

@@ -4,13 +4,14 @@ use std::io::IsTerminal;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 
-use clap::{Arg, ArgGroup, Args, ColorChoice, ValueEnum};
+use clap::{ArgGroup, Args, ColorChoice, ValueEnum};
 
 use super::UsageError;
 use super::arg_parsers::{
     Partition, parse_assignment, parse_etcd_version, parse_rounds, parse_seed, parse_version,
 };
 use super::placement::PlacementArgs;
+use super::refused_flags::refused_flags;
 use crate::runner::{ClusterOptions, InconclusivePolicy};
 use joinder_model::workflow::CaseFilter;
 use joinder_report::{DisplayOptions, Verbosity};
@@ -135,7 +136,7 @@ pub(super) struct ExecArgs {
 
 #[derive(Debug, Default, Args)]
 #[command(
-    arg = refused_retries_flag(),
+    args = refused_flags(),
     group = ArgGroup::new("preview").args(["list", "dry_run"]),
     after_help = "Examples:\n  joinder run join/first\n  joinder run join/serial --kubeadm ./kubeadm\n  joinder run join/parallel --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --kubernetes v1.37.2\n  joinder run faults/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
 )]
@@ -301,18 +302,6 @@ pub(super) struct RoundArgs {
     /// Run the failed, inconclusive and stopped cases of an earlier run again, with the same seeds; DIR is that run's artifacts directory
     #[arg(long, value_name = "DIR", conflicts_with_all = ["files", "cases", "partition", "seed", "on"])]
     pub(super) rerun_failed: Option<PathBuf>,
-}
-
-/// Other test runners have this flag, so its error says what to use instead.
-fn refused_retries_flag() -> Arg {
-    const ADVICE: &str = "joinder does not retry, because a flaky join is a finding; use --repeat N to measure how often it fails, \
-        or --rerun-failed DIR to run the failed cases again";
-
-    Arg::new("retries")
-        .long("retries")
-        .value_name("N")
-        .hide(true)
-        .value_parser(|_: &str| Err::<String, _>(ADVICE))
 }
 
 /// The options for a cluster, with those that only `run` and `create cluster` leave to the user.

@@ -7,6 +7,7 @@ use anyhow::Context;
 use tokio::runtime::{self, Runtime};
 
 use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
+use super::get_workflows::get_workflows;
 use super::kinder::{action, e2e, test_workflow, variant};
 use super::pflag::is_help_or_version;
 use super::run::OutputStyle;
@@ -198,9 +199,7 @@ async fn dispatch_get(command: Get, invoked_as: InvokedAs) -> CommandResult {
             let name = (!all_clusters).then_some(cluster.name.as_str());
             get::list_nodes(name, output.format(is_kinder), invoked_as).await
         }
-        Get::Workflows { name, output } => {
-            get::get_workflows(name.as_deref(), output.format(is_kinder))
-        }
+        Get::Workflows { name, output } => get_workflows(name.as_deref(), output.format(is_kinder)),
         Get::Runs { dir, output } => list_runs::list_runs(&dir, output.format(is_kinder)),
         Get::BuildArtifacts(args) => variant::get_artifacts(&args).await,
         Get::KubeconfigPath { cluster } => kinder::print_kubeconfig_path(&cluster.name),

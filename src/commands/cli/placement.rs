@@ -302,6 +302,10 @@ impl PlacementArgs {
         Ok(Durations::load(&self.durations)?)
     }
 
+    pub(super) fn load_durations_of_qualification(&self) -> Result<Durations, Failure> {
+        Ok(Durations::load_for_qualification(&self.durations)?)
+    }
+
     /// Whether more than one cluster may run at a time.
     pub(super) fn asks_for_jobs(&self) -> bool {
         match self.jobs {

@@ -200,7 +200,7 @@ impl QualifyArgs {
         versions: Option<VersionPair<'_>>,
         role: &Placement,
     ) -> Result<Vec<Test>, Failure> {
-        let durations = self.placement.load_durations()?;
+        let durations = self.placement.load_durations_of_qualification()?;
         if self.quick.quick {
             return self.quick.load_tests(&self.cluster, &durations);
         }

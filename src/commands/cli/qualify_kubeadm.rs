@@ -64,7 +64,7 @@ impl QuickArgs {
         } else if !versions.can_compare_kubeadm() {
             format!("--quick needs Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer")
         } else if self.accept && !versions.have_same_minor() {
-            "between minor versions, changes only inform; leave out --accept".to_owned()
+            "between minor versions, changes do not fail the run; leave out --accept".to_owned()
         } else if self.accept && input::is_pipe(path) {
             "--accept cannot write to a pipe; name a file with --accepted".to_owned()
         } else if !path.with_file_name(".").is_dir() {

@@ -100,7 +100,7 @@ mod tests {
         let mut tests = load_tests(
             None,
             &ClusterOptions::default(),
-            &Durations::load(&[]).unwrap(),
+            &Durations::load_for_qualification(&[]).unwrap(),
         )
         .unwrap();
         limit_timed_rounds(&mut tests);

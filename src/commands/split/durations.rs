@@ -11,7 +11,9 @@ use joinder_model::ledger::statistics::quantile;
 use joinder_tasks::plan::{Language, Plan, Step};
 
 /// The rounds of the project's last qualification.
-const RECORDED_ROUNDS: &str = include_str!("../../../docs/results/rounds/qualify.jsonl");
+const QUALIFICATION_ROUNDS: &str = include_str!("../../../docs/results/rounds/qualify.jsonl");
+/// The rounds of `scripts/verify examples`.
+const EXAMPLE_ROUNDS: &str = include_str!("../../../docs/results/rounds/examples.jsonl");
 
 /// Guesses for a case without a record. Only their proportions matter.
 const TIME_PER_KUBERNETES_NODE: Duration = Duration::from_secs(20);
@@ -47,7 +49,19 @@ impl Durations {
     /// Loads the times that are built into joinder, and those in the user's `ledgers`. If several of these have times
     /// for a workflow, the last one counts.
     pub(crate) fn load(ledgers: &[PathBuf]) -> io::Result<Self> {
-        let mut rounds_by_workflow = group_by_workflow(built_in_rounds());
+        Self::load_after([QUALIFICATION_ROUNDS, EXAMPLE_ROUNDS], ledgers)
+    }
+
+    /// Prefers the times of a qualification, whose upgrades take shortcuts.
+    pub(crate) fn load_for_qualification(ledgers: &[PathBuf]) -> io::Result<Self> {
+        Self::load_after([EXAMPLE_ROUNDS, QUALIFICATION_ROUNDS], ledgers)
+    }
+
+    fn load_after(built_in_ledgers: [&str; 2], ledgers: &[PathBuf]) -> io::Result<Self> {
+        let mut rounds_by_workflow = BTreeMap::new();
+        for ledger in built_in_ledgers {
+            rounds_by_workflow.extend(group_by_workflow(parse_built_in_ledger(ledger)));
+        }
         for ledger in ledgers {
             rounds_by_workflow.extend(group_by_workflow(read_rounds(ledger)?));
         }
@@ -71,9 +85,8 @@ impl Durations {
     }
 }
 
-fn built_in_rounds() -> Vec<LedgerEntry> {
-    RECORDED_ROUNDS
-        .lines()
+fn parse_built_in_ledger(text: &str) -> Vec<LedgerEntry> {
+    text.lines()
         .filter_map(|line| serde_json::from_str(line).ok())
         .collect()
 }
