@@ -20,6 +20,20 @@ const RELEASED_NAMES: [&str; 9] = [
     "release",
 ];
 
+const JOINDER_STUB: &str = r#"
+case "$*" in
+  version*) echo 1.0.0; exit ;;
+  *--list*) cat ~/cases.json; exit ;;
+esac
+for argument; do
+  case $flag in
+    --artifacts) mkdir "$argument"; cp ~/events.jsonl "$argument" ;;
+    --ledger) echo '{"format": 1}' >>"$argument" ;;
+  esac
+  flag=$argument
+done
+exit "$(cat ~/code)""#;
+
 fn file_names(directory: &str) -> Vec<String> {
     fs::read_dir(directory)
         .expect(directory)
@@ -43,8 +57,8 @@ impl Checkout {
         );
         assert!(copied.status.success(), "{copied:?}");
 
-        // The last argument is the directory of the artifacts.
-        machine.stub("joinder", r#"for last; do :; done; mkdir "$last"; cp ~/events.jsonl "$last"; exit "$(cat ~/code)""#);
+        machine.write("cases.json", "[{}]");
+        machine.stub("joinder", JOINDER_STUB);
         Self(machine)
     }
 
@@ -80,7 +94,7 @@ impl Checkout {
         )
     }
 
-    /// Asserts the exit code, and returns the command lines of the stubs.
+    /// Asserts the exit code, and returns the command lines of the stubs, without joinder's version and lists.
     #[track_caller]
     fn calls_of(&self, command: &str, code: i32) -> Vec<String> {
         let output = self.run(command);
@@ -88,6 +102,7 @@ impl Checkout {
         self.0
             .calls()
             .lines()
+            .filter(|line| !line.contains(" -o "))
             .map(|line| line.trim().to_owned())
             .collect()
     }
@@ -197,6 +212,39 @@ fn examples_continue_with_the_workflow_that_has_not_passed() {
 }
 
 #[test]
+fn three_cases_of_a_matrix_stay_in_the_ledger_until_their_file_changes_or_they_fail() {
+    let checkout = Checkout::new();
+    let cases: Vec<Value> = (1..=5).map(|n| json!({"choice": {"n": n}})).collect();
+    checkout.0.write("cases.json", &json!(cases).to_string());
+    checkout.0.write("checkout/workflows/join/a.yaml", "");
+    checkout.let_runs_end_with(0, &[]);
+    let verify_all = || checkout.calls_of("scripts/verify examples", 0);
+
+    let runs = verify_all();
+    assert_eq!(runs.len(), 3);
+    for (run, n) in runs.iter().zip([1, 3, 5]) {
+        assert!(run.contains(&format!("--case n={n} ")), "{run}");
+    }
+
+    checkout
+        .0
+        .stub("joinder", &format!("{JOINDER_STUB} # rebuilt"));
+    assert_eq!(verify_all(), [""; 0]);
+
+    checkout
+        .0
+        .write("checkout/workflows/join/a.yaml", "# changed");
+    assert_eq!(verify_all().len(), 3);
+
+    checkout.let_runs_end_with(100, &[]);
+    assert_eq!(
+        checkout.calls_of("scripts/verify examples join/a", 1).len(),
+        3
+    );
+    assert_eq!(checkout.calls_of("scripts/verify examples", 1).len(), 3);
+}
+
+#[test]
 fn only_the_stated_result_passes() {
     let checkout = Checkout::new();
     let fails = "# fails: members: voters 2";
@@ -234,10 +282,9 @@ fn only_the_stated_result_passes() {
             .write("checkout/workflows/bugs/a.yaml", &format!("{line}\n"));
         checkout.let_runs_end_with(code, &judgements);
 
-        let output = checkout.run(&format!("ROUNDS=1 scripts/verify {verifier}"));
+        let command = format!("ROUNDS=1 scripts/verify --restart {verifier} # {line}");
 
-        assert_eq!(output.status.success(), passes, "{line}: {output:?}");
-        assert_eq!(checkout.0.calls().lines().count(), 1, "{output:?}");
+        assert_eq!(checkout.calls_of(&command, i32::from(!passes)).len(), 1);
     }
 }
 
