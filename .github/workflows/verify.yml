@@ -40,6 +40,7 @@ jobs:
         - kinder
         - kindest
         - kubespray
+        - long-tests
         - machines
         - release
         - setups

@@ -1,5 +1,6 @@
 //! The real thing: a container engine, node images, kubeadm and etcd. `scripts/test --all` prepares all of that. Each test begins by
 //! reserving room for its clusters, whose names no other test uses.
+//! Those whose names begin with `long_` are left to `scripts/verify long-tests`.
 //!
 //! `JOINDER_BIN` names the program under test; without it, cargo's own build is used.
 

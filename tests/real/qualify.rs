@@ -1,7 +1,7 @@
 //! `joinder qualify --quick` with the real kubeadm, without its cluster.
 
 use std::path::Path;
-use std::process::Output;
+use std::process::{Command, Stdio};
 
 use joinder_containers::engine::api::read_single_file;
 use joinder_containers::engine::{ContainerEngine, label};
@@ -52,33 +52,33 @@ fn replace_text(binary: &[u8], old: &str, new: &str) -> Vec<u8> {
     changed
 }
 
-fn qualify(directory: &Path, image: &str, kubeadm: &[u8], flags: &[&str]) -> Output {
+fn qualify(directory: &Path, image: &str, kubeadm: &[u8], flags: &[&str]) -> Command {
     std::fs::write(directory.join("kubeadm"), kubeadm).expect("written");
-    joinder(&[
+    let mut command = joinder(&[
         "qualify",
         VERSION,
         "--against",
         VERSION,
         "--quick",
         "--no-cluster",
-    ])
-    .args([
-        "--kubeadm",
-        "kubeadm",
-        "--image",
-        image,
-        "--against-image",
-        image,
-    ])
-    .args(flags)
-    .current_dir(directory)
-    .output()
-    .expect("joinder starts")
+    ]);
+    command
+        .args([
+            "--kubeadm",
+            "kubeadm",
+            "--image",
+            image,
+            "--against-image",
+            image,
+        ])
+        .args(flags)
+        .current_dir(directory);
+    command
 }
 
 #[test]
 #[ignore = "needs an engine, joinder's images and Go"]
-fn planted_changes_are_the_only_ones_of_a_branch_and_fail_until_they_are_accepted() {
+fn long_planted_changes_are_the_only_ones_of_a_branch_and_fail_until_they_are_accepted() {
     let _room = capacity::reserve_all();
     let directory = tempfile::tempdir().expect("a directory");
     let (image, _) = block_on(read_release("real-qualify-planted"));
@@ -92,7 +92,9 @@ fn planted_changes_are_the_only_ones_of_a_branch_and_fail_until_they_are_accepte
         "+++ b/cmd/kubeadm/kubeadm.go\n@@ -24,0 +25 @@\n+\tutilerrors.HandleError(app.Run())\n";
     std::fs::write(directory.path().join("branch.diff"), diff).expect("written");
     let run = |flags: &[&str], code| {
-        let output = qualify(directory.path(), &image, &planted, flags);
+        let output = qualify(directory.path(), &image, &planted, flags)
+            .output()
+            .expect("joinder starts");
         assert_exit_code(&output, code);
         combined_output(&output)
     };
@@ -125,6 +127,23 @@ fn planted_changes_are_the_only_ones_of_a_branch_and_fail_until_they_are_accepte
 
     run(&["--accept"], 0);
     run(&[], 0);
+
+    std::fs::rename(
+        directory.path().join("kubeadm-changes.diff"),
+        directory.path().join("moved.diff"),
+    )
+    .expect("moved");
+    let mut cat = Command::new("cat")
+        .arg(directory.path().join("moved.diff"))
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("cat starts");
+    let with_pipe = qualify(directory.path(), &image, &planted, &["--accepted", "-"])
+        .stdin(cat.stdout.take().expect("a pipe"))
+        .output()
+        .expect("joinder starts");
+    cat.wait().expect("cat ends");
+    assert_exit_code(&with_pipe, 0);
 }
 
 #[test]
@@ -144,7 +163,9 @@ fn a_binary_that_does_not_fit_is_refused() {
             "is kubeadm v1.34.3, which does not fit",
         ),
     ] {
-        let output = qualify(directory.path(), &image, &binary, &[]);
+        let output = qualify(directory.path(), &image, &binary, &[])
+            .output()
+            .expect("joinder starts");
         assert_exit_code(&output, 2);
         assert_contains(&combined_output(&output), error);
     }

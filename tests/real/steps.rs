@@ -168,7 +168,7 @@ fn assert_tasks_pass_after_init<const N: usize>(
 /// In parallel, because both mostly wait for the kubelet.
 #[test]
 #[ignore = "needs an engine and joinder's images"]
-fn one_control_plane_is_upgraded_and_another_is_restored() {
+fn long_one_control_plane_is_upgraded_and_another_is_restored() {
     // Without --fast, and with restarts of all components, these two need as much CPU time as three.
     let _room = capacity::reserve(3);
     std::thread::scope(|scope| {
