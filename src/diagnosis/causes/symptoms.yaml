@@ -184,7 +184,7 @@ symptoms:
   logs: ["The connection to the server {endpoint} was refused"]
   check: &ask-endpoint
     how: >-
-      run this on a control-plane node. If it says "ok", the cause is on the way from {node}. If only the same with 127.0.0.1:6443 does, the
+      run this on a control-plane node. If it says "ok", the cause is on the way from {node}. If only 127.0.0.1:6443 responds, the
       endpoint is wrong. If neither does, the API server or etcd is down. In a join, an address that is not in the command comes from the ConfigMap cluster-info, which may be outdated
     command: curl -sSk -m 5 https://{endpoint}/readyz
 

@@ -48,7 +48,7 @@ pub struct Task {
     /// makes in this step.
     #[serde(default)]
     pub watch_calls: bool,
-    /// For `exec` and `cmd`: [record and judge each kubeadm](../guides/installers.md#how-joinder-sees-kubeadm) that the command starts in
+    /// For `exec` and `cmd`: [record and judge each kubeadm](../reference/installers.md#how-joinder-sees-kubeadm) that the command starts in
     /// a node. `install` always does.
     #[serde(default)]
     pub watch_kubeadm: bool,

@@ -111,7 +111,7 @@ impl fmt::Display for PredictedFailure {
         let left_in_etcd = match self.residue {
             Some(residue) => residue.as_str(),
             // the member list cannot be read without a quorum, so what is left in it is unknown
-            None => "no quorum to tell what",
+            None => "an unknown member list (quorum lost)",
         };
         write!(
             f,

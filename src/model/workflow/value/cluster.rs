@@ -45,7 +45,7 @@ pub struct ClusterSpec {
     pub offline: bool,
     /// The name of the node image, instead of choosing one by version.
     pub image: Option<String>,
-    /// Nodes get SSH, Python and sudo, and [tolerate what installers do](../guides/installers.md#what-the-nodes-tolerate). joinder derives that image once.
+    /// Nodes get SSH, Python and sudo, and [tolerate what installers do](../reference/installers.md#what-the-nodes-tolerate). joinder derives that image once.
     #[serde(default, skip_serializing_if = "is_default")]
     pub for_installer: bool,
     /// Whether a fault slows down the network. The planner derives it.

@@ -39,7 +39,7 @@ const PLAIN_NODES_NOTE: &str = "these nodes have no SSH, and need container sett
 /// ```
 ///
 /// The installer runs on the machine where joinder runs, like `cmd`. It also gets
-/// [variables that describe the nodes, and an Ansible inventory](../guides/installers.md#what-the-installer-gets).
+/// [variables that describe the nodes, and an Ansible inventory](../reference/installers.md#what-the-installer-gets).
 ///
 /// Fails with any exit code except 0, or if the last `kubeadm init`, `join` or `upgrade` on a node has failed. A failure that the installer
 /// has retried successfully does not fail the step. It also fails if a node was not set up, unless a later task joins nodes, or `expect`
