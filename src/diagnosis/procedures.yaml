@@ -10,14 +10,14 @@ etcdctl: |
 failedJoin:
 - go on only if it was `kubeadm join` that failed. Find the machine on which kubeadm itself ran, which need not be the one that printed its output. `pgrep kubeadm` must print nothing there
 - |
-  on a different, working control-plane node, list the Nodes. If there is no such node, stop: a reset would destroy the cluster. If the failed machine was a node before this join, stop too:
+  stop if there is no other working control-plane node: a reset would destroy the cluster. Also stop if the failed machine was a node before this join. To see that, run this on the working node:
   kubectl get nodes -o wide
 - |
   for a worker, or with an external etcd, skip this step and the next two. Otherwise go on only if more than half of the other voters are healthy:
   etcdctl member list
   etcdctl endpoint health --cluster
 - |
-  if a member has the failed machine's address, and no other machine has that address, remove it. For some seconds after a promotion, etcd refuses this:
+  if a member has the failed machine's address, and no other machine has that address, remove it by the ID in the first column (retry if it has only just been promoted):
   etcdctl member remove ID
 - |
   only if the list now lacks that address, and the failed machine has /etc/kubernetes/manifests/etcd.yaml, run this there. It empties /etc/kubernetes/pki and etcd's data directory. Add `--cri-socket` if the join had it:
@@ -58,7 +58,7 @@ abandonedLearner:
   on a working control-plane node, check that the learner's row still ends in true, and that `pgrep kubeadm` prints nothing on its machine:
   etcdctl member list
 - |
-  only then remove it. Its machine needs a clean-up too before it joins:
+  its machine will need a clean-up before it joins. Only if both checks hold, remove the learner by the ID in the first column:
   etcdctl member remove {learner}
 
 oldEtcdData:

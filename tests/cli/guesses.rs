@@ -47,6 +47,10 @@ fn guessed_command_lines_work() {
             "create cluster --control-plane-nodes 3 --order staged --dry-run",
             "staged",
         ),
+        (
+            "run lifecycle/upgrade --fast-upgrades --dry-run",
+            "v1.37, with shorter waits",
+        ),
         ("explore join --deep --dry-run", "explore/parallel-join"),
         ("explore join --against v1.35.4 --dry-run", "with v1.35.4"),
         (
@@ -67,6 +71,7 @@ fn a_wrong_guess_gets_the_right_command() {
     for (line, code, advice) in [
         ("run join", 3, "did you mean join/,"),
         ("run joim/", 3, "did you mean join/,"),
+        ("run bugs/reset", 3, "did you mean bugs/reset*,"),
         ("run join/first --retries 2", 2, "--repeat N"),
         ("run join/first --fail-fast", 2, "--until-fail"),
         ("run --junit out.xml join/first", 2, "junit_runner.xml"),

@@ -2,7 +2,7 @@
 
 use clap::Arg;
 
-const ADVICE_BY_FLAG: [(&str, &str); 7] = [
+const ADVICE_BY_FLAG: [(&str, &str); 11] = [
     (
         "retries",
         "joinder does not retry, because a flaky join is a finding; use --repeat N to measure how often it fails, \
@@ -20,6 +20,10 @@ const ADVICE_BY_FLAG: [(&str, &str); 7] = [
         "timeout",
         "each task has its own `timeout`; --patience N multiplies all of them",
     ),
+    ("count", "use --repeat N"),
+    ("parallel", "use --jobs N"),
+    ("keep", "use --retain"),
+    ("set", "use --var NAME=VALUE"),
     ("shard", "use --part, as in --part 2/5"),
     (
         "control-plane-nodes",

@@ -54,6 +54,11 @@ pub(crate) fn find_example(path: &Path) -> Result<String, UnknownExample> {
         return Err(UnknownExample::Group(group));
     }
 
+    let pattern = format!("{requested}*");
+    if examples_in_group(Path::new(&pattern)).len() > 1 && !requested.ends_with('/') {
+        return Err(UnknownExample::Group(pattern));
+    }
+
     let names = examples.iter().map(|example| example.name.as_str());
     if requested.ends_with('/') {
         let groups = names.filter_map(|name| name.split_inclusive('/').next());

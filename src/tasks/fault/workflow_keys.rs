@@ -28,7 +28,7 @@ pub struct Fault {
     /// What it does: exactly one of these keys.
     #[serde(rename = "do")]
     pub action: Action,
-    /// When it ends.
+    /// When it ends. A fault that is a task of its own lasts until `heal` by default.
     #[serde(default)]
     pub until: Until,
     /// If it is never triggered, its verdict is "not applicable" instead of a failure.
