@@ -47,10 +47,6 @@ fn guessed_command_lines_work() {
             "create cluster --control-plane-nodes 3 --order staged --dry-run",
             "staged",
         ),
-        (
-            "run lifecycle/upgrade --fast-upgrades --dry-run",
-            "v1.37, with shorter waits",
-        ),
         ("explore join --deep --dry-run", "explore/parallel-join"),
         ("explore join --against v1.35.4 --dry-run", "with v1.35.4"),
         (

@@ -89,14 +89,9 @@ impl RunStep for Upgrade {
         let nodes = prefixed_or_empty(" of ", self.nodes.as_ref());
         let etcd = prefixed_or_empty(" and etcd ", self.etcd.as_ref());
         let drain = if self.drain { ", with drain" } else { "" };
-        let shortcuts = if self.takes_shortcuts {
-            ", with shorter waits"
-        } else {
-            ""
-        };
         let failure = describe_expected_failure(self.fails.as_deref());
         format!(
-            "kubeadm upgrade{nodes} to {}{etcd}{drain}{shortcuts}{failure}",
+            "kubeadm upgrade{nodes} to {}{etcd}{drain}{failure}",
             self.to
         )
     }
