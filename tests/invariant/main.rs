@@ -11,7 +11,8 @@ mod violations;
 use std::path::Path;
 use std::time::Duration;
 
-use joinder_model::event::Verdict;
+use flate2::read::GzDecoder;
+use joinder_model::event::{EventRecord, Verdict};
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
 use joinder_tasks::invariant::{CaseSetup, Invariant, InvariantChecker, InvariantInfo, Invariants};
@@ -73,6 +74,27 @@ fn each_is_found_broken_when_just_that_is_changed() {
             judgement.name
         );
     }
+}
+
+/// Samples of `lifecycle/power-off` on an overloaded machine. etcd's logs had one leader for each term.
+#[test]
+fn slow_elections_have_one_leader_each() {
+    let compressed: &[u8] = include_bytes!("../data/invariants/slow-elections.jsonl.gz");
+    let records: Vec<EventRecord> =
+        serde_json::Deserializer::from_reader(GzDecoder::new(compressed))
+            .into_iter()
+            .map(|record| record.expect("an event"))
+            .collect();
+    let mut enabled = Invariants {
+        off: Invariant::ALL.into(),
+        ..Invariants::default()
+    };
+    enabled.off.retain(|other| *other != Invariant::OneLeader);
+
+    let judgement = judge(&enabled, &records).remove(0);
+
+    assert_eq!(judgement.verdict, Verdict::Pass, "{}", judgement.actual);
+    assert!(judgement.actual.contains("581b56d45a6f204b in term 4"));
 }
 
 /// The table of docs/reference/invariants.md is made of what each invariant says of itself.

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{Event, EventRecord, MemberId};
+use joinder_model::event::{Event, EventRecord, MemberId, MemberStatus};
 use joinder_model::state::ClusterState;
-use joinder_system::clock::human_duration;
+use joinder_system::clock::{Stamp, human_duration};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "no term has two leaders",
     evidence: "leader and term in each member's status, for the last 64 terms",
-    tolerance: "3 s: etcd reads leader and term from two places, so a pair counts once a member has reported it for that long",
+    tolerance: "3 s, after an election counted from the next commit, because etcd reports the term of its last applied entry. A member whose leader has a later term is only behind",
     inconclusive_if: "no member named a leader",
     origin: "Raft's election safety",
     needs_all_samples: true,
@@ -27,6 +27,19 @@ const MAX_TERMS: usize = 64;
 #[derive(Default)]
 pub(super) struct OneLeader {
     first_report_by_term: BTreeMap<u64, LeaderReport>,
+    followed_by_node: BTreeMap<String, FollowedLeader>,
+}
+
+struct FollowedLeader {
+    leader: MemberId,
+    term: u64,
+    /// Set if the member has named another leader in this term before.
+    change: Option<LeaderChange>,
+}
+
+struct LeaderChange {
+    raft_index: u64,
+    last_seen_without_commit: Stamp,
 }
 
 /// The leader that the member on one node follows.
@@ -45,7 +58,7 @@ impl Rule for OneLeader {
     ) -> Result<(), Violation> {
         // A new cluster counts its terms from the start, so the leaders of the previous cluster must be forgotten.
         if record.event.begins_cluster() {
-            self.first_report_by_term.clear();
+            *self = Self::default();
         }
 
         let Event::EtcdSampled { node, sample } = &record.event else {
@@ -58,7 +71,12 @@ impl Rule for OneLeader {
             return Ok(());
         };
         // Right after an election, a member may report the new leader with the old term.
-        if !has_stable_status(node, context.state) {
+        let since_commit = self.track_leader_change(node, leader, status, sample.observed_at);
+        let min_time = context.state.extend_for_slow_machine(MIN_REPORT_TIME);
+        if since_commit.is_some_and(|time| time < min_time)
+            || !has_stable_status(node, context.state)
+            || has_leader_of_later_term(status, context.state)
+        {
             return Ok(());
         }
 
@@ -88,6 +106,42 @@ impl Rule for OneLeader {
 }
 
 impl OneLeader {
+    /// If the member has changed its leader but not its term, returns the time since its first commit after that, or zero
+    /// before it. A new term only shows once an entry of it is applied.
+    fn track_leader_change(
+        &mut self,
+        node: &str,
+        leader: MemberId,
+        status: &MemberStatus,
+        now: Stamp,
+    ) -> Option<Duration> {
+        let previous = self.followed_by_node.remove(node);
+        let mut change = match previous.filter(|previous| previous.term == status.term) {
+            Some(previous) if previous.leader == leader => previous.change,
+            Some(_) => Some(LeaderChange {
+                raft_index: status.raft_index,
+                last_seen_without_commit: now,
+            }),
+            None => None,
+        };
+        if let Some(change) = &mut change
+            && change.raft_index == status.raft_index
+        {
+            change.last_seen_without_commit = now;
+        }
+
+        let since_commit = change
+            .as_ref()
+            .map(|change| now.since(change.last_seen_without_commit));
+        let followed = FollowedLeader {
+            leader,
+            term: status.term,
+            change,
+        };
+        self.followed_by_node.insert(node.to_owned(), followed);
+        since_commit
+    }
+
     /// Remembers the first report of a leader for each term. A later report of another leader is a violation.
     fn check_report(&mut self, term: u64, report: LeaderReport) -> Result<(), Violation> {
         match self.first_report_by_term.get(&term) {
@@ -111,6 +165,12 @@ impl OneLeader {
         }
         Ok(())
     }
+}
+
+/// Such a member is still applying the entries of an earlier term.
+fn has_leader_of_later_term(status: &MemberStatus, state: &ClusterState) -> bool {
+    let mut others = state.nodes.values().filter_map(|node| node.status.as_ref());
+    others.any(|other| other.value.leader == status.leader && other.value.term > status.term)
 }
 
 /// Whether the node's member has reported the same status in at least two samples, and for long
@@ -163,12 +223,44 @@ mod tests {
         );
         let (verdict, actual) = events
             .follows(2, 7, 3)
+            .sample_for(1)
+            .at_index(2, 9_000)
             .sample_for(5)
             .judge(Invariant::OneLeader);
         assert_eq!(
             (verdict, actual.as_str()),
             (Verdict::Fail, "in term 7 cp-1 follows 1, and cp-2 3")
         );
+    }
+
+    #[test]
+    fn the_old_term_may_last_until_the_member_has_applied_an_entry_of_the_new_one() {
+        let events = EventFixture::three_voters().sample_for(5);
+        let without_commit = events
+            .clone()
+            .all_follow(7, 3)
+            .sample_for(10)
+            .at_index(2, 9_000)
+            .sample_for(1);
+        let catching_up = events
+            .all_follow(8, 3)
+            .follows(2, 7, 3)
+            .sample_for(1)
+            .at_index(2, 9_000)
+            .sample_for(10);
+
+        assert_eq!(without_commit.verdict(Invariant::OneLeader), Verdict::Pass);
+        assert_eq!(catching_up.verdict(Invariant::OneLeader), Verdict::Pass);
+    }
+
+    #[test]
+    fn two_idle_leaders_of_one_term_break_it() {
+        let events = EventFixture::three_voters()
+            .all_follow(8, 1)
+            .follows(2, 8, 2)
+            .sample_for(5);
+
+        assert_eq!(events.verdict(Invariant::OneLeader), Verdict::Fail);
     }
 
     #[test]
