@@ -576,6 +576,17 @@ fn a_member_that_may_vote_by_now_is_only_removed_after_a_check() {
 }
 
 #[test]
+fn ports_in_use_may_be_an_address_that_the_node_lacks() {
+    let steps =
+        repair("[ERROR Port-2379]: Port 2379 is in use\n[ERROR Port-2380]: Port 2380 is in use\n");
+
+    assert!(
+        steps.contains("sport = :23") && steps.contains("advertise address"),
+        "{steps}"
+    );
+}
+
+#[test]
 fn endless_retries_do_not_push_out_the_first_failure() {
     let retry =
         format!("{PREFLIGHT}error execution phase preflight:\n[ERROR Port-10250]: in use\n");
