@@ -40,6 +40,11 @@ pub(super) fn compare(old: &Observation, new: &Observation) -> Vec<(Subject, Edi
         .collect();
     let mut edits = Vec::new();
     for subject in subjects {
+        // Otherwise each field of the output would be a change.
+        if *subject == Subject::Output && old.has_invalid_yaml() != new.has_invalid_yaml() {
+            edits.push((Subject::Output, compare_validity(old, new)));
+            continue;
+        }
         for edit in compare_documents(subject, old.document(subject), new.document(subject)) {
             edits.push((subject.clone(), edit));
         }
@@ -49,6 +54,16 @@ pub(super) fn compare(old: &Observation, new: &Observation) -> Vec<(Subject, Edi
         edits.extend(edit.map(|edit| (Subject::Exit(new.command.clone()), edit)));
     }
     edits
+}
+
+fn compare_validity(old: &Observation, new: &Observation) -> Edit {
+    let [removed, added] =
+        [old, new].map(|observation| vec![(!observation.has_invalid_yaml()).to_string()]);
+    Edit {
+        field: "(valid YAML)".to_owned(),
+        removed,
+        added,
+    }
 }
 
 /// An error that was only reworded, or wrapped in more context, keeps at least half of the words of its cause.

@@ -9,6 +9,15 @@ use serde::{Deserialize, Serialize};
 use super::coverage::Profile;
 use super::example::Example;
 
+/// With these, kubeadm prints YAML for other programs to read.
+const YAML_ARGS: [&str; 5] = [
+    "--output=yaml",
+    "--print-manifest",
+    "config migrate",
+    "config print",
+    "kubeconfig user",
+];
+
 /// By the name of the scenario.
 pub(super) type Observations = BTreeMap<String, Observation>;
 
@@ -120,6 +129,17 @@ impl Observation {
 
     pub(super) fn has_succeeded(&self) -> bool {
         self.outcome == Outcome::Exited(0)
+    }
+
+    /// Whether YAML was asked for, and the printed objects could only be split into lines.
+    pub(super) fn has_invalid_yaml(&self) -> bool {
+        let (Some(scenario), Some(output)) = (&self.description, self.document(&Subject::Output))
+        else {
+            return false;
+        };
+        let asks_for_yaml = YAML_ARGS.iter().any(|args| scenario.command.contains(args));
+        let mut unparsed_lines = output.get("").into_iter().flatten();
+        asks_for_yaml && unparsed_lines.any(|line| line.starts_with("kind: "))
     }
 
     pub(super) fn document(&self, subject: &Subject) -> Option<&Fields> {

@@ -7,15 +7,17 @@ use serde::{Deserialize, Serialize};
 use super::edit::{Edit, compare};
 use super::example::Example;
 use super::observation::{Observation, Observations, Outcome, Subject, smallest_first};
+use super::requests::USER_FIELD;
 
 /// kubeadm stores its input there, which does not show that it has used it.
 const STORED_CONFIG: &str = "configmaps kube-system/kubeadm-config";
 
 /// Each describes the problems that an observation has, given all observations of its build.
-const CHECKS: [fn(&Observation, &Observations) -> Vec<String>; 5] = [
+const CHECKS: [fn(&Observation, &Observations) -> Vec<String>; 6] = [
     find_panic,
     find_dry_run_effect,
     find_invalid_json,
+    find_invalid_yaml,
     find_lost_value,
     find_unequal_flag,
 ];
@@ -55,9 +57,7 @@ pub(super) fn find_problems(old_build: &Observations, new_build: &Observations) 
                 found.entry(problem).or_default().push(scenario.clone());
             }
         }
-        if let Some(description) =
-            old.and_then(|old| find_lost_effect(&effect(old, old_build)?, &effect(new, new_build)?))
-        {
+        if let Some(description) = find_lost_effect(scenario, old_build, new_build) {
             found
                 .entry((Affected::New, description))
                 .or_default()
@@ -112,6 +112,14 @@ fn find_invalid_json(observation: &Observation, _: &Observations) -> Vec<String>
     )
 }
 
+fn find_invalid_yaml(observation: &Observation, _: &Observations) -> Vec<String> {
+    Vec::from_iter(
+        observation
+            .has_invalid_yaml()
+            .then(|| "the output is not valid YAML".to_owned()),
+    )
+}
+
 fn find_lost_value(observation: &Observation, _: &Observations) -> Vec<String> {
     let expected = &observation.relations.arrives;
     if expected.is_empty() || !observation.has_succeeded() {
@@ -153,21 +161,44 @@ fn find_unequal_flag(with_field: &Observation, build: &Observations) -> Vec<Stri
         .collect()
 }
 
-fn find_lost_effect(old: &Effect, new: &Effect) -> Option<String> {
-    let (subject, edit) = old.first()?;
-    new.is_empty().then(|| {
-        format!(
-            "a field or flag has lost its effect on {subject} {}",
-            edit.field
-        )
-    })
+fn find_lost_effect(
+    scenario: &str,
+    old_build: &Observations,
+    new_build: &Observations,
+) -> Option<String> {
+    let (old, new) = (old_build.get(scenario)?, new_build.get(scenario)?);
+    if !effect(new, new_build)?.is_empty() {
+        return None;
+    }
+
+    // If kubeadm has dropped a write, no setting can skip it, or choose its user. The write itself is listed as a change.
+    let old_default = without_setting(old, old_build)?;
+    let (subject, edit) = effect(old, old_build)?
+        .into_iter()
+        .find(|(subject, edit)| {
+            let is_write_dropped =
+                old_default.document(subject).is_some() && new.document(subject).is_none();
+            let changes_content = old.document(subject).is_some() && edit.field != USER_FIELD;
+            changes_content || !is_write_dropped
+        })?;
+    Some(format!(
+        "a field or flag has lost its effect on {subject} {}",
+        edit.field
+    ))
+}
+
+fn without_setting<'a>(
+    with_setting: &Observation,
+    build: &'a Observations,
+) -> Option<&'a Observation> {
+    build.get(with_setting.relations.without_setting.as_ref()?)
 }
 
 type Effect = BTreeSet<(Subject, Edit)>;
 
 /// What the setting of a scenario changes. `None` unless kubeadm has succeeded with and without it.
 fn effect(with_setting: &Observation, build: &Observations) -> Option<Effect> {
-    let without_setting = build.get(with_setting.relations.without_setting.as_ref()?)?;
+    let without_setting = without_setting(with_setting, build)?;
     let is_comparable = with_setting.has_succeeded() && without_setting.has_succeeded();
     is_comparable.then(|| compare(without_setting, with_setting).into_iter().collect())
 }

@@ -6,6 +6,9 @@ use super::kubeadm_output::dry_run_requests;
 use super::observation::{Fields, Subject};
 use joinder_cluster::snapshot::FieldCache;
 
+/// Says who has sent the request.
+pub(super) const USER_FIELD: &str = "(user)";
+
 /// In the order of their first request.
 #[derive(Default)]
 pub(super) struct WrittenObjects(pub(super) Vec<(Subject, Fields)>);
@@ -33,7 +36,10 @@ impl WrittenObjects {
             }
 
             let mut fields = Fields::clone(&cache.parse(&event["requestObject"].to_string()));
-            fields.insert("(user)".to_owned(), vec![text("/user/username").to_owned()]);
+            fields.insert(
+                USER_FIELD.to_owned(),
+                vec![text("/user/username").to_owned()],
+            );
             let subject = name_object(
                 text("/objectRef/resource"),
                 text("/objectRef/namespace"),

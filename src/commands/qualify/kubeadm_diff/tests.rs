@@ -347,6 +347,70 @@ fn a_setting_must_arrive_in_order_keep_its_effect_and_equal_its_flag() {
 }
 
 #[test]
+fn a_dropped_write_excuses_only_the_settings_that_skip_it_or_choose_its_user() {
+    let base = expand("- run: [upgrade node]").remove(0);
+    let with_flag = base.with_variation(&suite::parse("args: --own").expect("valid"));
+    let scenarios = [base, with_flag];
+    let patched = |user: &str, label: &str| {
+        let request = json!({
+            "verb": "patch", "userAgent": "kubeadm", "responseStatus": {"code": 200}, "objectRef": {"resource": "nodes", "name": "a"},
+            "user": {"username": user}, "requestObject": {"label": label},
+        });
+        Record {
+            requests: request.to_string(),
+            ..printed("")
+        }
+    };
+    let (usual, nothing) = (patched("admin", "a"), printed(""));
+
+    for (case, old, new, is_problem) in [
+        ("user", [&usual, &patched("own", "a")], &nothing, false),
+        ("skip", [&usual, &nothing], &nothing, false),
+        (
+            "content",
+            [&usual, &patched("admin", "own")],
+            &nothing,
+            true,
+        ),
+        ("extra write", [&nothing, &usual], &nothing, true),
+        ("ignored user", [&usual, &patched("own", "a")], &usual, true),
+        ("ignored skip", [&usual, &nothing], &usual, true),
+    ] {
+        let report = report(
+            &scenarios,
+            &old.map(Record::clone),
+            &[new.clone(), new.clone()],
+        );
+
+        assert_eq!(report.has_new_problems(), is_problem, "{case}");
+        assert_eq!(report.changes.len(), 1, "{case}");
+    }
+}
+
+#[test]
+fn output_that_stops_being_yaml_is_a_problem_and_one_change() {
+    let compare_output = |flag: &str| {
+        report(
+            &expand(&format!("- {{run: [init {flag}], output: true}}")),
+            &[printed(
+                "kind: Role\n---\napiVersion: apps/v1\nkind: DaemonSet\n",
+            )],
+            &[printed(
+                "kind: Role\n---apiVersion: apps/v1\nkind: DaemonSet\n",
+            )],
+        )
+    };
+
+    let manifests = compare_output("--print-manifest");
+    assert_finds(&manifests, "the output is not valid YAML");
+    assert_eq!(manifests.conclusion(), Conclusion::Failed);
+    assert_eq!(manifests.changes.len(), 1);
+
+    // This output is for people.
+    assert!(!compare_output("--print-config").has_new_problems());
+}
+
+#[test]
 fn a_scenario_without_a_result_is_inconclusive() {
     for exit in ["timeout", ""] {
         let mut report = report(
