@@ -12,6 +12,8 @@ pub(super) const PRIORITY_TESTS: usize = 12;
 const MIN_ROUNDS: usize = 1;
 /// Enough for `--quick` if all of them fail, and the old version passes.
 const QUICK_CONFIRMATION_ROUNDS: usize = 2;
+/// With six, API servers that restart starve each other, and two tests take longer together than one after the other.
+const CONTROL_PLANES_PER_TWO_CPUS: usize = 5;
 /// The test whose times are compared comes first, if this part has it.
 pub(super) const TIMED_TEST_INDEX: usize = 0;
 
@@ -27,8 +29,14 @@ impl Round {
         Self { test_index, side }
     }
 
-    fn is_timed(self, comparison: &Comparison) -> bool {
-        comparison.test(self.test_index).is_timed()
+    /// Other rounds would distort the timed test, and may be why a round was inconclusive.
+    fn must_run_alone(self, comparison: &Comparison) -> bool {
+        let test = comparison.test(self.test_index);
+        test.is_timed() || comparison.results(test, self.side).inconclusive > 0
+    }
+
+    fn control_plane_count(self, comparison: &Comparison) -> usize {
+        comparison.test(self.test_index).control_plane_count
     }
 }
 
@@ -57,25 +65,38 @@ pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<
 }
 
 /// Chooses the next round (one test with one version) to start while the `running` ones go on. The `excluded` rounds
-/// were tried and left no result, and are not chosen again.
+/// were tried and left no result, and are not chosen again. A smaller cluster overtakes one for which no CPUs are left.
 ///
 /// Returns `None` if nothing is left to run, or if the next round has to wait.
 pub(super) fn next_round_during(
     comparison: &Comparison,
     running: &[Round],
     excluded: &[Round],
+    cpu_count: usize,
 ) -> Option<Round> {
-    let running_or_excluded = [running, excluded].concat();
-    let next = next_round(comparison, &running_or_excluded)?;
+    if running.is_empty() {
+        return next_round(comparison, excluded);
+    }
+    if running.iter().any(|round| round.must_run_alone(comparison)) {
+        return None;
+    }
 
-    // The timed test runs alone, because other rounds would distort its times.
-    if next.is_timed(comparison) && !running.is_empty() {
-        return None;
+    let capacity = cpu_count * CONTROL_PLANES_PER_TWO_CPUS / 2;
+    let in_use: usize = running
+        .iter()
+        .map(|round| round.control_plane_count(comparison))
+        .sum();
+    let mut skipped = [running, excluded].concat();
+    loop {
+        let next = next_round(comparison, &skipped)?;
+        if next.must_run_alone(comparison) {
+            return None;
+        }
+        if in_use + next.control_plane_count(comparison) <= capacity {
+            return Some(next);
+        }
+        skipped.push(next);
     }
-    if running.iter().any(|round| round.is_timed(comparison)) {
-        return None;
-    }
-    Some(next)
 }
 
 /// A complete comparison of the first `test_count` tests.

@@ -77,7 +77,8 @@ impl RoundSlots {
     /// Marks the next missing round as running, and returns it with a cluster name. Returns `None` if no round can
     /// start now.
     fn claim_next(&mut self, comparison: &Comparison) -> Option<(Round, String)> {
-        let round = next_round_during(comparison, &self.running, &self.without_result)?;
+        let cpu_count = std::thread::available_parallelism().map_or(1, usize::from);
+        let round = next_round_during(comparison, &self.running, &self.without_result, cpu_count)?;
         let cluster_name = self.free_cluster_names.pop()?;
         self.running.push(round);
         Some((round, cluster_name))

@@ -91,14 +91,20 @@ fn can_split_by_version(test: &Test) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use semver::Version;
+
     use super::*;
-    use crate::qualify::test_list::load_tests;
+    use crate::qualify::test_list::{VersionPair, load_tests};
     use crate::runner::ClusterOptions;
     use crate::split::Durations;
 
     fn parts(count: usize) -> Vec<Vec<Test>> {
+        let versions = VersionPair {
+            new: &Version::new(1, 37, 3),
+            old: &Version::new(1, 36, 3),
+        };
         let mut tests = load_tests(
-            None,
+            Some(versions),
             &ClusterOptions::default(),
             &Durations::load_for_qualification(&[]).unwrap(),
         )

@@ -28,6 +28,7 @@ pub(crate) struct Test {
     pub(super) compared: Compared,
     /// Rounds with each version, to compare their times; 0 unless it is the test for that.
     pub(super) timed_rounds: usize,
+    pub(super) control_plane_count: usize,
     /// How long one round is expected to take.
     pub(super) round_time: Duration,
     /// Set if another part runs it with the other version.

@@ -13,6 +13,7 @@ use crate::runner::{
 };
 use crate::split::Durations;
 use joinder_cluster::Topology;
+use joinder_cluster::node::Role;
 use joinder_tasks::plan::{Plan, Step, VERSION_VAR};
 
 use Setup::{EachVersion, OldToNew, OpenBug};
@@ -257,6 +258,7 @@ fn test_from_plan(file: &WorkflowFile, plan: &Plan, durations: &Durations) -> Te
         upgrades_old_to_new: false,
         compared,
         timed_rounds: if is_timed { MAX_TIMED_ROUNDS } else { 0 },
+        control_plane_count: plan.topology.count_nodes(Role::ControlPlane).into(),
         round_time: durations.expected_time_of(plan),
         only_side: None,
         shortens_upgrades: workflow != PLAIN_UPGRADE_TEST

@@ -182,6 +182,7 @@ fn example_test(workflow: &str, summary: &str) -> Test {
         } else {
             0
         },
+        control_plane_count: 2,
         round_time: std::time::Duration::ZERO,
         only_side: None,
     }
@@ -327,7 +328,7 @@ fn the_old_version_runs_the_rest_and_then_times_are_measured_in_turn() {
 #[test]
 fn the_timed_test_runs_alone_and_others_run_together() {
     let during = |rounds: &[RoundRow], running: Round| {
-        next_round_during(&compare_releases(&ledger(rounds)), &[running], &[])
+        next_round_during(&compare_releases(&ledger(rounds)), &[running], &[], 2)
     };
 
     assert_eq!(during(&[], round(0, Side::New)), None);
@@ -336,6 +337,28 @@ fn the_timed_test_runs_alone_and_others_run_together() {
         during(&[(JOIN, NEW, Passes)], round(1, Side::New)),
         Some(round(2, Side::New))
     );
+}
+
+#[test]
+fn an_inconclusive_round_is_repeated_alone() {
+    let comparison = compare_releases(&ledger(&[(JOIN, NEW, Passes), (BUG_ONE, NEW, TooBusy)]));
+    let during = |running: &[Round]| next_round_during(&comparison, running, &[], 2);
+
+    assert_eq!(during(&[round(2, Side::New)]), None);
+    assert_eq!(during(&[]), Some(round(1, Side::New)));
+    assert_eq!(during(&[round(1, Side::New)]), None);
+}
+
+#[test]
+fn a_smaller_cluster_overtakes_one_that_would_overload_the_machine() {
+    let mut comparison = compare_releases(&ledger(&[(JOIN, NEW, Passes)]));
+    comparison.tests[1].control_plane_count = 3;
+    comparison.tests[2].control_plane_count = 3;
+    let with_cpus = |count| next_round_during(&comparison, &[round(1, Side::New)], &[], count);
+
+    assert_eq!(with_cpus(1), None);
+    assert_eq!(with_cpus(2), Some(round(3, Side::New)));
+    assert_eq!(with_cpus(4), Some(round(2, Side::New)));
 }
 
 #[test]
