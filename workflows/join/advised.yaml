@@ -51,12 +51,8 @@ tasks:
           etcdctl member remove "$(etcdctl member list | sed -n 's/,.*192\.0\.2\.1.*//p')"
   expect:
     members: {voters: 3, learners: 0, started: 3}
-- name: etcd of one ends
-  exec:
-    nodes: cp2
-    script: |
-      mv /etc/kubernetes/manifests/etcd.yaml /kind/etcd.yaml
-      while crictl ps -q --name '^etcd$' | grep -q .; do sleep 1; done
+- name: a node dies
+  fault: {id: down, do: {kill: {what: node, nodes: cp2}}}
 - name: a voter is down
   advise: {is: "no", because: connected, within: 20s}
 - name: etcd refuses while it is down
@@ -66,7 +62,7 @@ tasks:
       ! etcdctl member add other --learner --peer-urls https://192.0.2.2:2380
     output: {contains: [unhealthy cluster]}
 - name: it comes back
-  exec: {nodes: cp2, command: [mv, /kind/etcd.yaml, /etc/kubernetes/manifests/etcd.yaml]}
+  heal: down
 - name: all vote
   timeout: 3m
   wait: {until: voter}
