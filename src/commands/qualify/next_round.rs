@@ -12,7 +12,7 @@ pub(super) const PRIORITY_TESTS: usize = 12;
 const MIN_ROUNDS: usize = 1;
 /// Enough for `--quick` if all of them fail, and the old version passes.
 const QUICK_CONFIRMATION_ROUNDS: usize = 2;
-/// With six, API servers that restart starve each other, and two tests take longer together than one after the other.
+/// With six, API servers that restart starve each other, and their tests are inconclusive.
 const CONTROL_PLANES_PER_TWO_CPUS: usize = 5;
 /// The test whose times are compared comes first, if this part has it.
 pub(super) const TIMED_TEST_INDEX: usize = 0;

@@ -11,7 +11,7 @@ use joinder_system::clock::{Stamp, human_duration};
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "no term has two leaders",
     evidence: "leader and term in each member's status, for the last 64 terms",
-    tolerance: "3 s, after an election counted from the next commit, because etcd reports the term of its last applied entry. A member whose leader has a later term is only behind",
+    tolerance: "3 s, because etcd reports the term of its last applied entry. After a change of leader, they begin with the member's next commit. A member is not judged while another reports the same leader with a later term",
     inconclusive_if: "no member named a leader",
     origin: "Raft's election safety",
     needs_all_samples: true,
