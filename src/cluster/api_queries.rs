@@ -13,8 +13,12 @@ use super::node_objects::NodeObject;
 use super::running_cluster::Cluster;
 use crate::agent_client::AgentError;
 use joinder_agent::{Call, CallResult};
+use joinder_system::stop::Stop;
+use joinder_system::wait::{WaitOptions, sample_until};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_TIME: Duration = Duration::from_secs(30);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// Part of the agent's error if the kubeconfig for its requests does not exist.
 const ADMIN_CONF_MISSING: &str = "admin.conf: No such file";
 
@@ -113,6 +117,11 @@ impl Cluster {
         Err(ApiError::NoServerReady(errors))
     }
 
+    /// As [`Cluster::first_ready_control_plane`], with the retries of [`retry_api_query`].
+    pub async fn wait_for_ready_control_plane(&self, stop: &Stop) -> Result<&Arc<Node>, ApiError> {
+        retry_api_query(stop, async || self.first_ready_control_plane().await).await
+    }
+
     /// Asks an API server which nodes are Ready. A node is listed with the name of its container, even if kubeadm's configuration has
     /// given its Node object another name.
     pub async fn node_readiness(&self) -> Result<NodeReadiness, ApiError> {
@@ -183,6 +192,27 @@ impl Cluster {
         }
         Err(ApiError::NoServerAnswers(errors))
     }
+}
+
+/// Repeats a failed query for a while, unless the cluster has not been initialized. A healthy API server is not ready whenever
+/// etcd waits 2 s for its disk, and that must not fail a step.
+pub async fn retry_api_query<T>(
+    stop: &Stop,
+    query: impl AsyncFnMut() -> Result<T, ApiError>,
+) -> Result<T, ApiError> {
+    let options = WaitOptions {
+        limit: RETRY_TIME,
+        interval: RETRY_INTERVAL,
+        stop: stop.soft.clone(),
+    };
+    sample_until(&options, query, |result| match result {
+        Ok(_) => true,
+        Err(ApiError::NoServerReady(errors)) => {
+            errors.iter().all(ReadyzError::is_admin_conf_missing)
+        }
+        Err(_) => false,
+    })
+    .await
 }
 
 /// Returns whether the API server on this node has loaded the tokens and roles that it needs to admit a kubelet. This

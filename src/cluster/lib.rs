@@ -55,7 +55,9 @@ mod version_skew;
 mod workload_status;
 
 pub use addresses::{ClusterNetwork, FIRST_NODE_INDEX, Host, NetworkOptions, url_host};
-pub use api_queries::{ApiError, ApiRequestError, get_body, has_api_server_loaded_objects};
+pub use api_queries::{
+    ApiError, ApiRequestError, get_body, has_api_server_loaded_objects, retry_api_query,
+};
 pub use cluster_images::ClusterImages;
 pub use cluster_images::UpgradeVersions;
 pub use control_plane_inspection::{NewControlPlane, NodeSetup};

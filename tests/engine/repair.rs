@@ -240,6 +240,25 @@ async fn a_reset_waits_for_members_and_api_servers_that_restart() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_drain_waits_for_api_servers_that_restart() {
+    let task = "{name: drain, reset: {nodes: cp3, only: [drain]}}";
+
+    let run = run_during_restart(task, is_for_api_server).await;
+
+    run.assert_no_failure();
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_waits_for_api_servers_that_restart() {
+    let task = "{name: upgrade, upgrade: {to: current}}";
+
+    let run = run_during_restart(task, is_for_api_server).await;
+
+    // The wait for new images comes after kubeadm, and never ends, because the fake pods have another version.
+    assert_contains(&run.failure_reason(), "static pods run v1.36.3");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_reset_stops_waiting_once_the_other_members_have_lost_their_leader() {
     let join = "{name: join, join: {}}";
     let time_to_join = run_tasks(&Rig::new(), &[join]).await.duration;

@@ -154,7 +154,8 @@ impl Downgrade {
 
         self.enable_downgrade(etcdctl_node).await?;
         self.wait_for_conversion(context, voters, stop).await?;
-        self.use_version_for_later_joins(context, cluster).await?;
+        self.use_version_for_later_joins(context, cluster, stop)
+            .await?;
         self.restart_members(context, &to_restart, stop).await
     }
 
@@ -177,7 +178,8 @@ impl Downgrade {
         }
         let to_restart = self.select_for_restart(&downgraded, cluster).await?;
 
-        self.use_version_for_later_joins(context, cluster).await?;
+        self.use_version_for_later_joins(context, cluster, stop)
+            .await?;
         self.restart_members(context, &to_restart, stop).await?;
 
         // If no member was left out, they now convert their data back. etcd refuses another downgrade until then.
@@ -321,10 +323,11 @@ impl Downgrade {
         &self,
         context: &mut CaseContext,
         cluster: &Cluster,
+        stop: &Stop,
     ) -> Result<()> {
         let tag = etcd_tag(self.version());
         if !cluster.is_etcd_only() {
-            set_etcd_image_tag(cluster, Some(&tag)).await?;
+            set_etcd_image_tag(cluster, Some(&tag), stop).await?;
         }
 
         let mut downgraded = cluster.clone();

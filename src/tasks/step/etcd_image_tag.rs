@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::Result;
 use joinder_cluster::Cluster;
 use joinder_cluster::node::path;
+use joinder_system::stop::Stop;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -12,8 +13,12 @@ const SET_IMAGE_TAG: &str = include_str!("shell/set_etcd_image_tag.sh");
 
 /// Sets etcd's `imageTag` in the `ConfigMap` `kubeadm-config`, which later joins and upgrades read. `None` removes the tag, so
 /// that kubeadm uses its default.
-pub(super) async fn set_etcd_image_tag(cluster: &Cluster, tag: Option<&str>) -> Result<()> {
-    let node = cluster.first_ready_control_plane().await?;
+pub(super) async fn set_etcd_image_tag(
+    cluster: &Cluster,
+    tag: Option<&str>,
+    stop: &Stop,
+) -> Result<()> {
+    let node = cluster.wait_for_ready_control_plane(stop).await?;
     let args = [path::ADMIN_CONF, tag.unwrap_or_default()];
     node.run_script(SET_IMAGE_TAG, &args, COMMAND_TIMEOUT)
         .await?;

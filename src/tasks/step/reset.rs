@@ -103,7 +103,7 @@ impl Reset {
         let cluster = context.cluster()?;
         for part in self.parts() {
             match part {
-                ResetPart::Drain => drain(&cluster, node, task.timeout / 2).await?,
+                ResetPart::Drain => drain(&cluster, node, task.timeout / 2, task.stop).await?,
                 ResetPart::LoadBalancer => cluster.remove_backend(node).await?,
                 ResetPart::Kubeadm => {
                     reset_and_check_member(context, &cluster, node, task.stop).await?;

@@ -157,7 +157,7 @@ impl ActionContext {
 
     /// The first control plane whose API server is ready.
     pub(super) async fn node_with_ready_api_server(&self) -> Result<Arc<Node>> {
-        match self.cluster.first_ready_control_plane().await {
+        match self.cluster.wait_for_ready_control_plane(&self.stop).await {
             Ok(node) => Ok(node.clone()),
             // Without `admin.conf`, `kubeadm init` has not run yet.
             Err(reason) if reason.is_admin_conf_missing() => Err(ActionError::NotInitialized {

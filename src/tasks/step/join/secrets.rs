@@ -27,7 +27,7 @@ pub(in crate::step) async fn renew_secrets_if_unknown(
     let cluster = Arc::new(with_new_secrets(&old_cluster)?);
     context.cluster = Some(cluster.clone());
 
-    let node = cluster.first_ready_control_plane().await?;
+    let node = cluster.wait_for_ready_control_plane(stop).await?;
     create_token(node, &cluster.secrets.token).await?;
     upload_certificates(context, &cluster, node, stop).await
 }

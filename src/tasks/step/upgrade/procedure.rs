@@ -11,8 +11,8 @@ use crate::step::{
     CaseContext, Concurrency, KubeadmContext, NotYet, Result, StepError, for_each_node,
     prefixed_or_empty,
 };
-use joinder_cluster::Cluster;
 use joinder_cluster::node::{Node, Role, path};
+use joinder_cluster::{Cluster, retry_api_query};
 use joinder_system::stop::Stop;
 
 /// Timeout for importing several images of 100 MB.
@@ -96,7 +96,8 @@ impl UpgradeProcedure<'_> {
             return Ok(nodes.iter().map(|node| node.name.clone()).collect());
         }
 
-        let readiness = self.cluster.node_readiness().await?;
+        let readiness =
+            retry_api_query(self.stop, async || self.cluster.node_readiness().await).await?;
         Ok([readiness.ready, readiness.not_ready].concat())
     }
 
@@ -298,8 +299,11 @@ impl UpgradeProcedure<'_> {
     /// Runs a script with a kubectl command about `node`, such as `drain`, on a control plane whose API server is ready. The
     /// script's arguments are a kubeconfig and the name of the Node object.
     async fn run_kubectl_script_for(&self, node: &Node, script: &str) -> Result<()> {
-        let control_plane = self.cluster.first_ready_control_plane().await?;
-        let object_name = self.cluster.node_object_name(node).await?;
+        let control_plane = self.cluster.wait_for_ready_control_plane(self.stop).await?;
+        let object_name = retry_api_query(self.stop, async || {
+            self.cluster.node_object_name(node).await
+        })
+        .await?;
 
         let args = [path::ADMIN_CONF, &object_name];
         self.run_script(control_plane, script, &args, DRAIN_TIMEOUT)

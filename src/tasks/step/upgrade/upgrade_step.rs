@@ -441,7 +441,7 @@ impl Upgrade {
 
         let running = running_etcd_version(cluster.first_node(), stop).await?;
         let etcd_change = self.predict_etcd_change(context, release, running)?;
-        set_etcd_image_tag(cluster, new_etcd_tag).await?;
+        set_etcd_image_tag(cluster, new_etcd_tag, stop).await?;
         Ok(etcd_change)
     }
 

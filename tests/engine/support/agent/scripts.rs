@@ -116,6 +116,7 @@ const SILENT: &[&str] = &[
     source!("tasks/kinder/action/shell/set_server.sh"),
     source!("tasks/kinder/action/shell/untaint.sh"),
     source!("tasks/kinder/action/shell/upload_certs_if_missing.sh"),
+    source!("tasks/step/shell/drain.sh"),
     source!("tasks/step/shell/set_etcd_image_tag.sh"),
     source!("tasks/step/upgrade/shell/import_images.sh"),
     source!("tasks/step/upgrade/shell/link_programs.sh"),
