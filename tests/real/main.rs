@@ -79,11 +79,22 @@ fn trimmed_stdout(output: &Output) -> String {
 
 #[track_caller]
 fn assert_exit_code(output: &Output, code: i32) {
+    let printed = combined_output(output);
+    // The reasons come first, because CI systems cut long messages.
+    let reasons: Vec<&str> = printed
+        .lines()
+        .filter(|line| {
+            ["FAIL", "INCONCLUSIVE", "error:"]
+                .iter()
+                .any(|start| line.starts_with(start))
+        })
+        .collect();
+
     assert_eq!(
         output.status.code(),
         Some(code),
-        "{}",
-        combined_output(output)
+        "{}\n\n{printed}",
+        reasons.join("\n")
     );
 }
 

@@ -7,7 +7,8 @@ use crate::{assert_exit_code, binary, capacity};
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn an_ordinary_user_gets_an_image_in_each_way() {
-    let _room = capacity::reserve(2);
+    // Two control planes, and a second engine that unpacks images.
+    let _room = capacity::reserve(3);
 
     let output = Command::new("scripts/verify")
         .args(["kindest", "--short"])
