@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 /// Linux gives the ports from here on to clients, so they differ between two attempts at the same thing.
 const FIRST_CLIENT_PORT: u16 = 32_768;
+/// kubeadm names each preflight check of a port like `Port-6443`.
+const PORT_CHECK_PREFIX: &str = "Port-";
 
 /// The last of several lines that differ only in times and counters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,6 +88,8 @@ fn without_counters(line: &str) -> String {
         kept.push_str(&rest[..token.start]);
         if let Some(address) = address_to_keep(&rest[token.clone()]) {
             kept.push_str(&address);
+        } else if kept.ends_with(PORT_CHECK_PREFIX) {
+            kept.push_str(&rest[token.clone()]);
         }
         rest = &rest[token.end..];
     }
@@ -142,6 +146,16 @@ mod tests {
             fold(&lines, 9),
             ["other", "12:00:02.25 rejected 10.0.0.2:40002 (2 times)"]
         );
+    }
+
+    #[test]
+    fn each_port_that_kubeadm_finds_in_use_keeps_its_line() {
+        let lines = [
+            "[ERROR Port-6443]: Port 6443 is in use",
+            "[ERROR Port-2380]: Port 2380 is in use",
+        ];
+
+        assert_eq!(fold(&lines, 9), lines);
     }
 
     #[test]

@@ -2,10 +2,10 @@ title: Another process listens on a port that Kubernetes needs
 about: Often a load balancer on port 6443, or the kubelet of k3s, MicroK8s or an earlier attempt. kubeadm 1.37 gives the same error for an address that the node does not have.
 frequency: common
 signs:
-# Of the two errors for a wrong address, the record of a run keeps only the last.
-- kubeadm: ["[ERROR Port-2380]"]
+- kubeadm: ["[ERROR Port-2379]"]
+  with: ["[ERROR Port-2380]"]
   unless: ["[ERROR Port-<6443|10250|10257|10259>]"]
-  says: Another process on {node} listens on port 2380, or the node lacks the address that it advertises
+  says: Another process on {node} listens on etcd's ports, or the node lacks the address that it advertises
 - kubeadm: ["[ERROR Port-{port}]"]
   says: Another process on {node} listens on port {port}
 - etcd: ["listen tcp … :<2379|2380>: bind: address already in use"]
