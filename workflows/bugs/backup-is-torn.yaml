@@ -14,7 +14,6 @@ cluster:
   name: backup-torn
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 1
-  fast: true
 load: {preload: 100MiB, rate: 100}
 # the copy and etcd share a disk
 invariants: {off: [write-gap], aliveAtEnd: true}

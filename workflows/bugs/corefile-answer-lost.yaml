@@ -14,7 +14,6 @@ cluster:
   name: corefile-lost
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 1
-  fast: true
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known

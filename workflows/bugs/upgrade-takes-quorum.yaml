@@ -14,7 +14,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 3
   loadBalancer: false
-  fast: true
 # the script writes itself
 load: {off: true}
 knownBad:

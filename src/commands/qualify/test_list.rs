@@ -332,6 +332,15 @@ mod tests {
     }
 
     #[test]
+    fn no_test_has_a_fast_cluster_whose_rounds_would_not_count() {
+        for file in load_test_workflows().expect("valid") {
+            for plan in &file.contents.plans {
+                assert!(!plan.cluster.fast, "{}", file.path.display());
+            }
+        }
+    }
+
+    #[test]
     fn a_custom_kubeadm_is_upgraded_and_open_bugs_run_where_they_are_known() {
         let has_test = |minor, workflow: &str| {
             let version = &Version::new(1, minor, 3);
