@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn the_guide_has_the_times_that_the_recorded_durations_give() {
-        let guide = include_str!("../../../docs/guides/many-clusters.md");
+        let guide = std::fs::read_to_string("docs/guides/many-clusters.md").expect("the guide");
 
         let minutes = [1, 5, 20, 50].map(|count| {
             let longest = parts(count)
