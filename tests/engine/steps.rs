@@ -212,12 +212,13 @@ async fn the_folder_of_artifacts_is_written_out_when_a_process_runs() {
 
 #[tokio::test]
 async fn a_failure_in_a_group_stops_the_others_and_all_are_reported() {
-    for (keep_going, slow_outcome, output_line_count) in
-        [(false, Outcome::Stopped, 0), (true, Outcome::Passed, 1)]
-    {
+    for (keep_going, slow_script, slow_outcome, output_line_count) in [
+        (false, "sleep 60; echo done", Outcome::Stopped, 0),
+        (true, "sleep 1; echo done", Outcome::Passed, 1),
+    ] {
         let tasks = vec![
             task("bad", shell_command("exit 3")),
-            task("slow", shell_command("sleep 1; echo done")),
+            task("slow", shell_command(slow_script)),
             task("quick", Step::Expect),
         ];
         let plan = plan_without_cluster(vec![
