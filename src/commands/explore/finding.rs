@@ -129,7 +129,7 @@ impl<'a> Finding<'a> {
 pub(super) struct MergedSuspects<'a> {
     /// The worst first.
     pub(super) findings: Vec<Finding<'a>>,
-    /// Those that belong to no confirmed finding.
+    /// Those that belong to no confirmed finding, the worst first.
     pub(super) unconfirmed: Vec<Suspect<'a>>,
 }
 
@@ -190,6 +190,7 @@ impl<'a> MergedSuspects<'a> {
 /// Only `trials` count, because an earlier search with `--deep` may have left results of others.
 pub(super) fn merge_suspects<'a>(journal: &'a Journal, trials: &[Trial]) -> MergedSuspects<'a> {
     let mut merged = MergedSuspects::default();
+    let mut unverified = Vec::new();
     for (trial, attempt) in &journal.attempts {
         let TrialResult::Suspect { symptom } = &attempt.result else {
             continue;
@@ -200,7 +201,7 @@ pub(super) fn merge_suspects<'a>(journal: &'a Journal, trials: &[Trial]) -> Merg
         let suspect = Suspect { trial, symptom };
 
         let Some(verification) = journal.verifications.get(trial) else {
-            merged.add_unverified(suspect);
+            unverified.push(suspect);
             continue;
         };
         match verification.verdict {
@@ -211,6 +212,11 @@ pub(super) fn merge_suspects<'a>(journal: &'a Journal, trials: &[Trial]) -> Merg
         }
     }
 
+    // A trial can fail earlier than the one with which another job confirms the same bug.
+    for suspect in unverified {
+        merged.add_unverified(suspect);
+    }
+
     for trial in journal.losses.keys().filter(|trial| trials.contains(trial)) {
         if let Some(ObservedLoss { symptom, run }) = journal.unconfirmed_loss_of(trial) {
             merged.add_unconfirmed_loss(Suspect { trial, symptom }, run);
@@ -218,5 +224,8 @@ pub(super) fn merge_suspects<'a>(journal: &'a Journal, trials: &[Trial]) -> Merg
     }
 
     merged.findings.sort_by_key(Finding::severity);
+    merged
+        .unconfirmed
+        .sort_by_key(|suspect| suspect.symptom.severity);
     merged
 }

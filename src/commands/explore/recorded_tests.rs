@@ -331,6 +331,40 @@ fn another_error_at_the_same_call_is_not_added_to_a_finding() {
 }
 
 #[test]
+fn a_finding_includes_a_failure_from_before_the_confirmed_one() {
+    let trials = [CERTS_REFUSED, "cp2: get secrets/kubeadm-certs, answer lost"].map(join_trial);
+    let mut journal = Journal::default();
+    for trial in &trials {
+        journal.apply(failed_in_batch(
+            trial,
+            failure(Severity::CleanFailure, REFUSAL),
+        ));
+    }
+    journal.apply(verified(&trials[1], VerificationVerdict::Confirmed, None));
+
+    let merged = merge_suspects(&journal, &trials);
+
+    assert!(merged.findings[0].includes(&trials[0]));
+    assert!(merged.unconfirmed.is_empty());
+}
+
+#[test]
+fn the_worst_failure_is_the_first_to_be_confirmed() {
+    let trials = [CERTS_REFUSED, "cp2: list pods, refused"].map(join_trial);
+    let mut journal = Journal::default();
+    for (trial, severity) in trials
+        .iter()
+        .zip([Severity::CleanFailure, Severity::FalseSuccess])
+    {
+        journal.apply(failed_in_batch(trial, failure(severity, REFUSAL)));
+    }
+
+    let merged = merge_suspects(&journal, &trials);
+
+    assert_eq!(merged.unconfirmed[0].trial, &trials[1]);
+}
+
+#[test]
 fn no_later_entry_of_a_journal_takes_back_a_loss() {
     let trials = [join_trial(CERTS_REFUSED)];
     let trial = &trials[0];
