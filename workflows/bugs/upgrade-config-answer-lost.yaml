@@ -9,6 +9,8 @@ summary: The response with a component's configuration is lost, and the upgrade 
 vars: {kubernetes: v1.36}
 matrix:
   configMap: [kube-proxy, kubelet-config]
+  # `kubeadm upgrade plan` reads each twice, and `apply` once
+  read: [1, 2, 3]
 cluster:
   name: upgrade-config
   kubernetes: "{{ .vars.kubernetes }}"
@@ -16,7 +18,7 @@ invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: failed to get component configs}
+  fails: {step: upgrade, error: could not download the}
 tasks:
 - name: init
   timeout: 5m
@@ -27,7 +29,7 @@ tasks:
   timeout: 15m
   upgrade: {to: current}
   faults:
-  - {id: lost, on: {call: "get configmaps/{{ .vars.configMap }}", node: cp1}, do: {dropAnswer: {times: 1}}}
+  - {id: lost, on: {nth: "{{ .vars.read }}", call: "get configmaps/{{ .vars.configMap }}", node: cp1}, do: {dropAnswer: {times: 1}}}
 - name: delete
   force: true
   delete: {}

@@ -18,6 +18,7 @@ matrix:
   - 2nd list deployments
   - 2nd get configmaps/coredns
   - 3rd list deployments
+  - 4th list nodes
   - 1st get /version
 cluster:
   name: upgrade-refused
