@@ -45,6 +45,8 @@ struct FakeRunner {
     edit_events: Option<fn(&mut Event)>,
     /// Limits `edit_events` to the run with this number.
     edited_run: Option<usize>,
+    /// No run starts, for this reason.
+    refusal: Option<&'static str>,
     method: Method,
     confirmation_order: ConfirmationOrder,
     stop: Stop,
@@ -80,6 +82,9 @@ impl FakeRunner {
 #[async_trait(?Send)]
 impl Executor for FakeRunner {
     async fn execute(&self, spec: &RunSpec, _: &Path, on_event: OnEvent<'_>) -> anyhow::Result<()> {
+        if let Some(reason) = self.refusal {
+            anyhow::bail!(reason);
+        }
         let plan = spec.plan()?;
         self.run_count.set(self.run_count.get() + 1);
         if self.stops_in_run == Some(self.run_count.get()) {
@@ -455,6 +460,33 @@ async fn jobs_share_the_trials_and_find_what_one_finds() {
         together.summary
     );
     assert!(runners[1].run_count.get() > 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_cannot_run_says_so_while_the_others_go_on() {
+    let folder = tempfile::tempdir().unwrap();
+    let subjects = [Subject::new(&plan(WORKFLOW), "join").unwrap()];
+    let runners = [None, Some("the cluster exists")].map(|refusal| FakeRunner {
+        refusal,
+        ..FakeRunner::default()
+    });
+    let lines = RefCell::new(Vec::new());
+    let record_line = |line: &str| lines.borrow_mut().push(line.to_owned());
+    let options = [0, 1].map(|job| SearchOptions {
+        part: Part::WHOLE.subdivide(job, 2),
+        show: &record_line,
+        ..search_options(&subjects, &runners[job])
+    });
+
+    let mut search = Search::new(&options[0], SearchFolder::open(folder.path(), "a").unwrap());
+    let result = search.run_with_jobs(&options[1..]).await;
+
+    assert!(result.is_err());
+    let output = lines.borrow().join("\n");
+    let (_, afterwards) = output
+        .split_once("one job has stopped: the cluster exists")
+        .expect(&output);
+    assert!(afterwards.contains(": passed"), "{output}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -111,7 +111,17 @@ impl<'a> Search<'a> {
         }
 
         let all_jobs = std::iter::once(&mut *self).chain(&mut others);
-        let results = join_all(all_jobs.map(|job| Box::pin(job.work()))).await;
+        let results = join_all(all_jobs.map(|job| async move {
+            let result = Box::pin(job.work()).await;
+            // The error is only returned when the other jobs have ended, which can take hours.
+            if !other_jobs.is_empty()
+                && let Err(error) = &result
+            {
+                job.show(&format!("warning: one job has stopped: {error}"));
+            }
+            result
+        }))
+        .await;
         for result in results {
             result?;
         }
