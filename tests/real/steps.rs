@@ -72,6 +72,25 @@ const RESTORE: &str = "
 - {name: restore, timeout: 5m, restore: {}, expect: {members: {voters: 1, started: 1}, lostWrites: {max: 0}}}
 ";
 
+const SLOW_KUBELET: &str = r#"
+version: 2
+cluster: {fast: true}
+tasks:
+- {name: init, init: {}}
+- name: the kubelet's next start takes 25 s, and etcd's manifest is outdated
+  exec:
+    nodes: cp1
+    script: |
+      mv /usr/bin/kubelet /opt/kubelet
+      printf '#!/bin/sh\n[ "$1" = --version ] || { mkdir /run/was-slow && sleep 25; }\nexec /opt/kubelet "$@"\n' >/usr/bin/kubelet
+      chmod +x /usr/bin/kubelet
+      kubectl -n kube-system get configmap kubeadm-config -o yaml |
+        sed 's/^\( *\)dataDir: .*/&\n\1extraEnvs: [{name: UPGRADED, value: "1"}]/' | kubectl apply -f -
+- name: upgrade
+  upgrade: {to: current}
+  expect: {writeGap: {max: 90s}}
+"#;
+
 /// Creates a folder with a script of an unusual mode and a link to it, for the steps that copy.
 fn create_tree_to_copy(tree: &Path) {
     let script = tree.join("run.sh");
@@ -192,4 +211,18 @@ fn long_one_control_plane_is_upgraded_and_another_is_restored() {
             ],
         );
     });
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn long_a_fast_upgrade_waits_for_a_kubelet_that_starts_slowly() {
+    let _room = capacity::reserve(3);
+    let dir = tempfile::tempdir().expect("a folder");
+    let file = dir.path().join("slow.yaml");
+    std::fs::write(&file, SLOW_KUBELET).expect("written");
+
+    let output = run_workflow(&file, "real-slow", &dir.path().join("artifacts"), &[]);
+
+    assert_exit_code(&output, 0);
+    assert_contains(&combined_output(&output), "fast: stopped the old etcd");
 }

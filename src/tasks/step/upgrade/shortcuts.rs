@@ -12,7 +12,7 @@ use joinder_cluster::node::{Node, NodeError, path};
 use joinder_model::state::Bus;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 const REPLACE_STATIC_POD: &str = include_str!("shell/replace_static_pod.sh");
 
 const COMPONENTS: [&str; 4] = [
