@@ -11,6 +11,7 @@ use super::folder::WORKFLOW_FILE;
 use super::journal::Comparison;
 use super::page::PAGE_FILE;
 use super::progress::{Novelty, Progress};
+use super::symptom::join_lines;
 use super::unretried_calls::{format_as_markdown, format_for_terminal};
 use joinder_model::text::markdown::escape_markdown;
 use joinder_model::text::style::{join_counts, one_line};
@@ -68,12 +69,6 @@ impl Finding<'_> {
         }
         lines.iter().map(|line| join_lines(line)).collect()
     }
-}
-
-/// Puts the text on one line, because kubeadm's errors can have several.
-fn join_lines(text: &str) -> String {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    one_line(&words.join(" "))
 }
 
 impl Progress<'_> {

@@ -94,10 +94,9 @@ impl KnownBug {
             return false;
         }
 
-        let call_of_bug = self.selected_call(&baseline.calls, &disturbed_call.node);
         self.disturbs_one_call()
-            && call_of_bug == Some(disturbed_call)
             && self.command == kubeadm_command(&subject.step)
+            && self.selected_call(&baseline.calls, &disturbed_call.node) == Some(disturbed_call)
             && self.has_symptom(suspect.symptom, &disturbed_call.node, &baseline.kubernetes)
     }
 

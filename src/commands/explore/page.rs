@@ -16,20 +16,22 @@ impl Progress<'_> {
     pub(super) fn write_page(&self) -> Result<(), ExploreError> {
         let fault_kinds: BTreeSet<FaultKind> =
             self.trials.iter().map(|trial| trial.fault.kind).collect();
+        let findings: Vec<PageFinding> = self
+            .findings
+            .iter()
+            .map(|finding| self.page_finding(finding))
+            .collect();
         let trials_by_row = self.trials_by_point();
         let rows = trials_by_row
             .iter()
-            .map(|trials| self.grid_row(trials, &fault_kinds));
-        let findings = self
-            .findings
-            .iter()
-            .map(|finding| self.page_finding(finding));
+            .map(|trials| self.grid_row(trials, &fault_kinds, &findings))
+            .collect();
         let page = SearchPage {
             title: self.title(),
             sentence: self.describe_counts(),
-            findings: findings.collect(),
+            findings,
             faults: fault_kinds.iter().map(|kind| kind.label()).collect(),
-            rows: rows.collect(),
+            rows,
         };
 
         let html = page
@@ -72,7 +74,12 @@ impl Progress<'_> {
 
     /// Builds the grid's row for one call or phase of kubeadm, from the trials that inject a fault there. There must be
     /// at least one.
-    fn grid_row(&self, trials_of_point: &[&Trial], columns: &BTreeSet<FaultKind>) -> GridRow {
+    fn grid_row(
+        &self,
+        trials_of_point: &[&Trial],
+        columns: &BTreeSet<FaultKind>,
+        findings: &[PageFinding],
+    ) -> GridRow {
         let first = trials_of_point[0];
         // If several tasks are explored, the row also says which one it belongs to.
         let point = if self.options.subjects.len() == 1 {
@@ -86,12 +93,12 @@ impl Progress<'_> {
             let trial = trials_of_point
                 .iter()
                 .find(|trial| trial.fault.kind == *kind);
-            cells.push(trial.map(|trial| self.grid_cell(trial)));
+            cells.push(trial.map(|trial| self.grid_cell(trial, findings)));
         }
         GridRow { point, cells }
     }
 
-    fn grid_cell(&self, trial: &Trial) -> GridCell {
+    fn grid_cell(&self, trial: &Trial, findings: &[PageFinding]) -> GridCell {
         let (class, word, reason) = match self.status(trial) {
             Status::NotTried => ("none", "not tried".to_owned(), String::new()),
             Status::Passed => ("pass", "passed".to_owned(), String::new()),
@@ -104,11 +111,11 @@ impl Progress<'_> {
                 symptom.describe().join("; "),
             ),
             Status::Finding(index) => {
-                let finding = &self.findings[index];
+                let finding = &findings[index];
                 (
-                    self.css_class_of(finding),
+                    finding.class,
                     format!("finding {}", index + 1),
-                    finding.title(),
+                    finding.title.clone(),
                 )
             }
         };

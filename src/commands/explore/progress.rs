@@ -368,13 +368,13 @@ impl<'a> Progress<'a> {
             .flat_map(|baseline| &baseline.failed_runs)
     }
 
-    fn conclude_trial(&self, trial: &Trial) -> Conclusion {
+    fn conclude_trial(&self, trial: &Trial, novelty_by_finding: &[Novelty<'_>]) -> Conclusion {
         match self.status(trial) {
             Status::Passed => Conclusion::Passed,
             // The budget excuses nothing here: a search only passes once it is complete.
             Status::NotTried | Status::Suspect(_) => Conclusion::Unfinished,
             Status::Undecided(_) => Conclusion::Inconclusive,
-            Status::Finding(index) => match self.novelty(&self.findings[index]) {
+            Status::Finding(index) => match novelty_by_finding[index] {
                 Novelty::New => Conclusion::Failed,
                 Novelty::Known(_) => Conclusion::Known,
                 Novelty::AlsoIn(_) | Novelty::UndecidedIn(_) => Conclusion::Inconclusive,
@@ -385,10 +385,12 @@ impl<'a> Progress<'a> {
     /// Sums up the search for the command's output and its exit code.
     pub(super) fn result(&self) -> SearchResult {
         let counts = self.count_trials();
-        let new_findings = self
+        let novelty_by_finding: Vec<Novelty<'_>> = self
             .findings
             .iter()
-            .filter(|finding| self.novelty(finding).is_new());
+            .map(|finding| self.novelty(finding))
+            .collect();
+        let new_findings = novelty_by_finding.iter().filter(|novelty| novelty.is_new());
         let workflows = self
             .findings
             .iter()
@@ -406,7 +408,7 @@ impl<'a> Progress<'a> {
         let mut conclusions: Vec<Conclusion> = self
             .trials
             .iter()
-            .map(|trial| self.conclude_trial(trial))
+            .map(|trial| self.conclude_trial(trial, &novelty_by_finding))
             .collect();
         if conclusions.is_empty()
             || lacks_good_runs

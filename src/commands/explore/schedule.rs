@@ -104,6 +104,9 @@ impl Progress<'_> {
 
     pub(super) fn describe_remaining_work(&self) -> String {
         let pending = self.pending_trials();
+        if pending.is_empty() {
+            return format!("all {} trials have run", self.count_schedulable_trials());
+        }
         format!(
             "{} points, {} trials; the {} that are left take about {}, and failures and their confirmation add to that",
             self.list_points().len(),

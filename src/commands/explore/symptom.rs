@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::runner::Loss;
+use joinder_model::text::style::one_line;
 use joinder_tasks::expect::{Difference, describe_differences};
 
 /// Later parts of an error name addresses, and the fault itself.
@@ -161,6 +162,12 @@ impl Symptom {
             None => "kubeadm reports success".to_owned(),
         }
     }
+}
+
+/// Puts the text on one line, because kubeadm's errors can have several.
+pub(super) fn join_lines(text: &str) -> String {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    one_line(&words.join(" "))
 }
 
 /// Returns the first clauses of a message, without the numbers and quoted names that differ between runs.

@@ -5,9 +5,8 @@ use std::fmt::Write as _;
 
 use super::finding::{Finding, Suspect};
 use super::progress::Progress;
-use super::symptom::Severity;
+use super::symptom::{Severity, join_lines};
 use joinder_model::text::markdown::escape_markdown;
-use joinder_model::text::style::one_line;
 use joinder_report::UnretriedCall;
 
 impl Suspect<'_> {
@@ -70,7 +69,7 @@ impl Progress<'_> {
         UnretriedCall {
             call: row[0].trial.describe_point(),
             faults: Vec::from_iter(faults).join(", "),
-            error: one_line(row[0].symptom.error.as_deref().unwrap_or_default()),
+            error: join_lines(row[0].symptom.error.as_deref().unwrap_or_default()),
             known_as: known_bug.map(|bug| bug.workflow.clone()),
         }
     }
