@@ -587,6 +587,28 @@ fn ports_in_use_may_be_an_address_that_the_node_lacks() {
 }
 
 #[test]
+fn a_failed_request_in_the_check_of_coredns_is_no_reason_to_skip_it() {
+    for (error, is_migration) in [
+        (
+            "CoreDNS will not be upgraded: start version '1.14.6' not supported",
+            true,
+        ),
+        (
+            "couldn't retrieve DNS addon deployments: unexpected EOF",
+            false,
+        ),
+        (
+            r#"Get "https://192.0.2.1:6443/api/v1": context deadline exceeded"#,
+            false,
+        ),
+    ] {
+        let cause = summarize(&explain(&format!("[ERROR CoreDNSMigration]: {error}\n")));
+
+        assert_eq!(cause == "upgrade-coredns", is_migration, "{error}: {cause}");
+    }
+}
+
+#[test]
 fn endless_retries_do_not_push_out_the_first_failure() {
     let retry =
         format!("{PREFLIGHT}error execution phase preflight:\n[ERROR Port-10250]: in use\n");

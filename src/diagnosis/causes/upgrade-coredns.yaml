@@ -3,6 +3,8 @@ about: CoreDNS was upgraded separately, or uses a plugin that kubeadm does not k
 frequency: occasional
 signs:
 - kubeadm: ["[ERROR <CoreDNSUnsupportedPlugins|CoreDNSMigration>]"]
+  # these checks also fail if the API server does not answer them
+  unless: ["[ERROR <CoreDNSUnsupportedPlugins|CoreDNSMigration>]: <couldn't retrieve|Get https|etcdserver:|refused by>"]
 repair:
 - |
   save the Corefile:
