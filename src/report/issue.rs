@@ -11,7 +11,7 @@ use super::causes::explain_failure_causes;
 use super::optional_text::prefix_unless_empty;
 use joinder_diagnosis::Row;
 use joinder_model::event::{
-    Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement,
+    Event, EventRecord, Evidence, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement,
     MemberMilestone, Verdict,
 };
 use joinder_model::record::{EndEvent, RecordError, events_file, read_events};
@@ -153,6 +153,8 @@ struct CaseHistory {
     kubeadm_lines_by_node: BTreeMap<String, VecDeque<String>>,
     /// The first node on which kubeadm failed.
     first_failed_node: Option<String>,
+    /// The versions of Kubernetes that the nodes had at the ends of steps, without repetitions.
+    kubernetes_versions: Vec<String>,
 }
 
 struct HistoryRow {
@@ -204,6 +206,13 @@ impl CaseHistory {
             } => {
                 let fault = format!("fault: {}", escape_markdown(description));
                 self.add_row(time, node, fault);
+            }
+            Event::Evidence {
+                evidence: Evidence::StepEnded { kubernetes, .. },
+                ..
+            } => {
+                self.kubernetes_versions.extend(kubernetes.clone());
+                self.kubernetes_versions.dedup();
             }
             _ => {}
         }
@@ -483,7 +492,15 @@ impl Failure<'_> {
             return "Not recorded: the workflow only runs commands.".to_owned();
         }
 
-        let versions = join_versions(kubernetes, etcd);
+        let mut versions = join_versions(kubernetes, etcd);
+        for later in self
+            .history
+            .kubernetes_versions
+            .iter()
+            .skip_while(|version| *version == kubernetes)
+        {
+            let _ = write!(versions, "; then {}", escape_markdown(later));
+        }
         let custom = prefix_unless_empty(", with a custom ", &customizations.join(" and "));
         let engine = match &self.run.info {
             Some(info) => info.engine.as_str(),
@@ -545,6 +562,7 @@ fn link_to_joinder() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use joinder_model::event::Outcome;
     use joinder_model::record::fixture::{compressed_run_folder, record_text, run_folder};
     use joinder_model::state::fixture::RunFixture;
 
@@ -558,6 +576,29 @@ mod tests {
         let Issue { markdown, warnings } = issue_of(&RunFixture::failing().entries).expect("made");
         insta::assert_snapshot!("issue", markdown);
         assert_eq!(warnings, [""; 0]);
+    }
+
+    #[test]
+    fn an_issue_names_the_version_that_an_upgrade_goes_to() {
+        let mut run = RunFixture::after_init(0);
+        let now = run.now();
+        run.publish(Event::Evidence {
+            task_index: 1,
+            evidence: Evidence::StepEnded {
+                outcome: Outcome::Passed,
+                failed_joins: None,
+                failures: Vec::new(),
+                kubernetes: Some("v1.37.3".to_owned()),
+                etcd: None,
+                began: now,
+                ended: now,
+            },
+        });
+        run.finish_case(1, Some("upgrade"));
+
+        let markdown = issue_of(&run.finish(100).entries).expect("made").markdown;
+
+        assert!(markdown.contains("; then v1.37.3. Each node"), "{markdown}");
     }
 
     #[test]
