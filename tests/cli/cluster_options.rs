@@ -185,3 +185,16 @@ fn a_quick_qualification_refuses_at_once_what_cannot_work() {
         assert_contains(&stderr_of(&output), message);
     }
 }
+
+#[test]
+fn a_dry_run_shows_which_upgrade_takes_shortcuts() {
+    for (flags, is_fast) in [("--dry-run", false), ("--dry-run --fast-upgrades", true)] {
+        let output = joinder_in(".", &format!("run lifecycle/upgrade {flags}"));
+
+        assert_exit_code(&output, 0);
+        assert_eq!(
+            stdout_of(&output).contains("fast: old static pods"),
+            is_fast
+        );
+    }
+}

@@ -312,7 +312,7 @@ pub(super) struct ClusterArgs {
     pub(super) name: Option<String>,
     #[command(flatten)]
     pub(super) shared: ClusterOptions,
-    /// Shorten the waits around joins and upgrades; leaves RSA keys and the kubelet's own retries untested
+    /// Shorten the waits around joins and upgrades; leaves RSA keys, graceful shutdowns and the kubelet's own retries untested
     #[arg(long)]
     pub(super) fast: bool,
     /// Keep the cluster, even after a failure

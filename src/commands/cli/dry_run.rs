@@ -10,7 +10,7 @@ use joinder_model::event::FAST_MODE_SUMMARY;
 use joinder_model::workflow::{CaseFilter, Discovery, Load, NodeSettings, value_name};
 use joinder_system::clock::human_duration;
 use joinder_tasks::invariant::Invariant;
-use joinder_tasks::plan::{Language, Plan, Task};
+use joinder_tasks::plan::{Language, Plan, Step, Task};
 
 /// The text of `--dry-run` for one case: its cluster, warnings, known bugs and tasks. `nodes` has the images and programs of the
 /// command line.
@@ -281,6 +281,12 @@ fn write_task(task: &Task, indent: &str, text: &mut String) {
     );
 
     let inner_indent = format!("{indent}   ");
+    if matches!(&task.step, Step::Upgrade(upgrade) if upgrade.takes_shortcuts) {
+        let _ = writeln!(
+            text,
+            "{inner_indent}fast: old static pods are stopped early"
+        );
+    }
     for fault in &task.faults {
         let _ = writeln!(
             text,
