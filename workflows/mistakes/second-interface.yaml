@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # Without an `advertiseAddress`, kubeadm takes the address of the interface with the default route. The members then reach each other
-# from addresses that are not in their certificates, and etcd refuses such peers.
+# from addresses that are not in their certificates. etcd accepts such a peer only if its name resolves to that address, which here
+# is true of the new member alone: it publishes its name, but refuses the leader's snapshot.
 version: 2
 summary: The second control plane advertises the address of another network than the first
 cluster:
@@ -20,7 +21,7 @@ tasks:
       controlPlane:
         localAPIEndpoint: {advertiseAddress: null}
   expect:
-    joins: {cp2: {fails: is not started, residue: unnamed-learner}}
+    joins: {cp2: {fails: in sync with leader, residue: named-learner}}
     logs: {etcd: {some: [does not match any of DNSNames]}}
 - {name: clean up, repair: {}}
 - name: join again
