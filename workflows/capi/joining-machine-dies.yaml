@@ -1,7 +1,9 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# etcd takes one new member at a time. Does anybody remove the member of a machine that dies right after it was added?
+# fails: members: voters 1, learners 1
+# etcd takes one new member at a time. Cluster API 1.14.2 never removes the learner of the dead machine, so no other machine can join.
+# Ten minutes of the run are the default time that a MachineHealthCheck waits for a Node. See docs/guides/cluster-api.md.
 version: 2
-summary: A machine dies while it joins, and another one waits for its turn
+summary: One of two joining machines dies; this fails with Cluster API 1.14.2
 vars:
   clusterApi: v1.14.2
 cluster:

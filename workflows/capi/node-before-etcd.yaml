@@ -1,8 +1,9 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
+# fails: members: voters 2, learners 0
 # kubernetes-sigs/cluster-api#14197. Without the feature gate ControlPlaneKubeletLocalMode, kubeadm lets the kubelet register the Node before
-# it adds the etcd member. KubeadmControlPlane sets the gate for 1.31 and newer; since 1.35 it cannot be turned off.
+# it adds the etcd member. KubeadmControlPlane sets the gate for 1.31 and newer; since 1.36 it is always on.
 version: 2
-summary: Control planes whose Node exists before their etcd member join under Cluster API's eyes
+summary: Nodes register before their etcd members start; this fails with Cluster API 1.14.2
 vars:
   clusterApi: v1.14.2
   parallel: "true"
@@ -27,6 +28,8 @@ tasks:
   # etcd starts late, as where its image must be pulled first
   - {id: cp2 pulls, on: {call: MemberAdd, node: cp2, at: answer}, do: {pause: {what: kubelet, nodes: cp2}}, until: "{{ .vars.pull }}"}
   - {id: cp3 pulls, on: {call: MemberAdd, node: cp3, at: answer}, do: {pause: {what: kubelet, nodes: cp3}}, until: "{{ .vars.pull }}"}
+  expect:
+    members: {voters: 3, learners: 0}
 - name: delete
   force: true
   delete: {}
