@@ -4,7 +4,6 @@
 //! two searches in a row find nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -13,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::kubeconfig::KubeconfigFile;
-use super::unfreeze::{CGROUP_ROOT, unfreeze};
+use super::unfreeze::unfreeze_during;
 use joinder_containers::engine::label::Labels;
 use joinder_containers::engine::{Container, ContainerEngine, EngineError, Network, Volume};
 use joinder_system::clock::human_duration;
@@ -76,11 +75,11 @@ pub async fn remove_by_labels(
 /// The error of the last attempt.
 pub async fn remove_node(engine: &dyn ContainerEngine, name: &str) -> Result<(), EngineError> {
     for _ in 1..NODE_REMOVAL_ATTEMPTS {
-        // A frozen process does not end when it is killed, which makes the engine give up.
-        if let Ok(container) = engine.inspect_container(name).await {
-            unfreeze(Path::new(CGROUP_ROOT), &container.id);
-        }
-        if engine.remove_container(name).await.is_ok() {
+        let removed = match engine.inspect_container(name).await {
+            Ok(container) => unfreeze_during(&container.id, engine.remove_container(name)).await,
+            Err(_) => engine.remove_container(name).await,
+        };
+        if removed.is_ok() {
             return Ok(());
         }
     }
@@ -201,8 +200,7 @@ impl Removal<'_> {
         outcomes
     }
 
-    /// Tries once to remove each matching container, in parallel. Frozen processes in a container are unfrozen first, because they would
-    /// not end when they are killed.
+    /// Tries once to remove each matching container, in parallel.
     async fn remove_containers(&mut self) -> Vec<Outcome> {
         let containers = match call_engine(self.engine.list_containers(self.labels)).await {
             Ok(containers) => containers,
@@ -212,10 +210,9 @@ impl Removal<'_> {
         let mut removals = Vec::new();
         for container in &containers {
             self.queue_kubeconfig_for_removal(&container.labels);
-            unfreeze(Path::new(CGROUP_ROOT), &container.id);
             removals.push(Outcome::await_call(
                 describe_container(container),
-                self.engine.remove_container(&container.name),
+                unfreeze_during(&container.id, self.engine.remove_container(&container.name)),
             ));
         }
         join_all(removals).await

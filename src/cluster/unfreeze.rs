@@ -3,8 +3,13 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
+use std::time::Duration;
 
-pub(super) const CGROUP_ROOT: &str = "/sys/fs/cgroup";
+use tokio::time::sleep;
+
+const CGROUP_ROOT: &str = "/sys/fs/cgroup";
+const UNFREEZE_INTERVAL: Duration = Duration::from_millis(300);
 /// How deep below the root an engine puts a container's cgroup, as in `system.slice/docker-ID.scope`.
 const MAX_CONTAINER_DEPTH: usize = 4;
 /// A node has some hundred.
@@ -24,9 +29,22 @@ const FREEZER_V2: Freezer = Freezer {
     thawed_state: "0",
 };
 
+/// Awaits a call that ends a container, and unfreezes the container's cgroups for as long as it takes.
+///
+/// Once before the call is not enough: runc freezes a pod while it updates the pod's limits, and may be killed in between.
+pub(super) async fn unfreeze_during<T>(container_id: &str, call: impl Future<Output = T>) -> T {
+    let mut call = pin!(call);
+    loop {
+        tokio::select! {
+            result = &mut call => return result,
+            () = sleep(UNFREEZE_INTERVAL) => unfreeze(Path::new(CGROUP_ROOT), container_id),
+        }
+    }
+}
+
 /// Unfreezes all cgroups below that of the container with this id, so that their processes can be killed. The container's own cgroup is
 /// left to the engine. Does nothing if it is not found below `root`, as with an engine on another machine.
-pub(super) fn unfreeze(root: &Path, container_id: &str) {
+fn unfreeze(root: &Path, container_id: &str) {
     // an empty or short id would match the cgroups of other containers
     if !is_container_id(container_id) {
         return;
@@ -81,7 +99,7 @@ impl Freezer {
             return;
         };
         if self.frozen_states.contains(&state.trim()) {
-            // This fails without root permissions. The removal of the container is then tried anyway.
+            // This fails without root permissions. The engine then reports that the container does not end.
             let _ = fs::write(state_file, self.thawed_state);
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use joinder_model::event::{Event, EventRecord, KubeadmCall};
 
-use crate::{assert_exit_code, capacity, leftovers, run_workflow, succeeds};
+use crate::{assert_exit_code, capacity, leftovers, run_workflow};
 
 /// Runs a shipped workflow, which must pass, and returns the calls of kubeadm to etcd that went through joinder's proxy.
 pub(crate) fn proxied_calls_of(cluster: &str, workflow: &str, args: &[&str]) -> Vec<KubeadmCall> {
@@ -76,40 +76,37 @@ fn a_lost_answer_and_a_kubeadm_that_is_killed_between_two_calls() {
     assert_eq!(held.status_code, Some(0));
 }
 
-/// A process in a frozen cgroup does not end when its node is killed, so the removal would time out.
+const FROZEN_CGROUP: &str = r#"
+version: 2
+vars:
+  freeze: |
+    set -e
+    if [ -d /sys/fs/cgroup/freezer ]; then group=/sys/fs/cgroup/freezer/still; else group=/sys/fs/cgroup/still; fi
+    mkdir -p "$group"
+    setsid sleep 600 >/dev/null 2>&1 &
+    echo $! >"$group/cgroup.procs"
+    if [ -e "$group/freezer.state" ]; then echo FROZEN >"$group/freezer.state"; else echo 1 >"$group/cgroup.freeze"; fi
+cluster: {controlPlanes: 1}
+tasks:
+- {name: create, create: {}}
+- {name: freeze, exec: {nodes: cp1, script: "{{ .vars.freeze }}"}}
+- {name: kill, restart: {nodes: cp1, how: kill}}
+- {name: freeze again, exec: {nodes: cp1, script: "{{ .vars.freeze }}"}}
+- {name: delete, force: true, delete: {}}
+"#;
+
+/// On cgroup v1, a process in a frozen cgroup does not end when its node is killed.
 #[test]
 #[ignore = "needs an engine and joinder's images"]
-fn a_node_with_a_frozen_group_is_removed() {
+fn a_node_with_a_frozen_group_is_killed_and_removed() {
     let _room = capacity::reserve(1);
     let dir = tempfile::tempdir().expect("a folder");
-    let artifacts = dir.path().display().to_string();
-    succeeds(&[
-        "create",
-        "cluster",
-        "--name",
-        "real-thaw",
-        "--nodes-only",
-        "--artifacts",
-        &artifacts,
-    ]);
-    let freeze = r#"set -e
-if [ -d /sys/fs/cgroup/freezer ]; then group=/sys/fs/cgroup/freezer/still; else group=/sys/fs/cgroup/still; fi
-mkdir "$group"
-setsid sleep 600 >/dev/null 2>&1 &
-echo $! >"$group/cgroup.procs"
-if [ -e "$group/freezer.state" ]; then echo FROZEN >"$group/freezer.state"; else echo 1 >"$group/cgroup.freeze"; fi"#;
-    succeeds(&[
-        "exec",
-        "--name",
-        "real-thaw",
-        "cp1",
-        "--",
-        "sh",
-        "-c",
-        freeze,
-    ]);
+    let file = dir.path().join("frozen.yaml");
+    std::fs::write(&file, FROZEN_CGROUP).expect("written");
 
-    succeeds(&["delete", "cluster", "--name", "real-thaw"]);
+    let output = run_workflow(&file, "real-thaw", &dir.path().join("artifacts"), &[]);
+
+    assert_exit_code(&output, 0);
     assert_eq!(leftovers("real-thaw"), [""; 0]);
 }
 

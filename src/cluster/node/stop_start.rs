@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 use super::boot::{BOOT_TIMEOUT, boot_wait_options};
 use super::connection::{ContainerProblem, Node};
 use super::node_error::Result;
+use crate::unfreeze::unfreeze_during;
 use joinder_model::event::Role;
 use joinder_system::wait::{Attempt, wait};
 
@@ -39,6 +40,15 @@ impl Node {
         // node is down already.
         let _ = self.lift_disk_limit().await;
 
+        let container = self.engine.inspect_container(&self.name).await?;
+        unfreeze_during(&container.id, self.end_container(grace, cancel)).await
+    }
+
+    async fn end_container(
+        &self,
+        grace: Option<Duration>,
+        cancel: &CancellationToken,
+    ) -> Result<ContainerProblem> {
         match grace {
             Some(grace) => self.engine.stop_container(&self.name, grace).await?,
             None => self.engine.signal_container(&self.name, "SIGKILL").await?,
