@@ -468,8 +468,8 @@ impl RestoreProcedure<'_> {
         Ok(())
     }
 
-    /// Restarts the kubelets, controller managers and schedulers on all running nodes, because their caches have the state from
-    /// before the restore. Waits until the restored nodes are Ready.
+    /// Restarts the kubelets, controller managers, schedulers, kube-proxy and CoreDNS on all running nodes, because their caches have
+    /// the state from before the restore. Waits until the restored nodes are Ready.
     async fn restart_clients(&self) -> Result<()> {
         let mut running_nodes = Vec::new();
         for node in &self.cluster.nodes {
