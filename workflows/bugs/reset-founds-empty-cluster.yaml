@@ -13,9 +13,9 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-# both would be about two different clusters
+# These compare the members of one cluster. Whether there are two is what the task `no second cluster` checks.
 load: {off: true}
-invariants: {off: [one-cluster]}
+invariants: {off: [one-cluster, one-leader, same-list, data-equal]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
