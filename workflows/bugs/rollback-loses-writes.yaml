@@ -30,10 +30,12 @@ tasks:
 - name: join
   timeout: 5m
   join: {}
+# kubeadm lists the members and then checks their status: once before its backup, and once after etcd's restart. Each list is held
+# until the partition is in place, because the check follows within milliseconds.
 - name: the third will be cut off
-  fault: {id: third, on: {phase: upgrade/control-plane}, do: {partition: {from: cp3, to: [cp1, cp2]}}}
+  fault: {id: third, on: {call: MemberList, at: answer}, do: {partition: {from: cp3, to: [cp1, cp2]}}}
 - name: the second will be cut off
-  fault: {id: second, on: {phase: upgrade/etcd}, do: {partition: {from: cp2, to: [cp1, cp3]}}}
+  fault: {id: second, on: {call: MemberList, since: Status, at: answer}, do: {partition: {from: cp2, to: [cp1, cp3]}}}
 - name: upgrade
   timeout: 15m
   upgrade: {to: "{{ .vars.kubernetes }}", nodes: first, fails: etcd}
