@@ -2,7 +2,7 @@
 # What several scripts share: where they stand, how they speak, how they reach the container engine. Sourced, not run.
 
 if [ "$(uname -s)" != Linux ]; then
-  echo "error: $0 needs Linux. Here, only scripts/quickstart, and scripts/test without --all, work through Docker" >&2
+  echo "error: $0 needs Linux. Here, only scripts/quickstart, and scripts/test without --ci or --all, work through Docker" >&2
   exit 1
 fi
 
@@ -117,8 +117,22 @@ find_or_pull_image() {
     fail "${JOINDER_IMAGES:-images/kindest-node} lists no node image with the minor version of $(default_version KUBERNETES): correct it, or unset JOINDER_IMAGES"
   if has_image "$published" || has_image "${published%@*}"; then return; fi
   say "pull ${published%@*} (log: ${log#"$ROOT/"})"
-  curl -sS --fail --noproxy '*' --unix-socket "${SOCKET#unix://}" -X POST "http://engine/images/create?fromImage=$published" >"$log" 2>&1 &&
-    has_image "$published"
+  if pull_image "$published" >"$log" 2>&1 && has_image "$published"; then return; fi
+
+  say "the pull has failed: $(tail -n 1 "$log")"
+  if grep -qiE 'unauthorized|no basic auth|toomanyrequests|rate limit' "$log"; then
+    say "the registry wants a login: run docker login, then this script again"
+  fi
+  return 1
+}
+
+# Only Docker's client knows the credentials of `docker login`. Podman's users may not have it.
+pull_image() { # IMAGE
+  if command -v docker >/dev/null; then
+    DOCKER_CONTEXT='' docker --host "$SOCKET" pull "$1"
+  else
+    curl -sS --noproxy '*' --unix-socket "${SOCKET#unix://}" -X POST "http://engine/images/create?fromImage=$1"
+  fi
 }
 
 # kind and old releases have no --offline: their nodes forward DNS queries, and route Service addresses to the host until kube-proxy runs.

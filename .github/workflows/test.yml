@@ -1,13 +1,16 @@
-# Both forms of scripts/test, and the README's commands with kind's published node images.
+# scripts/test, and the README's commands with kind's published node images. Every night, scripts/test runs all real tests.
 name: Test
 on:
   pull_request:
   push:
     branches: [main]
+  schedule:
+  - cron: 43 0 * * *
+  workflow_dispatch:
 permissions:
   contents: read
 concurrency:
-  group: test-${{ github.ref }}
+  group: test-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 jobs:
   # As an ordinary user on Ubuntu.
@@ -44,9 +47,11 @@ jobs:
     - run: git config --global --add safe.directory "$PWD"
     - run: scripts/test --quick
 
-  all:
+  real:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
+    env:
+      MODE: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--all' || '--ci' }}
     steps:
     - uses: actions/checkout@v7
       with:
@@ -63,18 +68,18 @@ jobs:
         path: |
           target
           ~/test-cache
-        key: test-all-${{ hashFiles('Cargo.lock', 'images/**', 'src/containers/image/default_versions.rs') }}
-        restore-keys: test-all-
+        key: test${{ env.MODE }}-${{ hashFiles('Cargo.lock', 'images/**', 'src/containers/image/default_versions.rs') }}
+        restore-keys: test${{ env.MODE }}-
     - name: Test
       run: |
         # The script needs root on Debian, and starts an engine there. Engines and image builds cannot mount on the container's overlay.
-        docker run --rm --init --privileged --cgroupns host --env CI \
+        docker run --rm --init --privileged --cgroupns host --env CI --env MODE \
           --volume "$PWD:/joinder" --workdir /joinder --volume "$(go env GOROOT):/usr/local/go:ro" --volume /lib/modules:/lib/modules:ro \
           --volume /var/lib/docker --volume /tmp --volume "$HOME/test-cache:/root/.cache" rust:1.95-bookworm sh -ec '
             git config --global --add safe.directory "*"
             rustup component add rustfmt clippy
             export CARGO_HOME=/root/.cache/cargo CARGO_INCREMENTAL=0 PATH=$PATH:/root/.cache/cargo/bin
-            scripts/test --all'
+            scripts/test "$MODE"'
     - if: always()
       run: sudo chown -R "$USER" . ~/test-cache
     - uses: actions/upload-artifact@v7
@@ -103,9 +108,7 @@ jobs:
     - name: Run the README's commands outside of the checkout
       run: |
         mkdir "$RUNNER_TEMP/readme"
-        # except those that need a log or a configuration of the reader's own
-        # shellcheck disable=SC2016
-        sed -n '/^```sh/,/^```/{/^joinder /p}' README.md | grep -vE '\.(log|yaml)( |$)' >"$RUNNER_TEMP/readme/commands"
+        scripts/support/readme-commands >"$RUNNER_TEMP/readme/commands"
         cd "$RUNNER_TEMP/readme"
         joinder doctor
         bash -ex -o pipefail commands

@@ -10,5 +10,6 @@ mod recorded_output;
 mod recovery;
 mod reference;
 mod schema;
+mod scripts;
 mod stub_machine;
 mod verifiers;

@@ -1,10 +1,12 @@
-//! The real tests of `scripts/test` without `--all`. They need no privileges, work with any node image, and judge no times.
+//! The real tests of a plain `scripts/test`. They need no privileges, work with any node image, and judge no times.
 
 use std::path::Path;
 
 use crate::assertions::assert_contains;
+use crate::bystanders::Bystanders;
+use crate::cluster::KeptCluster;
 use crate::faults::proxied_calls_of;
-use crate::{assert_exit_code, capacity, combined_output, leftovers, run_workflow};
+use crate::{assert_exit_code, capacity, combined_output, leftovers, run_workflow, succeeds};
 
 #[test]
 #[ignore = "needs an engine and a node image"]
@@ -37,4 +39,19 @@ fn one_refused_request_to_the_api_server_ends_a_join() {
     );
 
     assert!(calls_to_etcd.is_empty(), "{calls_to_etcd:?}");
+}
+
+#[test]
+#[ignore = "needs an engine and a node image"]
+fn cleaning_up_removes_only_what_joinder_has_created() {
+    let _room = capacity::reserve(1);
+    let cluster = KeptCluster { name: "real-tidy" };
+    succeeds(&["create", "cluster", "--nodes-only", "--name", cluster.name]);
+    let bystanders = Bystanders::create_next_to(cluster.name);
+
+    succeeds(&["gc"]);
+    succeeds(&["delete", "cluster", "--name", cluster.name]);
+
+    assert_eq!(leftovers(cluster.name), [""; 0]);
+    assert_eq!(bystanders.count(), [1, 1, 1]);
 }

@@ -1,5 +1,5 @@
 //! The real thing: a container engine, node images, kubeadm and etcd. `scripts/test --all` prepares all of that. Each test begins by
-//! reserving room for its clusters, whose names no other test uses.
+//! reserving room for its clusters, whose names begin with `real-`, and are used by no other test.
 //! Those whose names begin with `long_` are left to `scripts/verify long-tests`.
 //!
 //! `JOINDER_BIN` names the program under test; without it, cargo's own build is used.
@@ -13,6 +13,7 @@
 #[path = "../common/assertions.rs"]
 mod assertions;
 mod basic;
+mod bystanders;
 mod capacity;
 mod cluster;
 mod engines;
@@ -138,7 +139,7 @@ async fn engine() -> DockerEngine {
     DockerEngine::connect().await.expect("an engine")
 }
 
-/// The names of the cluster's containers, volumes and networks in the engine. (`scripts/test` compares the whole engine before and after.)
+/// The names of the cluster's containers, volumes and networks in the engine.
 fn leftovers(cluster: &str) -> Vec<String> {
     let labels = [format!("{}={cluster}", label::CLUSTER)];
     block_on(async {
