@@ -15,6 +15,9 @@ mkdir -p "$LOGS"
 # rustup and Go's archive install where a CI job or sudo does not look; an ordinary user has no sbin
 PATH=$PATH:${HOME:-/root}/.cargo/bin:/usr/local/go/bin:/usr/local/sbin:/usr/sbin:/sbin
 
+# rustc's allocator is faster with huge pages
+export MALLOC_CONF=${MALLOC_CONF:-thp:always,metadata_thp:always}
+
 # seconds count from the first script's start, also in the ones that it calls
 export JOINDER_SCRIPTS_BEGAN=${JOINDER_SCRIPTS_BEGAN:-$EPOCHSECONDS}
 

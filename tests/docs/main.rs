@@ -10,6 +10,8 @@ mod recorded_output;
 mod recovery;
 mod reference;
 mod schema;
+#[cfg(feature = "schema-tests")]
+mod schema_validator;
 mod scripts;
 mod stub_machine;
 mod verifiers;

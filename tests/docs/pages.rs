@@ -185,6 +185,7 @@ fn every_block_is_planned() {
     }
 }
 
+#[cfg(feature = "schema-tests")]
 #[test]
 fn every_block_is_valid_by_the_schema() {
     let validator = jsonschema::validator_for(&language::schema()).expect("a schema");
