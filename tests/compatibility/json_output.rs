@@ -1,14 +1,19 @@
 //! The fields of `-o json`. Those of 3386907 include all that 65aaddb has. `workflows.rs` covers `run --list`.
 
 use joinder_cluster::kubeadm::predict::{Advice, Answer, Finding};
+use joinder_model::event::EventRecord;
+use joinder_model::state::RunState;
 use joinder_report::{
     ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, NodeStatus, SlotSnapshot,
+    results_as_json,
 };
 use serde_json::{Value, json};
 
 use super::mock_engine;
 use super::searches::stored_search;
-use super::support::{FIRST, FOURTH, Folder, RELEASES, SECOND, THIRD, lost_fields, parse_json};
+use super::support::{
+    FIFTH, FIRST, FOURTH, Folder, RELEASES, SECOND, THIRD, lost_fields, parse_json,
+};
 
 /// Asserts that `today` has all fields of the output that is stored under this name, for each release that has it.
 fn assert_keeps_fields(name: &str, today: &Value) {
@@ -50,6 +55,33 @@ fn commands_without_an_engine_keep_their_fields() {
 }
 
 #[test]
+fn the_results_of_a_failed_run_keep_their_fields() {
+    let folder = Folder::new();
+    folder.write(
+        "fails.yaml",
+        "version: 1\ntasks: [{name: fails, cmd: 'false'}]",
+    );
+
+    assert_output_keeps_fields(&folder, "run-failed", "run fails.yaml", 100);
+}
+
+/// Verdicts need running nodes, so this replays the events of the run whose results the release has printed.
+#[test]
+fn the_results_of_a_run_with_a_cluster_keep_their_fields() {
+    let mut state = RunState::default();
+    for line in FIFTH.read("runs/demo.jsonl.gz").lines() {
+        let record: EventRecord = serde_json::from_str(line).expect("an event");
+        state.apply(&record);
+    }
+    let released = parse_json(&FIFTH.read("json/run.json"));
+
+    let cases = results_as_json(&state);
+
+    assert_eq!(lost_fields(&released["cases"], &cases), [""; 0]);
+    assert_eq!(cases[0]["result"], released["cases"][0]["result"]);
+}
+
+#[test]
 fn the_points_of_a_search_keep_their_fields() {
     assert_output_keeps_fields(&stored_search(), "explore-list", "explore join --list", 0);
 }
@@ -73,8 +105,15 @@ fn explain_keeps_the_fields_and_the_exit_code_of_each_result() {
 }
 
 #[test]
+fn a_manual_procedure_keeps_its_fields() {
+    let output = Folder::new().joinder("explain orphan-learner -o json", 0);
+
+    assert_keeps_fields("explain-procedure", &parse_json(&output.stdout));
+}
+
+#[test]
 fn a_cluster_of_a_release_is_listed_with_the_same_fields() {
-    for release in [SECOND, THIRD, FOURTH] {
+    for release in [SECOND, THIRD, FOURTH, FIFTH] {
         let folder = Folder::new();
         mock_engine::start(&folder, release);
 

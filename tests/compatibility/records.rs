@@ -10,15 +10,16 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::support::{
-    FIRST, FOURTH, Folder, Release, SECOND, THIRD, lost_fields, parse_json, read_text,
+    FIFTH, FIRST, FOURTH, Folder, Release, SECOND, THIRD, lost_fields, parse_json, read_text,
 };
 
-/// Runs in format 4: a join with a fault, etcd without Kubernetes, a failed join with the facts about its cause, and a new cluster.
-const RUNS: [(Release, &str); 4] = [
+/// Runs in format 4: a join with a fault, etcd without Kubernetes, a failed join with the facts about its cause, and two new clusters.
+const RUNS: [(Release, &str); 5] = [
     (SECOND, "runs/etcd-killed.jsonl.gz"),
     (SECOND, "runs/etcd-grow.jsonl.gz"),
     (THIRD, "runs/list-answer-lost.jsonl.gz"),
     (FOURTH, "runs/create-cluster.jsonl.gz"),
+    (FIFTH, "runs/demo.jsonl.gz"),
 ];
 const LEDGERS: [&str; 2] = [
     "docs/results/rounds/2026-12-21-parallel.jsonl",
@@ -101,6 +102,7 @@ fn events_of_format_4_give_a_report_and_the_same_verdicts() {
         "tasks 9 passed; verdicts 9 passed",
         "tasks 2 passed, 1 failed; verdicts 1 passed, 2 failed",
         "exit code 0",
+        "exit code 0",
     ]) {
         let folder = Folder::new();
         folder.write("run/events.jsonl", &release.read(run));
@@ -157,6 +159,7 @@ fn ledgers_lose_no_key() {
         .map(|name| folder.read(name))
         .into_iter()
         .chain([SECOND, THIRD].map(|release| release.read("qualify/rounds.jsonl.gz")))
+        .chain([FIFTH.read("rounds.jsonl")])
     {
         ledger
             .lines()
@@ -283,6 +286,7 @@ fn a_saved_cluster_is_read_and_loses_no_key() {
         (THIRD, "saved", 1),
         (THIRD, "saved-format-2", 2),
         (FOURTH, "saved", 1),
+        (FIFTH, "saved", 1),
     ] {
         let description = release.read(&format!("{name}/cluster.json"));
         assert_eq!(parse_json(&description)["format"], format);
@@ -308,18 +312,20 @@ fn a_saved_cluster_is_read_and_loses_no_key() {
 
 #[test]
 fn a_file_of_explain_save_gives_the_same_result() {
-    let folder = Folder::new();
-    folder.write("facts.json", &FOURTH.read("explain/facts.json"));
-    let released = parse_json(&FOURTH.read("json/explain-facts.json"));
+    for (release, name) in [(FOURTH, "facts"), (FIFTH, "facts-with-etcd")] {
+        let folder = Folder::new();
+        folder.write("facts.json", &release.read(&format!("explain/{name}.json")));
+        let released = parse_json(&release.read(&format!("json/explain-{name}.json")));
 
-    let output = folder.joinder("explain facts.json -o json", 102);
+        let output = folder.joinder("explain facts.json -o json", 102);
 
-    let printed = parse_json(&output.stdout);
-    assert!(output.stdout.contains("demo-control-plane-1"), "{output:?}");
-    assert_eq!(warnings(&output.stderr), [""; 0]);
-    assert_eq!(lost_fields(&released, &printed), [""; 0]);
-    assert_eq!(
-        printed["diagnoses"][0]["result"],
-        released["diagnoses"][0]["result"]
-    );
+        let printed = parse_json(&output.stdout);
+        assert!(output.stdout.contains("demo-control-plane-1"), "{output:?}");
+        assert_eq!(warnings(&output.stderr), [""; 0], "{release:?}");
+        assert_eq!(lost_fields(&released, &printed), [""; 0], "{release:?}");
+        assert_eq!(
+            printed["diagnoses"][0]["result"], released["diagnoses"][0]["result"],
+            "{release:?}"
+        );
+    }
 }

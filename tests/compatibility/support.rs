@@ -14,7 +14,8 @@ pub(crate) const FIRST: Release = Release("65aaddb");
 pub(crate) const SECOND: Release = Release("3386907");
 pub(crate) const THIRD: Release = Release("e096be70");
 pub(crate) const FOURTH: Release = Release("870258d0");
-pub(crate) const RELEASES: [Release; 4] = [FIRST, SECOND, THIRD, FOURTH];
+pub(crate) const FIFTH: Release = Release("ec4a185b");
+pub(crate) const RELEASES: [Release; 5] = [FIRST, SECOND, THIRD, FOURTH, FIFTH];
 
 /// A released commit.
 #[derive(Clone, Copy, Debug)]

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::support::{FOURTH, Folder, RELEASES, SECOND, THIRD, parse_json, read_text};
+use super::support::{FIFTH, FOURTH, Folder, RELEASES, SECOND, THIRD, parse_json, read_text};
 
 /// These expect more nodes than they have, on purpose, and so have gained a warning.
 const IMPOSSIBLE: [&str; 2] = [
@@ -183,6 +183,13 @@ fn the_action_and_the_reusable_workflow_keep_their_inputs_and_require_no_new_one
         (SECOND, "action.yml", "/inputs", 3),
         (THIRD, "action.yml", "/inputs", 3),
         (FOURTH, "action.yml", "/inputs", 3),
+        (FIFTH, "action.yml", "/inputs", 3),
+        (
+            FIFTH,
+            ".github/workflows/parts.yml",
+            "/on/workflow_call/inputs",
+            6,
+        ),
         (
             FOURTH,
             ".github/workflows/parts.yml",

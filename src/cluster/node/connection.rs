@@ -214,8 +214,8 @@ fn is_supported_agent(version: &str) -> bool {
     ) else {
         return false;
     };
-    // Release 0.4.0 was made without changing its version.
-    let is_release = agent.pre.is_empty() || version == "0.4.0-dev";
+    // Releases 0.4.0 and 0.5.0 were made without changing their versions.
+    let is_release = agent.pre.is_empty() || matches!(version, "0.4.0-dev" | "0.5.0-dev");
     agent == host || (is_release && (OLDEST_SUPPORTED_AGENT..host).contains(&agent))
 }
 
