@@ -82,6 +82,49 @@ mod tests {
     }
 
     #[test]
+    fn a_password_with_symbols_is_masked_whole() {
+        let templates = [
+            "ansible_become_password: §",
+            "hook failed: registry_password: § was refused",
+            "{user: root, password: §, port: 22}",
+            r#"{"msg":"vault_password: §","level":"info"}"#,
+            r"stdout: db_pass: §\nuser: root",
+            "  apiToken: '§'",
+        ];
+        let passwords = "P@ssw0rd Xk9#mQ2!vL7@ aB3-dE6-gH9-jK2 Tr0ub4dor&3xyz se;cr|et,1 p)ss(w0rd $ecret123! *Xk9mQ2 \
+                         $uperSecret *Summer_Rain correct-horse-battery xKqPzWmB 20270102";
+
+        for template in templates {
+            let masked = template.replace('§', MASK);
+            for password in passwords.split(' ') {
+                assert_eq!(mask(&template.replace('§', password)), masked, "{password}");
+            }
+            assert_eq!(mask(&masked), masked, "a second pass changes nothing");
+        }
+        for template in ["password = §", "become_pass=§ -v", "?token=§&page=2"] {
+            let masked = template.replace('§', MASK);
+            assert_eq!(mask(&template.replace('§', "Tr0u@4&3x")), masked);
+        }
+    }
+
+    #[test]
+    fn errors_that_name_a_secret_stay_readable() {
+        for text in [
+            "error uploading token: Unauthorized",
+            "cannot create bootstrap token: couldn't connect, or secret: NotFound.",
+            "failed to generate token: crypto/rand: blocked; bad credentials: x509: unknown authority",
+            r#"unable to create token: Post "https://10.0.0.1:6443/api": EOF"#,
+            "error downloading the secret: kubeadm-certs is forbidden",
+            r#"discovery.bootstrapToken.token: Invalid value: "": the token is invalid"#,
+            "cannot validate token: 10.0.0.1:6443 refused, see token: https://example.org/a",
+            "HostPath:nil,Secret:nil,NFS:nil,ISCSI:nil",
+            "password: $DB_PASSWORD, token: <your-token>, secret: {{ .vars.pw1 }}, passphrase: ********",
+        ] {
+            assert_eq!(mask(text), text);
+        }
+    }
+
+    #[test]
     fn ordinary_text_stays() {
         for text in [
             HEX,

@@ -6,7 +6,7 @@ use std::ops::Range;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use super::ordinary_values::is_harmless_value;
+use super::ordinary_values::{is_harmless_value, is_placeholder, reads_like_a_message};
 use super::replacement::MASK;
 use super::secret_names::{NAME_HINTS, is_flag, is_in_capitals, is_secret_name, takes_login};
 
@@ -226,7 +226,13 @@ impl<'a> NameValuePair<'a> {
         // Skip the closing quote of a name in JSON, which may be escaped.
         let after_quote = after_name.trim_start_matches(QUOTING);
         let (separator, after_separator) = split_separator(after_quote)?;
-        let range_after_separator = find_leading_value(after_separator)?;
+        let is_value_quoted = after_separator.starts_with(QUOTING);
+        let is_yaml_value = after_quote.starts_with(": ") && !is_value_quoted;
+        let range_after_separator = if is_yaml_value {
+            0..measure_yaml_value(after_separator)
+        } else {
+            find_leading_value(after_separator)?
+        };
 
         // The range is relative to the end of the separator, and must be relative to the start of `after_name`.
         let separator_end = after_name.len() - after_separator.len();
@@ -234,7 +240,7 @@ impl<'a> NameValuePair<'a> {
         Some(Self {
             name,
             is_name_quoted: after_quote.len() < after_name.len(),
-            is_value_quoted: after_separator.starts_with(QUOTING),
+            is_value_quoted,
             separator,
             value: &after_name[value_range.clone()],
             value_range,
@@ -247,15 +253,19 @@ impl<'a> NameValuePair<'a> {
         match self.separator {
             Separator::Equals | Separator::ValueKey => true,
             Separator::SpacedEquals => {
-                self.is_value_quoted || is_in_capitals(self.name) || looks_random(self.value)
+                self.is_value_quoted || is_in_capitals(self.name) || !self.is_value_prose()
             }
             Separator::NextItem => is_flag(self.name) && !is_flag(self.value),
             Separator::Colon => {
-                is_in_capitals(self.name) || self.is_name_quoted || looks_random(self.value)
+                is_in_capitals(self.name) || self.is_name_quoted || !self.is_value_prose()
             }
             Separator::Blank if is_flag(self.name) => is_secret_after_flag(self.value),
             Separator::Blank => is_secret_in_sentence(self.value),
         }
+    }
+
+    fn is_value_prose(&self) -> bool {
+        reads_like_a_message(self.value) && !looks_random(self.value)
     }
 }
 
@@ -328,8 +338,38 @@ fn find_leading_value(text: &str) -> Option<Range<usize>> {
         }
     }
 
-    let end = text.find(ends_unquoted_value).unwrap_or(text.len());
-    Some(0..end)
+    let mut ends = text.match_indices(ends_unquoted_value);
+    let end = ends.find(|(index, _)| !is_ampersand_within_value(&text[*index..]));
+    Some(0..end.map_or(text.len(), |(index, _)| index))
+}
+
+/// Whether `rest` begins with an `&` that begins neither the next command nor the next parameter of a URL.
+fn is_ampersand_within_value(rest: &str) -> bool {
+    let Some(after_ampersand) = rest.strip_prefix('&') else {
+        return false;
+    };
+    let after_word = after_ampersand.trim_start_matches(is_name_char);
+    after_word.len() < after_ampersand.len() && !after_word.starts_with('=')
+}
+
+/// The length of the value without quotes with which `text` begins. It may have any symbol, so only a blank ends it, or the end of a
+/// string or list around it.
+fn measure_yaml_value(text: &str) -> usize {
+    const ENDS_OF_STRING_OR_LINE: [&str; 6] = ["\\n", "\\r", "\\\"", "\",", "\"}", "\"]"];
+    const CLOSING_PUNCTUATION: [char; 8] = [',', ';', '}', ')', ']', '"', '\'', '`'];
+
+    let mut ends = text.char_indices().filter(|(index, character)| {
+        let rest = &text[*index..];
+        character.is_whitespace()
+            || ENDS_OF_STRING_OR_LINE
+                .iter()
+                .any(|end| rest.starts_with(end))
+    });
+    let word = ends.next().map_or(text, |(index, _)| &text[..index]);
+    if word.starts_with(MASK) {
+        return MASK.len();
+    }
+    word.trim_end_matches(CLOSING_PUNCTUATION).len()
 }
 
 /// Returns the value that follows an opening `quote`, up to the closing quote or the end of the line: `abc` for
@@ -348,11 +388,6 @@ fn read_quoted_value(after_quote: &str, quote: char) -> Option<&str> {
 
 fn ends_unquoted_value(c: char) -> bool {
     c.is_whitespace() || "\"'`,;&|\\})]".contains(c)
-}
-
-/// Returns whether a value only stands in for a secret, such as `$TOKEN`, `{{ .env.TOKEN }}`, `<token>` or a mask.
-fn is_placeholder(value: &str) -> bool {
-    value.starts_with(['$', '{', '<', '[', '*'])
 }
 
 fn is_lower_case_word(value: &str) -> bool {

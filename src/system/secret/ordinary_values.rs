@@ -1,5 +1,6 @@
-//! The values that are not masked although they have the name of a secret: short ones, common words and paths. Add an exception here.
+//! The values that are not masked although they have the name of a secret: short ones, common words, paths and placeholders. Add an exception here.
 
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use super::replacement::MASK;
@@ -11,7 +12,7 @@ const MIN_WORD_LENGTH: usize = 8;
 
 /// Masking these, alone or joined with `-`, would hide ordinary text.
 const COMMON_WORDS: &str = "true false none default enabled disabled required optional automatic token password secret file with without \
-                            bootstrap discovery embedded external client certificate certificates serial parallel staged kubernetes \
+                            bootstrap discovery embedded external client certificate certificates certs serial parallel staged kubernetes \
                             kubeadm kubelet kubeconfig etcd joinder cluster control plane worker workers learner followers localhost \
                             postgres redacted";
 const FILE_EXTENSIONS: [&str; 7] = [".key", ".pem", ".crt", ".conf", ".json", ".yaml", ".txt"];
@@ -24,6 +25,49 @@ pub(super) fn is_harmless_value(value: &str) -> bool {
         || is_path(value)
         || value.starts_with("sha256:")
         || value.contains(MASK)
+}
+
+/// Whether a value only stands in for a secret, such as `$TOKEN`, `{{ .env.TOKEN }}`, `<token>` or a mask. A password may begin with the
+/// same symbols, but then has others too, or digits or capitals among small letters.
+pub(super) fn is_placeholder(value: &str) -> bool {
+    if ["{{", "${", "$("]
+        .iter()
+        .any(|start| value.starts_with(start))
+    {
+        return true;
+    }
+    let has_among_small_letters =
+        |is_other: fn(char) -> bool| value.contains(is_other) && value.contains(char::is_lowercase);
+    let is_name = value.starts_with(['$', '*']) && !has_among_small_letters(char::is_uppercase);
+
+    (is_name || value.starts_with(['{', '<', '[']))
+        && !has_among_small_letters(|c| c.is_ascii_digit())
+        && !value.contains(['@', '#', '!', '%', '^', '&', '?', '+', '~'])
+}
+
+/// Whether a value is how an error message goes on after `cannot read token:`, which is with a plain word, the name of a Go package
+/// such as `crypto/rand:`, an address or a URL.
+pub(super) fn reads_like_a_message(value: &str) -> bool {
+    if let Some(package) = value.strip_suffix(':')
+        && package.split(['/', '.', '-']).all(is_plain_word)
+    {
+        return true;
+    }
+
+    let value = value.trim_end_matches(['.', ':']);
+    let is_address = value.parse::<IpAddr>().is_ok() || value.parse::<SocketAddr>().is_ok();
+    let is_url = value.starts_with("https://") || value.starts_with("http://");
+    value.split('\'').all(is_plain_word) || is_address || is_url
+}
+
+/// `expired`, `Unauthorized`, `NotFound` and `EOF` are plain words; `xKqPzWmB` is not.
+fn is_plain_word(word: &str) -> bool {
+    const MIN_LETTERS_AFTER_CAPITAL: usize = 2;
+
+    let mut after_capitals = word.split(char::is_uppercase).skip(1);
+    let has_only_capitals = !word.contains(char::is_lowercase);
+    word.chars().all(char::is_alphabetic)
+        && (has_only_capitals || after_capitals.all(|rest| rest.len() >= MIN_LETTERS_AFTER_CAPITAL))
 }
 
 fn is_too_short(value: &str) -> bool {
