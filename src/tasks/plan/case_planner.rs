@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use super::cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
 };
+use super::join_flags::check_join_flags;
 use super::{
     Language, Plan, Step, Task, UnsupportedPlan, client_load, cluster_checks, faults,
     ignored_settings, installers, known_bad, task_checker, upgrades,
@@ -136,7 +137,9 @@ pub(super) fn plan_case(
     }
     let standalone = standalone_workflow(root, &workflow.cluster, &topology.spec);
     upgrades::extend_default_timeouts(&mut workflow.tasks, &standalone, &topology);
-    check_tasks_and_selectors(&workflow, &topology, &mut findings);
+    if !inputs.cluster.options.is_recorded {
+        check_tasks_and_selectors(&workflow, &topology, &mut findings);
+    }
     warn_of_other_version_in_image(&workflow.cluster, &topology.spec, &mut findings);
     warn_of_lost_upgrade(&workflow, &topology.spec, &mut findings);
     if !inputs
@@ -209,6 +212,7 @@ fn check_tasks_and_selectors(
     let tasks = &workflow.tasks;
     cluster_checks::check_selected_nodes(&workflow.cluster, topology, tasks, findings);
     known_bad::check_entries(&workflow.known_bad, tasks, findings);
+    check_join_flags(tasks, &workflow.known_bad, &KeyPath::default(), findings);
     task_checker::check_tasks(tasks, topology, &topology.spec, &workflow.load, findings);
 }
 

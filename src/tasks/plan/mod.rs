@@ -10,6 +10,7 @@ mod faults;
 mod file_planner;
 mod ignored_settings;
 mod installers;
+mod join_flags;
 mod known_bad;
 mod options;
 mod suggest;

@@ -25,6 +25,8 @@ pub struct PlanOptions {
     pub fast: bool,
     /// Only the shortcuts of upgrades.
     pub fast_upgrades: bool,
+    /// Whether the workflow is that of a recorded run. Its tasks are not checked, because an older joinder may have allowed more.
+    pub is_recorded: bool,
     pub cluster: ClusterFlags,
     /// The engine's networks. A subnet that is chosen while planning avoids them.
     pub networks: Vec<Network>,

@@ -177,6 +177,12 @@ impl<'a> KubeadmArgs<'a> {
     }
 }
 
+/// kubeadm's error if it gets these flags, which are sorted, together with `--config`.
+pub fn describe_mixed_flags<'a>(flags: impl Iterator<Item = &'a str>) -> String {
+    let flags = flags.collect::<Vec<_>>().join(" ");
+    format!("error: can not mix '--config' with arguments [{flags}]")
+}
+
 /// Whether ignoring the preflight check of this name ignores that of the kernel.
 pub fn covers_kernel_check(name: &str) -> bool {
     name.eq_ignore_ascii_case("all") || name.eq_ignore_ascii_case("SystemVerification")
