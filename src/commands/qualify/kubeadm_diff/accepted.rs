@@ -13,7 +13,7 @@ use super::example::{Example, ScenarioId};
 const MAX_FILE_SIZE: u64 = 64 << 20;
 const TITLE: &str = "# Intended changes of kubeadm";
 const EXPLANATION: &str =
-    "written by `joinder qualify --quick --accept`. Only the lines with @@ are read.";
+    "written by `joinder qualify --quick --accept`. The line with @@ identifies each change.";
 const MERGE_MARKERS: [&str; 2] = ["<<<<<<<", ">>>>>>>"];
 
 #[derive(Debug, thiserror::Error)]
@@ -131,7 +131,7 @@ impl AcceptedChanges {
     /// Keeps a mistyped `--accepted` from changing some other file.
     pub(crate) fn check_may_be_written(&self, path: &Path) -> Result<(), AcceptedFileError> {
         let has_title = self.paragraphs.iter().any(|text| text.contains(TITLE));
-        if has_title || self.paragraphs.is_empty() || self.headers().next().is_some() {
+        if has_title || self.paragraphs.is_empty() || self.blocks().next().is_some() {
             return Ok(());
         }
         Err(AcceptedFileError::OtherFile {
@@ -153,7 +153,14 @@ impl AcceptedChanges {
     }
 
     pub(super) fn accepts(&self, change: &Change) -> bool {
-        self.headers().any(|header| header.accepts(change))
+        self.blocks()
+            .any(|(header, text)| header.accepts(change) && change.has_exposed_keys_shown_in(text))
+    }
+
+    /// Whether a block has more scenarios than the change, but no more than have given no result, and shows its edits.
+    pub(super) fn may_accept(&self, change: &Change, undecided_count: usize) -> bool {
+        self.blocks()
+            .any(|(header, text)| is_rest_of_block(change, &header, text, undecided_count))
     }
 
     /// Accepts all `changes`. A block without a change is removed if its scenario was `compared`; returns the IDs of those.
@@ -161,6 +168,7 @@ impl AcceptedChanges {
         &mut self,
         changes: &[Change],
         compared: &BTreeSet<String>,
+        undecided_count: usize,
     ) -> Vec<String> {
         if self.paragraphs.is_empty() {
             self.paragraphs.push(format!("{TITLE}, {EXPLANATION}\n"));
@@ -172,10 +180,19 @@ impl AcceptedChanges {
                 self.paragraphs.push(text);
                 continue;
             };
+            if changes
+                .iter()
+                .any(|change| is_rest_of_block(change, &header, &text, undecided_count))
+            {
+                self.paragraphs.push(text);
+                continue;
+            }
             match changes
                 .iter()
                 .find(|change| header.find_current(change).is_some())
             {
+                // It is written again below, with all of its keys.
+                Some(change) if !change.has_exposed_keys_shown_in(&text) => {}
                 Some(change) => self.paragraphs.push(with_header_of(change, &text)),
                 None if names_any_scenario(&text, compared) => removed.push(header.id),
                 None => self.paragraphs.push(text),
@@ -183,18 +200,47 @@ impl AcceptedChanges {
         }
 
         for change in changes {
-            if !self.accepts(change) {
+            if !self.accepts(change) && !self.may_accept(change, undecided_count) {
                 self.paragraphs.push(change.to_block());
             }
         }
         removed
     }
 
-    fn headers(&self) -> impl Iterator<Item = BlockHeader> {
+    fn blocks(&self) -> impl Iterator<Item = (BlockHeader, &str)> {
         self.paragraphs
             .iter()
-            .filter_map(|text| BlockHeader::parse(text))
+            .filter_map(|text| Some((BlockHeader::parse(text)?, text.as_str())))
     }
+}
+
+/// Whether the change may be what remains of the block's change if some scenarios give no result. Its ID then differs if the smallest
+/// of them is missing.
+fn is_rest_of_block(
+    change: &Change,
+    header: &BlockHeader,
+    block: &str,
+    undecided_count: usize,
+) -> bool {
+    let current_count = BlockHeader::parse(&change.diff).and_then(|current| current.scenario_count);
+    let lacks_undecided_scenarios =
+        header
+            .scenario_count
+            .zip(current_count)
+            .is_some_and(|(accepted, current)| {
+                current < accepted && accepted - current <= undecided_count
+            });
+
+    let is_shown = |line: &str| match line.strip_prefix("  ") {
+        Some(subjects) => subjects.split(", ").all(|subject| block.contains(subject)),
+        None => {
+            !line.starts_with(['-', '+']) || block.lines().any(|shown| shown == line.trim_end())
+        }
+    };
+    let shows_its_edits = change.diff.lines().all(is_shown);
+    lacks_undecided_scenarios
+        && (header.id == change.id || shows_its_edits)
+        && change.has_exposed_keys_shown_in(block)
 }
 
 /// The rest of the block stays, because it may have the user's comments.

@@ -32,6 +32,7 @@ pub(super) struct Change {
     #[serde(default)]
     pub(super) example: Option<Example>,
     /// The first line that `diff` would have with only the scenarios of joinder 0.4, whose files of accepted changes name it so.
+    /// `None` if the newer scenarios show other edits.
     #[serde(default)]
     pub(super) header_in_0_4: Option<String>,
     /// What the example must still show if it is made smaller.
@@ -77,6 +78,33 @@ impl Change {
         })
     }
 
+    /// Whether it lets others read a private key.
+    pub(super) fn exposes_private_key(&self) -> bool {
+        self.list_exposed_keys().next().is_some()
+    }
+
+    /// Whether the text of a block has each private key that this change exposes, with its new mode.
+    pub(super) fn has_exposed_keys_shown_in(&self, block: &str) -> bool {
+        let shown = list_shown_mode_edits(block);
+        self.list_exposed_keys().all(|(file, edit)| {
+            shown
+                .iter()
+                .any(|(subject, shown_edit)| subject.without_node() == file && *shown_edit == edit)
+        })
+    }
+
+    /// Results of joinder 0.4 have their files only in `diff`.
+    fn list_exposed_keys(&self) -> impl Iterator<Item = (Subject, Edit)> {
+        let stored = self.edits.iter().flat_map(|located| {
+            let subjects = located.subjects.iter();
+            subjects.map(|subject| (subject.clone(), located.edit.clone()))
+        });
+        let shown = list_shown_mode_edits(&self.diff).into_iter();
+        stored
+            .chain(shown.map(|(subject, edit)| (subject.without_node(), edit)))
+            .filter(|(subject, edit)| edit.exposes_private_key_in(subject))
+    }
+
     /// Whether a command has stopped working.
     pub(super) fn is_new_failure(&self) -> bool {
         let success = [Outcome::Exited(0).to_string()];
@@ -84,6 +112,21 @@ impl Change {
             .iter()
             .any(|located| located.edit.field.is_empty() && located.edit.removed == success)
     }
+}
+
+/// Reads back the edits of modes that a diff shows, each with one file. Its user may have edited it, so any other line is skipped.
+fn list_shown_mode_edits(diff: &str) -> Vec<(Subject, Edit)> {
+    let lines: Vec<&str> = diff.lines().filter(|line| !line.starts_with('#')).collect();
+    let mut edits = Vec::new();
+    for variant in lines.chunk_by(|_, next| next.starts_with(['-', '+'])) {
+        let Some(edit) = Edit::parse_mode(&variant[1..]) else {
+            continue;
+        };
+        for file in variant[0].trim().split(", ") {
+            edits.push((Subject::File(file.to_owned()), edit.clone()));
+        }
+    }
+    edits
 }
 
 /// One edit, wherever it appears.
@@ -124,11 +167,15 @@ pub(super) fn find_changes(old: &Observations, new: &Observations) -> Vec<Change
             .extract_if(.., |(_, group)| group.scenarios.contains(example))
             .collect();
         for (key, group) in together {
-            let header_in_0_4 = groups_in_0_4.get(&key).map(Group::header);
+            let header_in_0_4 = groups_in_0_4
+                .get(&key)
+                .and_then(|older| older.header_for(&group));
             changes.push(group.to_change(example, new, header_in_0_4.clone()));
 
             for (key, echo) in remaining.extract_if(.., |(_, other)| other.only_echoes(&group)) {
-                let own_header = groups_in_0_4.get(&key).map(Group::header);
+                let own_header = groups_in_0_4
+                    .get(&key)
+                    .and_then(|older| older.header_for(&echo));
                 changes.push(echo.to_change(example, new, own_header.or(header_in_0_4.clone())));
             }
         }
@@ -240,6 +287,20 @@ impl<'a> Group<'a> {
         )
     }
 
+    /// This group's header, if a group with further scenarios makes no other edits.
+    fn header_for(&self, larger: &Self) -> Option<String> {
+        let has_edit_like = |other: &Variant<'_>| {
+            self.variants
+                .iter()
+                .any(|own| own.edit.replaces_like(&other.edit))
+        };
+        larger
+            .variants
+            .iter()
+            .all(has_edit_like)
+            .then(|| self.header())
+    }
+
     fn to_change(
         &self,
         example: &str,
@@ -250,21 +311,24 @@ impl<'a> Group<'a> {
             .variants
             .iter()
             .partition(|variant| variant.scenarios.contains(&example));
-        let first_diffs = in_example.iter().map(|variant| variant.to_diff());
-        let other_diffs = elsewhere.iter().map(|variant| {
-            let name = variant.scenarios[0];
-            new[name].example(name).to_comment() + &variant.to_diff()
-        });
 
         let mut diff = self.header();
-        diff.extend(first_diffs.chain(other_diffs).take(MAX_SHOWN_VARIANTS));
-        if self.variants.len() > MAX_SHOWN_VARIANTS {
-            let _ = writeln!(
-                diff,
-                "# and {} more with other values",
-                self.variants.len() - MAX_SHOWN_VARIANTS
-            );
+        let mut hidden_count = 0;
+        for (index, variant) in in_example.iter().chain(&elsewhere).enumerate() {
+            if index >= MAX_SHOWN_VARIANTS && !variant.exposes_private_key() {
+                hidden_count += 1;
+                continue;
+            }
+            if index >= in_example.len() {
+                let name = variant.scenarios[0];
+                diff += &new[name].example(name).to_comment();
+            }
+            diff += &variant.to_diff();
         }
+        if hidden_count > 0 {
+            let _ = writeln!(diff, "# and {hidden_count} more with other values");
+        }
+
         Change {
             id: self.id(),
             example: Some(new[example].example(example)),
@@ -287,8 +351,22 @@ impl<'a> Group<'a> {
 }
 
 impl Variant<'_> {
+    fn exposes_private_key(&self) -> bool {
+        let mut subjects = self.subjects.iter();
+        subjects.any(|subject| self.edit.exposes_private_key_in(subject))
+    }
+
     fn to_diff(&self) -> String {
-        let mut diff = format!("  {}\n{}", list_subjects(&self.subjects), self.edit);
+        let max_subjects = if self.exposes_private_key() {
+            usize::MAX
+        } else {
+            MAX_SHOWN_SUBJECTS
+        };
+        let mut diff = format!(
+            "  {}\n{}",
+            list_subjects(&self.subjects, max_subjects),
+            self.edit
+        );
         // If only the error differs, the edit already has it.
         if !self.message.is_empty() && self.edit.field.is_empty() {
             let message: String = self
@@ -303,14 +381,10 @@ impl Variant<'_> {
     }
 }
 
-fn list_subjects(subjects: &BTreeSet<Subject>) -> String {
-    let mut names: Vec<String> = subjects
-        .iter()
-        .take(MAX_SHOWN_SUBJECTS)
-        .map(Subject::to_string)
-        .collect();
-    if subjects.len() > MAX_SHOWN_SUBJECTS {
-        names.push(format!("and {} more", subjects.len() - MAX_SHOWN_SUBJECTS));
+fn list_subjects(subjects: &BTreeSet<Subject>, max: usize) -> String {
+    let mut names: Vec<String> = subjects.iter().take(max).map(Subject::to_string).collect();
+    if subjects.len() > max {
+        names.push(format!("and {} more", subjects.len() - max));
     }
     names.join(", ")
 }

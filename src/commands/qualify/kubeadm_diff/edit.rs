@@ -11,6 +11,9 @@ use super::observation::{Fields, Observation, Outcome, Subject};
 use super::requests::deletion;
 use super::scenario::flag_name;
 
+const MODE_FIELD: &str = "(mode)";
+const READ_BY_GROUP_AND_OTHERS: u32 = 0o044;
+
 /// How one field differs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Edit {
@@ -109,7 +112,11 @@ fn compare_documents(subject: &Subject, old: Option<&Fields>, new: Option<&Field
         return Vec::new();
     }
     if subject.is_stored() && describe_action(old) != describe_action(new) {
-        return vec![Edit::of_subject(describe_action(old), describe_action(new))];
+        let mut edits = vec![Edit::of_subject(describe_action(old), describe_action(new))];
+        // The contents of a new file follow from its being written, but a readable key does not.
+        let mode = Edit::between(MODE_FIELD.to_owned(), &[], values_of(new, MODE_FIELD));
+        edits.extend(mode.filter(|edit| edit.exposes_private_key_in(subject)));
+        return edits;
     }
 
     let paths: BTreeSet<&String> = old.into_iter().chain(new).flat_map(Fields::keys).collect();
@@ -167,6 +174,35 @@ impl Edit {
         self.removed == other.removed && self.added == other.added
     }
 
+    /// Whether both make the same replacement, in values that may otherwise differ: `a/etcd:1` to `a/etcd:2`, and `b/etcd:1` to `b/etcd:2`.
+    pub(super) fn replaces_like(&self, other: &Self) -> bool {
+        self.field == other.field && self.replaced_words() == other.replaced_words()
+    }
+
+    /// The words that only the old values have, and those that only the new ones have.
+    fn replaced_words(&self) -> [BTreeSet<&str>; 2] {
+        let [old, new] = [&self.removed, &self.added].map(|values| {
+            let words = values
+                .iter()
+                .flat_map(|value| value.split([' ', '/', ':', '=', ',']));
+            words.collect::<BTreeSet<_>>()
+        });
+        [&old - &new, &new - &old]
+    }
+
+    /// Whether it lets the group or everybody read a file with a private key, which they could not before.
+    pub(super) fn exposes_private_key_in(&self, subject: &Subject) -> bool {
+        let read_bits = |values: &[String]| {
+            let mode = values
+                .first()
+                .and_then(|mode| u32::from_str_radix(mode, 8).ok());
+            mode.unwrap_or(0) & READ_BY_GROUP_AND_OTHERS
+        };
+        self.field == MODE_FIELD
+            && subject.holds_private_key()
+            && read_bits(&self.added) & !read_bits(&self.removed) != 0
+    }
+
     pub(super) fn without_secrets(&self) -> Self {
         let mask_all = |values: &[String]| {
             values
@@ -179,6 +215,16 @@ impl Edit {
             removed: mask_all(&self.removed),
             added: mask_all(&self.added),
         }
+    }
+
+    /// The edit of a file's mode in these lines of a diff, if they have one.
+    pub(super) fn parse_mode(lines: &[&str]) -> Option<Self> {
+        let [removed, added] = ['-', '+'].map(|sign| {
+            let prefix = format!("{sign}   {MODE_FIELD}: ");
+            let modes = lines.iter().filter_map(|line| line.strip_prefix(&prefix));
+            modes.map(str::to_owned).collect::<Vec<_>>()
+        });
+        Self::between(MODE_FIELD.to_owned(), &removed, &added)
     }
 
     fn of_subject(old: &str, new: &str) -> Self {

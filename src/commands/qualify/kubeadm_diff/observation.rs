@@ -48,6 +48,14 @@ impl Subject {
         self.clone()
     }
 
+    /// Whether it is one of kubeadm's key files, or a kubeconfig with a client's key.
+    pub(super) fn holds_private_key(&self) -> bool {
+        let Self::File(path) = self else {
+            return false;
+        };
+        matches!(path.rsplit_once('.'), Some((_, "key" | "conf")))
+    }
+
     pub(super) fn is_stored(&self) -> bool {
         matches!(self, Self::File(_) | Self::Object(_))
     }

@@ -27,10 +27,10 @@ pub(crate) struct Gate {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum GateScope {
-    /// Between minor versions, changes only inform.
+    /// Between minor versions, all other changes only inform.
     #[default]
-    Nothing,
-    /// Commands that have stopped working.
+    ExposedKeys,
+    /// Also commands that have stopped working.
     NewFailures,
     AllChanges,
 }
@@ -38,7 +38,7 @@ pub(crate) enum GateScope {
 impl GateScope {
     pub(crate) fn choose(has_same_minor: bool, is_quick: bool) -> Self {
         match (has_same_minor, is_quick) {
-            (false, _) => Self::Nothing,
+            (false, _) => Self::ExposedKeys,
             (true, false) => Self::NewFailures,
             (true, true) => Self::AllChanges,
         }
@@ -46,8 +46,8 @@ impl GateScope {
 
     fn includes(self, change: &Change) -> bool {
         match self {
-            Self::Nothing => false,
-            Self::NewFailures => change.is_new_failure(),
+            Self::ExposedKeys => change.exposes_private_key(),
+            Self::NewFailures => change.exposes_private_key() || change.is_new_failure(),
             Self::AllChanges => true,
         }
     }
@@ -137,10 +137,11 @@ impl DiffReport {
 
     /// Accepts all changes. Returns what to store, and the IDs of the accepted changes that are gone.
     pub(crate) fn accept_all(&mut self) -> (&AcceptedChanges, Vec<String>) {
-        let removed = self
-            .gate
-            .accepted
-            .update(&self.changes, &self.compared_names);
+        let undecided_count = self.count_undecided();
+        let removed =
+            self.gate
+                .accepted
+                .update(&self.changes, &self.compared_names, undecided_count);
         (&self.gate.accepted, removed)
     }
 
@@ -166,10 +167,29 @@ impl DiffReport {
         self.count_unaccepted_changes() > 0
     }
 
+    pub(crate) fn exposes_private_key(&self) -> bool {
+        self.open_changes().any(Change::exposes_private_key)
+    }
+
+    pub(crate) fn count_open_changes(&self) -> usize {
+        self.open_changes().count()
+    }
+
+    /// A scenario without a result makes the comparison inconclusive, and does not revoke the acceptance of its changes.
     fn count_unaccepted_changes(&self) -> usize {
         self.open_changes()
             .filter(|change| self.gate.scope.includes(change))
+            .filter(|change| {
+                !self
+                    .gate
+                    .accepted
+                    .may_accept(change, self.count_undecided())
+            })
             .count()
+    }
+
+    fn count_undecided(&self) -> usize {
+        self.undecided.values().map(Vec::len).sum()
     }
 
     pub(crate) fn summary(&self) -> String {
@@ -194,7 +214,7 @@ impl DiffReport {
             let _ = write!(
                 text,
                 "; scenarios without a result: {}",
-                self.undecided.values().flatten().count()
+                self.count_undecided()
             );
         }
         text

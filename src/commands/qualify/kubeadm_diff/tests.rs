@@ -484,6 +484,89 @@ fn a_full_qualification_of_a_patch_fails_only_for_commands_that_stop_working() {
 }
 
 #[test]
+fn a_scenario_without_a_result_does_not_revoke_an_acceptance() {
+    let accepted = report_of_new_failures([true; 3]).accept_all().0.to_text();
+    let scenarios = expand("- run: [init, init --a, init --bb]");
+
+    for slow in 0..3 {
+        let mut new = [(); 3].map(|()| failed("1", "error: invalid"));
+        new[slow] = failed("timeout", "");
+        let mut report = report(&scenarios, &[""; 3].map(printed), &new);
+
+        report.require_acceptance("");
+        assert_eq!(report.conclusion(), Conclusion::Failed);
+        report.require_acceptance(&accepted);
+        assert_eq!(report.conclusion(), Conclusion::Inconclusive, "{slow}");
+        assert_eq!(report.accept_all().0.to_text(), accepted, "{slow}");
+    }
+}
+
+#[test]
+fn a_scenario_without_a_result_does_not_move_an_acceptance_to_another_file() {
+    let scenarios = expand("- run: [init, init --a, init --bb]");
+    let records = |path, value| [(); 3].map(|()| wrote(path, &format!("profiling: {value}")));
+    let mut accepted = report(
+        &scenarios,
+        &records("/a.yaml", false),
+        &records("/a.yaml", true),
+    );
+    let mut new = records("/b.yaml", true);
+    new[2] = failed("timeout", "");
+
+    let mut report = report(&scenarios, &records("/b.yaml", false), &new);
+    report.require_acceptance(&accepted.accept_all().0.to_text());
+
+    assert_eq!(report.conclusion(), Conclusion::Failed);
+}
+
+fn wrote_with_modes(files: &[(&str, u32)]) -> Record {
+    let files = files.iter().map(|(name, mode)| {
+        let file = File {
+            mode: *mode,
+            ..File::default()
+        };
+        (format!("/etc/kubernetes/{name}"), file)
+    });
+    Record {
+        after: files.collect(),
+        ..printed("")
+    }
+}
+
+#[test]
+fn a_private_key_that_others_can_read_fails_in_every_comparison_until_it_is_accepted() {
+    for (name, old_mode, new_mode, expected) in [
+        ("pki/ca.key", Some(0o600), 0o644, Conclusion::Failed),
+        ("admin.conf", Some(0o600), 0o640, Conclusion::Failed),
+        ("pki/new.key", None, 0o644, Conclusion::Failed),
+        ("pki/ca.key", Some(0o600), 0o400, Conclusion::Passed),
+        ("pki/ca.crt", Some(0o600), 0o644, Conclusion::Passed),
+    ] {
+        for has_same_minor in [true, false] {
+            let old = wrote_with_modes(old_mode.map(|mode| (name, mode)).as_slice());
+            let mut report = report_of("init", old, wrote_with_modes(&[(name, new_mode)]));
+            report.gate.scope = GateScope::choose(has_same_minor, false);
+            assert_eq!(report.conclusion(), expected, "{name}");
+
+            report.accept_all();
+            assert_eq!(report.conclusion(), Conclusion::Passed, "{name}");
+        }
+    }
+}
+
+#[test]
+fn an_accepted_mode_does_not_cover_a_key_that_its_block_does_not_show() {
+    let names = ["a.txt", "b.txt", "pki/ca.key"];
+    let [old, new] = [0o600, 0o644].map(|mode| wrote_with_modes(&names.map(|name| (name, mode))));
+    let mut report = report_of("init", old, new);
+    let accepted = report.accept_all().0.to_text();
+
+    report.require_acceptance(&accepted.replace("/etc/kubernetes/pki/ca.key", "and 1 more"));
+
+    assert_eq!(report.conclusion(), Conclusion::Failed);
+}
+
+#[test]
 fn accepting_keeps_comments_and_the_blocks_that_were_not_compared() {
     let kept = "# Agreed in the review.\n\n@@ 0123456789ab @@ in 1 of the scenarios\n# lifecycle/unusual; task: reset\n";
     let mut report = report_of_new_failures([true; 3]);
@@ -588,8 +671,13 @@ fn a_stored_report_has_no_secret() {
 
 #[test]
 fn the_results_and_the_accepted_changes_of_a_release_still_count() {
-    let directory =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released/870258d0/qualify");
+    for release in ["870258d0", "ec4a185b"] {
+        let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released");
+        assert_stored_change_is_accepted(&releases.join(release).join("qualify"));
+    }
+}
+
+fn assert_stored_change_is_accepted(directory: &Path) {
     let read = |name: &str| fs::read_to_string(directory.join(name)).expect(name);
     let [old, new] = ["kubeadm-old.json.gz", "kubeadm-new.json.gz"]
         .map(|name| store::load(&directory.join(name)).expect(name));
@@ -615,8 +703,8 @@ fn the_results_and_the_accepted_changes_of_a_release_still_count() {
 fn a_change_that_0_4_has_accepted_may_also_appear_in_newer_scenarios() {
     let mut scenarios = expand("- run: [init --known, init]");
     scenarios[1].is_newer_than_0_4 = true;
-    let old = ["--a=1", "--a=3"].map(wrote_flags);
-    let new = ["--a=2", "--a=4"].map(wrote_flags);
+    let old = ["--a=one/etcd:1", "--a=other/etcd:1"].map(wrote_flags);
+    let new = ["--a=one/etcd:2", "--a=other/etcd:2"].map(wrote_flags);
     let accepted = report(&scenarios[..1], &old, &new).accept_all().0.to_text();
     let (as_released, _) = accepted.split_once(", set ").expect("a header");
 
@@ -624,7 +712,12 @@ fn a_change_that_0_4_has_accepted_may_also_appear_in_newer_scenarios() {
         (as_released, &new, Conclusion::Passed),
         (
             as_released,
-            &["--a=5", "--a=4"].map(wrote_flags),
+            &["--a=one/etcd:5", "--a=other/etcd:2"].map(wrote_flags),
+            Conclusion::Failed,
+        ),
+        (
+            as_released,
+            &["--a=one/etcd:2", "--a=other/etcd:5"].map(wrote_flags),
             Conclusion::Failed,
         ),
         (&accepted, &new, Conclusion::Failed),

@@ -48,7 +48,11 @@ remove_prerelease_stamp() {
   stamp=$(kubeadm version -o short) || return
   [[ ${stamp%%+*} = *-* && ${#stamp} -ge ${#neutral} ]] || return 0
   while ((${#neutral} < ${#stamp})); do neutral+=0; done
-  OLD=$stamp NEW=$neutral perl -0777 -pi -e 's/\Q$ENV{OLD}\E/$ENV{NEW}/g' "$(command -v kubeadm)"
+  OLD=$stamp NEW=$neutral perl -0777 -pi -e 's/\Q$ENV{OLD}\E/$ENV{NEW}/g' "$(command -v kubeadm)" || return
+
+  [ "$(kubeadm version -o short)" = "$neutral" ] && return
+  echo "cannot replace the pre-release stamp $stamp in kubeadm; is it a wrapper, or compressed? Name the binary itself" >&2
+  return 1
 }
 
 create_network() {
