@@ -102,6 +102,12 @@ impl<'a> LocalCall<'a> {
             arguments: &words[index + 1..],
         })
     }
+
+    /// Whether a shell reads the call, and so expands its variables.
+    pub(super) fn is_in_script(&self) -> bool {
+        let mut programs = self.launcher.iter().map(|word| program_name(word));
+        programs.any(|program| SHELLS.contains(&program))
+    }
 }
 
 /// Whether one of the words gives the variable a value.

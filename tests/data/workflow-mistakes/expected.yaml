@@ -20,6 +20,31 @@
   has: 'sudo drops ANSIBLE_INVENTORY'
   exitCode: 3
 
+- files: [install-inventory-variable.yaml, install-inventory-variable-in-script.yaml, install-inventory-without-shell.yaml]
+  answer: Refused, because joinder's variable does not give the inventory.
+  has: 'with its own inventory'
+  exitCode: 3
+
+- files: [install-inventory-without-plugin.yaml]
+  answer: Refused, because nothing would keep Ansible from the hosts of the second inventory.
+  has: 'with its own inventory'
+  exitCode: 3
+
+- files: [install-sudo-variable.yaml, install-env-cleared.yaml, install-env-unset.yaml]
+  answer: Refused, whichever of joinder's variables the command mentions.
+  has: '(sudo|env) drops ANSIBLE_INVENTORY'
+  exitCode: 3
+
+- files: [join-flag.yaml]
+  answer: Refused, with the key that stands for the flag.
+  has: 'controlPlane\.localAPIEndpoint\.advertiseAddress'
+  exitCode: 3
+
+- files: [join-flag-in-group.yaml]
+  answer: Refused, although the task expects another error.
+  has: 'controlPlane\.certificateKey'
+  exitCode: 3
+
 - files: [secret-ansible-pass.yaml]
   answer: The password is masked.
   has: 'pass=\[redacted\]'

@@ -92,5 +92,6 @@ def load_displaced_plugins() -> None:
 
 
 guard_connections()
+(DIRECTORY / "loaded.txt").touch()
 if os.environ.get("ANSIBLE_VARS_PLUGINS") == str(DIRECTORY):
     load_displaced_plugins()

@@ -1,5 +1,6 @@
 //! `install`: hands the nodes to the user's own installer.
 
+mod ansible_command_line;
 mod ansible_guard;
 mod handover;
 mod install_step;
