@@ -16,7 +16,8 @@ judgements() {
 #   passed                   exit code 0 without a known bug
 #   known                    it fails as its `knownBad` says
 #   not as known             its `knownBad` is refuted
-#   fails: JUDGEMENT: TEXT   only judgements fail whose name begins with JUDGEMENT, and which have seen TEXT
+#   fails: JUDGEMENT: TEXT   only judgements fail whose name begins with JUDGEMENT, and which have seen TEXT. A verdict on damage only
+#                            describes such a failure further
 is_as_stated() {
   jq -e --arg stated "$1" --argjson code "$2" '
     def known_bad($verdict): any(.verdict == $verdict and (.name | startswith("known bad")));
@@ -26,6 +27,7 @@ is_as_stated() {
     elif $stated == "not as known" then $code == 100 and known_bad("fail")
     else
       [$stated | capture("^fails: (?<name>.+?): (?<text>.+)$")][0] as {$name, $text}
+      | map(select(.name | startswith($name // "") or (startswith("damage-") | not)))
       | $name != null and $code == 100 and length > 0
         and all(.verdict == "fail" and (.name | startswith($name)) and (.saw | contains($text)))
     end' >/dev/null

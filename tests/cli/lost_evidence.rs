@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::results::{QUALIFY, fail_at_init, joinder_in, project_with_script, qualification};
-use crate::support::{assert_exit_code, stdout_of};
+use crate::support::{assert_exit_code, stderr_of, stdout_of};
 
 const VERSIONS: [&str; 2] = ["v1.37.3", "v1.35.4"];
 const LEDGER: &str = "rounds.jsonl";
@@ -45,6 +45,8 @@ const DAMAGES_OF_QUALIFY: [Damage; 11] = [
     |dir, rng| edit_rounds_of_any_test(dir, rng, |round| round["own_id"] = json!("0123456789ab")),
     |dir, rng| edit_rounds_of_any_test(dir, rng, |round| round["workflow"] = json!("other")),
 ];
+/// The damages up to this index take away the comparison of kubeadm, or the rounds that it belongs to.
+const LAST_DAMAGE_THAT_HIDES_A_PANIC: u64 = 4;
 
 /// Removes the file, or loses its end or its middle.
 fn spoil_file(path: &Path, rng: &mut Rng) {
@@ -136,19 +138,35 @@ fn no_damaged_qualification_passes_when_it_is_merged_or_continued() {
         let dir = copy_files(&passed);
         let mut rng = Rng::with_seed(seed);
         // Each damage meets a qualification that has passed, and one that has failed.
-        if seed % 2 == 1 {
+        let has_failed = seed % 2 == 1;
+        if has_failed {
             edit_diff(dir.path(), add_panic);
         }
         damage(dir.path(), &mut rng);
+        let is_ledger_spoiled = fs::read(dir.path().join(LEDGER)).map_or(true, |bytes| {
+            let mut values = serde_json::Deserializer::from_slice(&bytes).into_iter::<Value>();
+            values.any(|value| value.is_err())
+        });
+        let shows_failure = has_failed && seed % 11 > LAST_DAMAGE_THAT_HIDES_A_PANIC;
 
         for command in &commands {
             let output = joinder_in(&dir, command);
 
-            // 4: a ledger cannot be opened, or the missing work needs an engine.
-            assert!(
-                matches!(output.status.code(), Some(4 | 100 | 102)),
-                "seed {seed}, {command}: {output:?}"
-            );
+            let code = output.status.code();
+            let is_right = match code {
+                Some(100) => true,
+                Some(102) => !shows_failure,
+                // The command has not judged anything, and says why.
+                Some(4) => {
+                    let error = stderr_of(&output);
+                    // The undamaged one passes without an engine, so this one has noticed that work is missing.
+                    let needs_engine = command.contains("--artifacts");
+                    (is_ledger_spoiled && error.contains(LEDGER))
+                        || (needs_engine && error.contains("cannot reach the container engine"))
+                }
+                _ => false,
+            };
+            assert!(is_right, "seed {seed}, {command}: {output:?}");
             assert!(
                 !stdout_of(&output).contains("No new problem"),
                 "seed {seed}"

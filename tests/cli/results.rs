@@ -255,3 +255,44 @@ fn a_wrong_file_of_accepted_changes_is_noticed_before_anything_runs() {
         assert_contains(&stderr_of(&output), message);
     }
 }
+
+#[test]
+fn damage_fails_a_qualification_even_if_the_old_version_does_it_too() {
+    for check in ["I10 data-equal", "damage-unstarted-voter"] {
+        let dir = qualification(&["v1.37.3", "v1.35.4"], |round| {
+            if round["workflow"] == "join/parallel" {
+                round["outcome"] = json!("failed");
+                round["reasons"] =
+                    json!([{"check": format!("invariants / {check}"), "saw": "damage"}]);
+            }
+        });
+
+        for flags in ["--merge rounds.jsonl", "--artifacts . --budget 1s"] {
+            let output = joinder_in(&dir, &format!("{QUALIFY} {flags} --inconclusive pass"));
+
+            assert_exit_code(&output, 100);
+        }
+    }
+}
+
+#[test]
+fn a_qualification_has_no_budget_unless_it_is_given_one() {
+    let dir = tempfile::tempdir().unwrap();
+
+    for (flag, line) in [("", "budget: none"), ("--budget 90m", "budget: 90m")] {
+        let output = joinder_in(&dir, &format!("{QUALIFY} --dry-run {flag}"));
+
+        assert_contains(&stdout_of(&output), line);
+    }
+}
+
+#[test]
+fn rounds_with_shortened_upgrades_are_not_pooled_with_plain_ones() {
+    let dir = qualification(&["v1.37.3"], |round| {
+        round["fast_upgrades"] = json!(round["round"] == 1);
+    });
+
+    let output = joinder_in(&dir, "report --rounds rounds.jsonl");
+
+    assert_contains(&stdout_of(&output), "fast upgrades");
+}

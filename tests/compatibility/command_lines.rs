@@ -83,7 +83,6 @@ fn defaults_stay() {
         ),
         ("joinder delete cluster", "--name joinder"),
         ("kinder delete cluster", "--name kind"),
-        ("joinder qualify v1.37.3 --against v1.36.3", "--budget 2h"),
         ("joinder explore join", "--budget 2h"),
         (
             "joinder scale --worker-nodes 1",

@@ -86,8 +86,14 @@ fn the_node_image_is_pulled_by_the_client_that_knows_the_login() {
 #[test]
 fn a_failed_pull_shows_its_reason() {
     for (reason, needs_login) in [
-        ("toomanyrequests: You have reached your pull rate limit", true),
-        ("Head https://mirror.example/v2/: no basic auth credentials", true),
+        (
+            "toomanyrequests: You have reached your pull rate limit",
+            true,
+        ),
+        (
+            "Head https://mirror.example/v2/: no basic auth credentials",
+            true,
+        ),
         ("dial tcp: lookup mirror.example: no such host", false),
     ] {
         let (output, _) = pull_with_docker(&format!("echo '{reason}' >&2; exit 1"));

@@ -35,6 +35,8 @@ tasks:
 #[derive(Default)]
 struct FakeRunner {
     behavior: Option<Behavior>,
+    /// That of the first control plane.
+    behavior_of_first: Option<Behavior>,
     /// The behavior only shows in fast clusters, as an effect of the short timeouts would.
     is_only_in_batches: bool,
     /// The run with this number has another behavior, as on a busy machine.
@@ -66,6 +68,10 @@ impl FakeRunner {
     fn rig_for(&self, plan: &Plan) -> Rig {
         let rig = Rig::new();
         rig.nodes.report_calls();
+        if let Some(behavior) = &self.behavior_of_first {
+            rig.nodes
+                .set_behavior("one-control-plane-1", behavior.clone());
+        }
         let behavior = match &self.odd_run {
             Some((number, behavior)) if *number == self.run_count.get() => behavior,
             _ => &self.behavior,
@@ -91,10 +97,12 @@ impl Executor for FakeRunner {
             self.stop.soft.cancel();
         }
 
-        let run = self.rig_for(&plan).run_with_stop(&plan, &self.stop).await;
-        run.assert_nothing_left();
-        for record in &run.records {
-            let mut record = EventRecord::clone(record);
+        let stop_of_run = Stop {
+            soft: self.stop.soft.child_token(),
+            ..self.stop.clone()
+        };
+        let mut forward = |record: &EventRecord| {
+            let mut record = record.clone();
             if let Some(edit) = self.edit_events
                 && self
                     .edited_run
@@ -107,8 +115,14 @@ impl Executor for FakeRunner {
             {
                 self.join_count.set(self.join_count.get() + 1);
             }
-            let _ = on_event(&record);
-        }
+            if on_event(&record).is_break() {
+                stop_of_run.soft.cancel();
+            }
+        };
+
+        let rig = self.rig_for(&plan);
+        let run = rig.run_and_watch(&plan, &stop_of_run, &mut forward).await;
+        run.assert_nothing_left();
         Ok(())
     }
 }
@@ -553,6 +567,61 @@ async fn data_that_is_lost_in_a_single_run_is_a_finding() {
         );
         assert!(result.workflows[0].exists());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_starvation_nor_the_other_version_excuses_damage() {
+    let damaged = || FakeRunner {
+        edit_events: Some(lose_data),
+        ..FakeRunner::default()
+    };
+    let starved = FakeRunner {
+        edit_events: Some(|event| {
+            lose_data(event);
+            if let Event::Judged { judgement, .. } = event
+                && judgement.name.is_invariant("no-alarm")
+            {
+                judgement.name = CheckId::invariant(None, "machine-load");
+                judgement.verdict = Verdict::Inconclusive;
+            }
+        }),
+        edited_run: Some(2),
+        ..FakeRunner::default()
+    };
+
+    for (runner, against) in [(starved, None), (damaged(), Some(damaged()))] {
+        let folder = tempfile::tempdir().unwrap();
+
+        let result = search(folder.path(), &runner, against.as_ref())
+            .await
+            .unwrap();
+
+        assert_eq!(result.exit_code(), ResultCode::Failed, "{}", result.summary);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn attempts_that_change_nothing_share_a_cluster_that_cannot_be_restored() {
+    let workflow = format!("{WORKFLOW}- {{name: reset, reset: {{nodes: leader}}}}");
+    let subjects = [Subject::new(&plan(&workflow), "reset").unwrap()];
+    let runner = FakeRunner {
+        behavior_of_first: Some(Behavior::ChecksBeforeReset),
+        ..FakeRunner::default()
+    };
+    let lines = RefCell::new(Vec::new());
+    let options = SearchOptions {
+        show: &|line| lines.borrow_mut().push(line.to_owned()),
+        ..search_options(&subjects, &runner)
+    };
+    let folder = tempfile::tempdir().unwrap();
+
+    let mut search = Search::new(&options, SearchFolder::open(folder.path(), "a").unwrap());
+    let result = search.run().await.unwrap();
+
+    assert_contains(&lines.borrow().join("\n"), "going on in the same cluster");
+    assert_contains(&result.summary, "MemberList");
+    assert_contains(&result.summary, "Status");
+    assert_eq!(result.exit_code(), ResultCode::Failed, "{}", result.summary);
 }
 
 #[tokio::test(start_paused = true)]

@@ -91,3 +91,26 @@ async fn an_own_image_has_the_bug_or_does_not_have_it() {
     let run = run_with_known_bug(&fixed, "error: too many learner", "join: {}").await;
     assert_known_bug_verdict(&run, Verdict::Pass, "this build does not have it");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_known_error_excuses_damage_only_if_the_bug_names_it() {
+    for (fails, code) in [
+        ("error: too many learner", 100),
+        ("error: too many learner, residue: voter", 0),
+    ] {
+        let rig = Rig::new();
+        rig.nodes.set_behavior(
+            "one-control-plane-2",
+            Behavior::LeavesVoter(TOO_MANY_LEARNERS),
+        );
+        let workflow = format!(
+            "{{version: 2, cluster: {{name: one, controlPlanes: 2}}, load: {{off: true}}, invariants: {{off: [learner-first]}},
+               knownBad: [{{issue: x/y#1, kubeadm: {{'1.36': '>=1.36.0'}}, fails: {{step: join, {fails}}}}}],
+               tasks: [{{name: init, init: {{}}}}, {{name: join, join: {{}}}}]}}"
+        );
+
+        let run = rig.run(&plan(&workflow)).await;
+
+        assert_eq!(run.exit_code(), code, "{fails}: {:#?}", run.judgements());
+    }
+}

@@ -7,6 +7,8 @@ const TIMEOUT: Behavior =
 const NO_ANSWER: Behavior = Behavior::Fails("error: cannot read linearizably: no answer in time");
 const WRONG_RESULT: Behavior =
     Behavior::Fails("error execution phase etcd-join: unknown certificate authority");
+const TIMEOUT_WITH_DAMAGE: Behavior =
+    Behavior::LeavesVoter("error execution phase etcd-join: context deadline exceeded");
 const WORKFLOW: &str = "
 version: 2
 cluster: {name: one, controlPlanes: 3}
@@ -51,7 +53,8 @@ async fn a_wrong_result_fails_whatever_else_happens() {
         let later_task = if rng.bool() {
             failing_task
         } else {
-            behaviors.insert(rng.usize(..2), WRONG_RESULT);
+            let wrong = [WRONG_RESULT, TIMEOUT_WITH_DAMAGE][rng.usize(..2)].clone();
+            behaviors.insert(rng.usize(..2), wrong);
             ""
         };
 
@@ -60,5 +63,33 @@ async fn a_wrong_result_fails_whatever_else_happens() {
             100,
             "seed {seed}"
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timeout_that_leaves_an_unstarted_voter_fails() {
+    for behaviors in [&[TIMEOUT_WITH_DAMAGE][..], &[TIMEOUT, TIMEOUT_WITH_DAMAGE]] {
+        assert_eq!(exit_code(true, behaviors, "").await, 100);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_command_that_mentions_a_timeout_is_none() {
+    for keys in [
+        "command: ['false', 'timed out']",
+        "command: ['false'], exitCode: 1, output: {contains: [deadline exceeded]}",
+    ] {
+        let task = format!("- {{name: check, exec: {{nodes: cp1, {keys}}}}}");
+
+        assert_eq!(exit_code(true, &[], &task).await, 100, "{keys}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_too_few_ready_nodes_can_be_a_matter_of_time() {
+    for (ready, code) in [(4, 102), (2, 100)] {
+        let task = format!("- {{name: look, expect: {{nodes: {{ready: {ready}, within: 5s}}}}}}");
+
+        assert_eq!(exit_code(true, &[], &task).await, code, "{ready}");
     }
 }

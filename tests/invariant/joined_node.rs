@@ -272,6 +272,164 @@ const ASKED_FOR: &[(&str, Change)] = &[
     }),
 ];
 
+/// What differs in correct clusters that installers have built, each with the changes of the first and of the joined node.
+const HARMLESS: &[(&str, Change, Change)] = &[
+    (
+        "only init is told the socket",
+        |first| set_socket(first, "unix:///run/containerd/containerd.sock"),
+        |_| {},
+    ),
+    (
+        "only join is told the socket",
+        |_| {},
+        |joined| {
+            set_socket(joined, "unix:///run/crio/crio.sock");
+        },
+    ),
+    (
+        "two names of one socket",
+        |first| set_socket(first, "unix:///run/containerd/containerd.sock"),
+        |joined| {
+            joined.kubeadm_inputs.node.cri_socket =
+                Some("/var/run/containerd/containerd.sock".into());
+        },
+    ),
+    (
+        "systemd-resolved on one node",
+        |_| {},
+        |joined| {
+            document(joined, "config.yaml")["resolvConf"] =
+                json!("/run/systemd/resolve/resolv.conf");
+        },
+    ),
+    (
+        "a mount has created a directory",
+        |_| {},
+        |joined| {
+            add_file(joined, "super-admin.conf", 0o755, FileContent::Folder);
+        },
+    ),
+    (
+        "a mount has created an empty file",
+        |_| {},
+        |joined| {
+            add_file(
+                joined,
+                "super-admin.conf",
+                0o644,
+                FileContent::Invalid("empty".into()),
+            );
+        },
+    ),
+    (
+        "a static pod that was added while kubeadm ran",
+        |first| add_file(first, "manifests/kube-vip.yaml", 0o644, FileContent::Other),
+        |joined| add_file(joined, "manifests/haproxy.yaml", 0o644, FileContent::Other),
+    ),
+    (
+        "init ran with a strict umask",
+        |first| {
+            file(first, "config.yaml").mode = 0o600;
+            file(first, "pki").mode = 0o700;
+        },
+        |_| {},
+    ),
+    (
+        "a CA without its key",
+        |_| {},
+        |joined| {
+            file(joined, "ca.crt").is_new = false;
+            joined.files.remove("/etc/kubernetes/pki/ca.key");
+        },
+    ),
+    (
+        "a proxy in the environment of init",
+        |first| {
+            container(first, "kube-scheduler")["env"] =
+                json!([{"name": "no_proxy", "value": "10.0.0.0/8"}]);
+        },
+        |_| {},
+    ),
+    (
+        "another directory with CA certificates",
+        |_| {},
+        |joined| {
+            let volumes = document(joined, "kube-apiserver.yaml")["spec"]["volumes"].as_array_mut();
+            let volume =
+                json!({"name": "etc-pki-ca-trust", "hostPath": {"path": "/etc/pki/ca-trust"}});
+            volumes.expect("volumes").push(volume);
+        },
+    ),
+    (
+        "a DNS name with the first node's address",
+        add_name_with_first_address,
+        add_name_with_first_address,
+    ),
+    (
+        "labels from the kubelet's unit",
+        |first| set_label(first, "topology.kubernetes.io/zone", "a"),
+        |joined| set_label(joined, "topology.kubernetes.io/zone", "b"),
+    ),
+    (
+        "a role from a controller",
+        |_| {},
+        |joined| {
+            set_label(joined, "node-role.kubernetes.io/ingress", "");
+        },
+    ),
+    (
+        "a taint from a network add-on",
+        |_| {},
+        |joined| {
+            let object = joined.node_object.as_mut().expect("a Node");
+            object
+                .taints
+                .insert("node.cilium.io/agent-not-ready:NoSchedule".into());
+        },
+    ),
+    (
+        "a taint that its controller has removed",
+        |_| {},
+        |joined| {
+            let taints = [
+                "node.cluster.x-k8s.io/uninitialized".to_owned(),
+                CONTROL_PLANE.to_owned(),
+            ];
+            joined.kubeadm_inputs.node.taints = Some(taints.map(|key| key + ":NoSchedule").into());
+        },
+    ),
+];
+
+fn set_socket(node: &mut Inspection, socket: &str) {
+    node.kubeadm_inputs.node.cri_socket = Some(socket.into());
+    for name in ["config.yaml", "instance-config.yaml"] {
+        document(node, name)["containerRuntimeEndpoint"] = json!(socket);
+    }
+}
+
+fn add_file(node: &mut Inspection, name: &str, mode: u32, content: FileContent) {
+    let new_file = InspectedFile {
+        mode,
+        content,
+        ..file(node, "admin.conf").clone()
+    };
+    node.files
+        .insert(format!("/etc/kubernetes/{name}"), new_file);
+}
+
+fn add_name_with_first_address(node: &mut Inspection) {
+    const NAME: &str = "10.213.0.11.nip.io";
+    cluster_configuration(node)["apiServer"]["certSANs"] = json!([NAME]);
+    certificate(node, "apiserver.crt")
+        .alt_names
+        .insert(NAME.into());
+}
+
+fn set_label(node: &mut Inspection, key: &str, value: &str) {
+    let object = node.node_object.as_mut().expect("a Node");
+    object.labels.insert(key.into(), value.into());
+}
+
 /// Gives the node a patch that adds a flag.
 fn add_patch(node: &mut Inspection, file: &str, flag: &str) {
     let body = json!([{"op": "add", "path": "/spec/containers/0/command/-", "value": flag}]);
@@ -338,6 +496,86 @@ fn a_difference_that_was_asked_for_excuses_no_other() {
             assert_eq!(complaints(&[*change, flaw]).len(), 1, "{reason}");
         }
     }
+}
+
+/// The violations after these changes of the first node, and of each one that has joined.
+fn violations_after(change_first: Change, changes_of_joined: &[Change]) -> Vec<Judgement> {
+    let mut records = recorded();
+    change_first(inspection(&mut records, FIRST));
+    for node in ["joinder-control-plane-2", JOINER] {
+        for change in changes_of_joined {
+            change(inspection(&mut records, node));
+        }
+    }
+
+    let mut judgements = judge(&Invariants::default(), &records);
+    judgements.retain(|judgement| judgement.verdict > Verdict::Pass);
+    judgements
+}
+
+#[test]
+fn a_correct_cluster_of_an_installer_has_no_flaw() {
+    let mut wrong = Vec::new();
+    for (reason, first, joined) in HARMLESS {
+        let violations = violations_after(*first, &[*joined]);
+        wrong.extend(
+            violations
+                .iter()
+                .map(|violation| format!("{reason}: {}", violation.actual)),
+        );
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn a_harmless_difference_hides_no_flaw_and_the_flaw_names_its_key() {
+    for (reason, first, joined) in HARMLESS {
+        let flaw: Change = |node| file(node, "sa.key").mode = 0o644;
+
+        let violations = violations_after(*first, &[*joined, flaw]);
+
+        let [violation] = &violations[..] else {
+            panic!("{reason}: {violations:?}");
+        };
+        assert!(
+            violation
+                .actual
+                .contains("`invariants: {off: [same-files]}`"),
+            "{violation:?}"
+        );
+    }
+}
+
+#[test]
+fn a_socket_that_nobody_has_configured_is_a_flaw() {
+    let other_socket: Change = |node| {
+        set_socket(node, "unix:///run/crio/crio.sock");
+        node.kubeadm_inputs.node.cri_socket = None;
+    };
+
+    let violations = violations_after(
+        |first| first.kubeadm_inputs.node.cri_socket = None,
+        &[other_socket],
+    );
+
+    assert_eq!(violations[0].name, Invariant::SameKubelet.check_id());
+}
+
+#[test]
+fn each_node_may_have_its_own_port_and_spell_its_address_in_its_own_way() {
+    let with_other_port: Change = |node| {
+        let text = serde_json::to_string(&node.files).expect("JSON");
+        let admin = file(node, "admin.conf").clone();
+        node.files = serde_json::from_str(&text.replace("6443", "7443")).expect("files");
+        *file(node, "admin.conf") = admin;
+
+        let mut settings = json!(node.kubeadm_inputs.node);
+        settings["bind_port"] = json!(7443);
+        settings["advertise_address"] = json!("0.0.0.0");
+        node.kubeadm_inputs.node = serde_json::from_value(settings).expect("settings");
+    };
+
+    assert_eq!(violations_after(|_| {}, &[with_other_port]), []);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! a load nor a proxy. The results of probes are from another run of the same workflow.
 
 mod inspections;
+mod installer;
 mod joined_node;
 mod recording;
 mod violations;

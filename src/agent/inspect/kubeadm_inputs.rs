@@ -82,6 +82,7 @@ impl NodeConfig {
                 "localAPIEndpoint",
                 "advertiseAddress",
             ),
+            ("apiserver-bind-port", "localAPIEndpoint", "bindPort"),
             ("patches", "patches", "directory"),
         ] {
             if let Some(value) = args.flag(flag) {
@@ -116,6 +117,7 @@ impl NodeConfig {
     pub(super) fn settings(&self) -> NodeSettings {
         NodeSettings {
             advertise_address: as_string(&self.local_api_endpoint()["advertiseAddress"]),
+            bind_port: as_port(&self.local_api_endpoint()["bindPort"]),
             cri_socket: as_string(&self.node["nodeRegistration"]["criSocket"]),
             taints: self.taint_list().map(describe_taints),
             kubelet_args: self.kubelet_args(),
@@ -257,6 +259,14 @@ pub(super) async fn kubeadm_version() -> Option<String> {
         .lines()
         .find(|line| line.starts_with('v'))
         .map(str::to_owned)
+}
+
+/// The value of a flag is a string.
+fn as_port(value: &Value) -> Option<u16> {
+    match value {
+        Value::String(text) => text.parse().ok(),
+        number => number.as_u64()?.try_into().ok(),
+    }
 }
 
 fn as_string(value: &Value) -> Option<String> {

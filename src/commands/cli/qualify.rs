@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::Args;
@@ -46,7 +47,7 @@ kubeadm installs. If you call it again, it continues where it stopped. docs/guid
 
 --image, --kubeadm, --kubelet and --etcd name the build in question. The other options for clusters apply to both sides.
 
-Exit codes: 0 no new problem in the tests that have run, 100 a new problem or a change that is not accepted, 102 no test has finished, a test is inconclusive, a failure \
+Exit codes: 0 no new problem in the tests that have run, 100 a new problem, damage, or a change that is not accepted, 102 no test has finished, a test is inconclusive, a failure \
 is unexplained in both versions or not compared yet, a ledger is damaged, the comparison of kubeadm is missing or incomplete, or with --merge a part is missing.
 
 Examples:
@@ -78,9 +79,9 @@ pub(super) struct QualifyArgs {
     against_kubeadm: Option<PathBuf>,
     #[command(flatten)]
     quick: QuickArgs,
-    /// Start no more tests after this time, which includes pulling and building images
-    #[arg(long, value_name = "TIME", default_value = "2h", value_parser = parse_duration)]
-    budget: DurationSpec,
+    /// Start no more tests after this time, which includes pulling and building images [default: run all tests]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    budget: Option<DurationSpec>,
     /// Run only this part of the tests, as in 2/6, chosen by position; --part balances the parts
     #[arg(long, value_name = "PART/PARTS", conflicts_with = "part", hide = true)]
     partition: Option<Partition>,
@@ -183,6 +184,10 @@ impl QualifyArgs {
         }
         check_program_files(&self.old_cluster())?;
         Ok(check_program_files(&self.cluster)?)
+    }
+
+    fn time_limit(&self) -> Duration {
+        self.budget.map_or(Duration::MAX, DurationSpec::duration)
     }
 
     fn exit_code(&self, conclusions: Vec<Conclusion>) -> Exit {
@@ -387,6 +392,9 @@ async fn run_missing_tests(
         || comparison.kubeadm.is_left_to_do()
         || args.names_an_image()
         || comparison.is_quick;
+    if args.budget.is_none() && !comparison.is_quick && has_tests_to_run(&comparison) {
+        stderr::print(&describe_estimate(&comparison));
+    }
     let images = if needs_images {
         Some(provide_images(&mut comparison, &signals).await?)
     } else {
@@ -411,7 +419,7 @@ async fn run_missing_tests(
             changed_lines: changed_lines.as_ref(),
             outbox: placement.outbox_if_in_pod(),
         };
-        let has_time = comparison.is_quick || started.elapsed() < args.budget.duration();
+        let has_time = comparison.is_quick || started.elapsed() < args.time_limit();
         if !has_time {
             comparison.record_kubeadm_gap(Gap::BudgetEnded);
         } else if args.is_first_part(placement) {
@@ -433,7 +441,7 @@ async fn run_missing_tests(
             started,
         };
         runner
-            .run_missing_rounds(&mut comparison, args.budget.duration())
+            .run_missing_rounds(&mut comparison, args.time_limit())
             .await?;
     }
     args.quick.compare_steps(&mut comparison, folder)?;
@@ -558,12 +566,11 @@ async fn provide_images(
 fn describe_remaining_work(
     comparison: &Comparison,
     folder: &ComparisonFolder,
-    budget: DurationSpec,
+    budget: Option<DurationSpec>,
 ) -> String {
     let new = describe_candidate(comparison, Side::New);
     let old = describe_candidate(comparison, Side::Old);
-    let expected_time = qualify::expected_time(comparison.tests());
-    let minutes = expected_time.as_secs().div_ceil(60);
+    let minutes = count_minutes(qualify::expected_time(comparison.tests()));
 
     let mut text = String::new();
     let _ = writeln!(text, "new:    {new}");
@@ -576,6 +583,7 @@ fn describe_remaining_work(
     if comparison.tests().is_empty() {
         return text;
     }
+    let budget = budget.map_or_else(|| "none".to_owned(), |budget| budget.to_string());
     let _ = writeln!(text, "budget: {budget}");
     let _ = writeln!(
         text,
@@ -591,6 +599,21 @@ fn describe_remaining_work(
         ]
     });
     text + &stdout::format_table(["TEST", "NEW", "OLD"], rows.collect())
+}
+
+fn describe_estimate(comparison: &Comparison) -> String {
+    let mut tests = comparison.tests().to_vec();
+    tests.retain(|test| !comparison.has_begun(test));
+    format!(
+        "{} of {} tests are left, which take about {} min with one job. Ctrl-C or --budget ends this earlier, and the same command continues",
+        tests.len(),
+        comparison.tests().len(),
+        count_minutes(qualify::expected_time(&tests))
+    )
+}
+
+fn count_minutes(duration: Duration) -> u64 {
+    duration.as_secs().div_ceil(60)
 }
 
 fn describe_candidate(comparison: &Comparison, side: Side) -> String {

@@ -20,7 +20,9 @@ impl Suspect<'_> {
     pub(super) fn has_same_cause(&self, other: &Self) -> bool {
         let fault = &self.trial.fault;
         let other_fault = &other.trial.fault;
-        if self.symptom.severity != other.symptom.severity {
+        if self.symptom.severity != other.symptom.severity
+            || self.symptom.damage != other.symptom.damage
+        {
             return false;
         }
 
@@ -93,9 +95,12 @@ impl<'a> Finding<'a> {
         self.example.symptom.severity
     }
 
-    fn shares_cause_with(&self, suspect: &Suspect<'a>) -> bool {
+    /// `is_established` says whether the suspect is confirmed or known. Only then may it be another row of the unretried calls.
+    fn has_place_for(&self, suspect: &Suspect<'a>, is_established: bool) -> bool {
         let mut failures = self.suspects.iter().chain(&self.in_batches);
-        failures.any(|other| suspect.has_same_cause(other) || suspect.shares_table_with(other))
+        failures.any(|other| {
+            suspect.has_same_cause(other) || (is_established && suspect.shares_table_with(other))
+        })
     }
 
     pub(super) fn includes(&self, trial: &Trial) -> bool {
@@ -140,7 +145,7 @@ impl<'a> MergedSuspects<'a> {
             trial: in_batch.trial,
             symptom: verification.symptom.as_ref().unwrap_or(in_batch.symptom),
         };
-        match self.finding_with_cause_of(&alone) {
+        match self.finding_for(&alone, true) {
             // Jobs that run in parallel can each confirm the same bug.
             Some(finding) => {
                 finding.suspects.push(alone);
@@ -159,7 +164,7 @@ impl<'a> MergedSuspects<'a> {
     }
 
     fn add_unconfirmed_loss(&mut self, suspect: Suspect<'a>, run: &'a str) {
-        let Some(finding) = self.finding_with_cause_of(&suspect) else {
+        let Some(finding) = self.finding_for(&suspect, false) else {
             self.findings.push(Finding::seen_once(suspect, run));
             self.unconfirmed.push(suspect);
             return;
@@ -170,25 +175,33 @@ impl<'a> MergedSuspects<'a> {
         }
     }
 
-    fn add_unverified(&mut self, suspect: Suspect<'a>) {
-        match self.finding_with_cause_of(&suspect) {
+    fn add_unverified(&mut self, suspect: Suspect<'a>, is_known: bool) {
+        match self.finding_for(&suspect, is_known) {
             Some(finding) => finding.suspects.push(suspect),
             None => self.unconfirmed.push(suspect),
         }
     }
 
-    fn finding_with_cause_of(&mut self, suspect: &Suspect<'a>) -> Option<&mut Finding<'a>> {
+    fn finding_for(
+        &mut self,
+        suspect: &Suspect<'a>,
+        is_established: bool,
+    ) -> Option<&mut Finding<'a>> {
         self.findings
             .iter_mut()
-            .find(|finding| finding.shares_cause_with(suspect))
+            .find(|finding| finding.has_place_for(suspect, is_established))
     }
 }
 
 /// Groups the journal's failed trials by the bug that has probably caused them. A group becomes a finding once one of
-/// its trials has been repeated and has failed again. Lost data or a lost quorum is a finding at once.
+/// its trials has been repeated and has failed again. Damage or a lost quorum is a finding at once.
 ///
 /// Only `trials` count, because an earlier search with `--deep` may have left results of others.
-pub(super) fn merge_suspects<'a>(journal: &'a Journal, trials: &[Trial]) -> MergedSuspects<'a> {
+pub(super) fn merge_suspects<'a>(
+    journal: &'a Journal,
+    trials: &[Trial],
+    is_known_bug: impl Fn(&Suspect<'_>) -> bool,
+) -> MergedSuspects<'a> {
     let mut merged = MergedSuspects::default();
     let mut unverified = Vec::new();
     for (trial, attempt) in &journal.attempts {
@@ -214,7 +227,7 @@ pub(super) fn merge_suspects<'a>(journal: &'a Journal, trials: &[Trial]) -> Merg
 
     // A trial can fail earlier than the one with which another job confirms the same bug.
     for suspect in unverified {
-        merged.add_unverified(suspect);
+        merged.add_unverified(suspect, is_known_bug(&suspect));
     }
 
     for trial in journal.losses.keys().filter(|trial| trials.contains(trial)) {

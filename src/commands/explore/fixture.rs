@@ -52,5 +52,6 @@ pub(super) fn failure(severity: Severity, error: &str) -> Symptom {
         lacks_retry: false,
         is_noticed_after_task: false,
         failed_check: String::new(),
+        damage: BTreeSet::new(),
     }
 }

@@ -277,8 +277,7 @@ impl Journal {
     /// Whether the symptom is a loss, and worse than any that the trial has shown.
     pub(super) fn is_new_loss(&self, trial: &Trial, symptom: &Symptom) -> bool {
         let earlier = self.losses.get(trial);
-        symptom.severity.is_loss()
-            && earlier.is_none_or(|loss| symptom.severity < loss.symptom.severity)
+        symptom.is_loss() && earlier.is_none_or(|loss| symptom.severity < loss.symptom.severity)
     }
 
     /// The trial's loss, unless its repetitions have confirmed one as bad.

@@ -3,6 +3,8 @@
 //! Only writes to the API server must be seen to succeed. etcd's show in the member list, and a member that removes itself may
 //! end before it answers.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::baseline::Baseline;
@@ -12,9 +14,9 @@ use super::point::CallPoint;
 use super::symptom::{Severity, Symptom, gist};
 use super::task_log::{RunLog, TaskLog, describe_judgement};
 use super::workflows::TrialTasks;
-use crate::runner::Loss;
 use joinder_model::event::cluster_facts::{ETCD, HAS_QUORUM};
-use joinder_model::event::{CheckId, ClusterFacts, ExpectationKey, Judgement, Verdict};
+use joinder_model::event::{CheckId, ClusterFacts, DamageKind, ExpectationKey, Judgement, Verdict};
+use joinder_tasks::invariant::Invariant;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "kebab-case")]
@@ -53,18 +55,54 @@ impl Judge<'_> {
         run: &RunLog<'_>,
     ) -> Option<TrialResult> {
         let result = self.judge_tasks_in_order(trial, tasks, run);
-        if let Some(reason) = run.starvation.clone() {
-            return result.and(Some(TrialResult::Undecided { reason }));
-        }
 
         // Neither missing evidence nor an earlier, lesser failure may hide a loss.
-        let Some(loss) = self.find_loss(trial, tasks, run) else {
-            return result;
+        let first_symptom = match &result {
+            Some(TrialResult::Suspect { symptom }) => Some(symptom.clone()),
+            _ => None,
         };
-        match &result {
-            Some(TrialResult::Suspect { symptom }) if symptom.severity <= loss.severity => result,
-            _ => Some(TrialResult::Suspect { symptom: loss }),
+        let worst_symptom = first_symptom
+            .into_iter()
+            .chain(self.find_loss(trial, tasks, run))
+            .min_by_key(|symptom| symptom.severity);
+        let symptom = self.with_damage_of_run(worst_symptom, trial, tasks, run);
+
+        match (symptom, run.starvation.clone()) {
+            (Some(symptom), starvation) if symptom.has_damage() || starvation.is_none() => {
+                Some(TrialResult::Suspect { symptom })
+            }
+            (_, Some(reason)) => result.and(Some(TrialResult::Undecided { reason })),
+            (_, None) => result,
         }
+    }
+
+    /// The run reports some damage only at its end, when the trial's tasks may all have passed.
+    fn with_damage_of_run(
+        &self,
+        symptom: Option<Symptom>,
+        trial: &Trial,
+        tasks: &TrialTasks,
+        run: &RunLog<'_>,
+    ) -> Option<Symptom> {
+        let Some(first_verdict) = run.damage.first() else {
+            return symptom;
+        };
+
+        let mut symptom = symptom.or_else(|| {
+            let last_attempt = run.ended_among(&tasks.with_fault_and_recovery).pop()?;
+            Some(Symptom {
+                failed_check: describe_judgement(first_verdict),
+                ..self.describe_failure(last_attempt, trial)
+            })
+        })?;
+        for kind in run
+            .damage
+            .iter()
+            .filter_map(|verdict| DamageKind::shown_by(&verdict.name))
+        {
+            symptom.add_damage(kind);
+        }
+        Some(symptom)
     }
 
     /// The worst loss of data or quorum in any of the trial's tasks.
@@ -79,7 +117,7 @@ impl Judge<'_> {
             .map(|log| self.describe_failure(log, trial))
             .filter(|symptom| match symptom.severity {
                 Severity::LostQuorum => has_fault_worked,
-                severity => severity.is_loss(),
+                _ => symptom.is_loss(),
             })
             .min_by_key(|symptom| symptom.severity)
     }
@@ -165,14 +203,18 @@ impl Judge<'_> {
         let has_long_gap = log
             .with_verdict(Verdict::Fail)
             .any(|failed| failed.name.is_expectation(ExpectationKey::WriteGap));
+        let is_dead_at_end = log
+            .with_verdict(Verdict::Fail)
+            .any(|failed| failed.name == Invariant::AliveAtEnd.check_id());
         if self.has_lost_quorum(&facts)
+            || is_dead_at_end
             || (self.subject.judges_quorum_by_write_gap() && has_long_gap)
         {
             symptom.severity = Severity::LostQuorum;
         }
         for failed in log.with_verdict(Verdict::Fail) {
-            if let Some(loss) = Loss::shown_by(&failed.name) {
-                symptom.severity = symptom.severity.min(loss.into());
+            if let Some(kind) = DamageKind::shown_by(&failed.name) {
+                symptom.add_damage(kind);
             }
         }
         symptom
@@ -206,6 +248,7 @@ impl Judge<'_> {
             missing_writes: Vec::new(),
             lacks_retry: log.lacks_retry(),
             is_noticed_after_task: false,
+            damage: BTreeSet::new(),
             failed_check: log.failure().unwrap_or_default(),
         }
     }
@@ -221,6 +264,7 @@ impl Judge<'_> {
             missing_writes: missing_writes(log),
             lacks_retry: false,
             is_noticed_after_task: false,
+            damage: BTreeSet::new(),
             failed_check: log.failure().unwrap_or_default(),
         }
     }

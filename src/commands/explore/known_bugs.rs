@@ -10,8 +10,8 @@ use super::point::{CallPoint, Point};
 use super::symptom::{Severity, Symptom};
 use crate::runner::list_examples;
 use joinder_agent::CallAction;
-use joinder_model::event::Verdict;
 use joinder_model::event::cluster_facts::ETCD;
+use joinder_model::event::{DamageKind, Verdict};
 use joinder_model::workflow::Residue;
 use joinder_tasks::expect::{Build, Builds, FailedPart, FailedTask, Failure, KnownBad, Residues};
 use joinder_tasks::fault::{Fault, TriggerCause};
@@ -179,13 +179,16 @@ fn describe_as_workflow_would(symptom: &Symptom, residue: Residue) -> Option<&st
         .missing_writes
         .iter()
         .any(|write| write.contains("deployments"));
-    match symptom.severity {
+    let text = match symptom.severity {
         Severity::CleanFailure | Severity::FailureWithRemains => symptom.error.as_deref(),
         Severity::LostQuorum if symptom.error.is_none() => Some(MEMBER_IS_KEPT),
         Severity::FalseSuccess if residue == Residue::Voter => Some(MEMBER_IS_KEPT),
         Severity::FalseSuccess if skips_deployment => Some(COREDNS_IS_NOT_UPDATED),
         Severity::LostData | Severity::LostQuorum | Severity::FalseSuccess => None,
-    }
+    }?;
+
+    let is_named = |kind: &DamageKind| *kind == DamageKind::LostMember && text == MEMBER_IS_KEPT;
+    symptom.damage.iter().all(is_named).then_some(text)
 }
 
 /// The member of `node` that should not be in etcd's list.

@@ -106,16 +106,21 @@ impl<'a> Progress<'a> {
         folder: &'a SearchFolder,
         known_bugs: &'a [KnownBug],
     ) -> Self {
-        let trials = list_trials(options, &folder.journal);
-        let merged = merge_suspects(&folder.journal, &trials);
-        Self {
+        let mut progress = Self {
             options,
             folder,
             known_bugs,
-            trials,
-            findings: merged.findings,
-            unconfirmed_suspects: merged.unconfirmed,
-        }
+            trials: list_trials(options, &folder.journal),
+            findings: Vec::new(),
+            unconfirmed_suspects: Vec::new(),
+        };
+
+        let merged = merge_suspects(&folder.journal, &progress.trials, |suspect| {
+            progress.known_bug(suspect).is_some()
+        });
+        progress.findings = merged.findings;
+        progress.unconfirmed_suspects = merged.unconfirmed;
+        progress
     }
 
     pub(super) fn journal(&self) -> &'a Journal {
@@ -377,6 +382,8 @@ impl<'a> Progress<'a> {
             Status::Finding(index) => match novelty_by_finding[index] {
                 Novelty::New => Conclusion::Failed,
                 Novelty::Known(_) => Conclusion::Known,
+                // Not even the other version excuses damage.
+                _ if self.findings[index].example.symptom.has_damage() => Conclusion::Failed,
                 Novelty::AlsoIn(_) | Novelty::UndecidedIn(_) => Conclusion::Inconclusive,
             },
         }

@@ -23,6 +23,7 @@ use super::task_log::{RunLog, TaskLog};
 use super::trial_group::TrialGroup;
 use super::workflows::{plan_workflow, plan_yaml};
 use crate::runner::find_example;
+use joinder_model::event::ClusterFacts;
 use joinder_model::record::read_events;
 use joinder_tasks::expect::{Difference, ExpectedState};
 
@@ -324,7 +325,7 @@ fn another_error_at_the_same_call_is_not_added_to_a_finding() {
             failure(Severity::CleanFailure, error),
         ));
 
-        let merged = merge_suspects(&journal, &trials);
+        let merged = merge_suspects(&journal, &trials, |_| false);
 
         assert_eq!(merged.findings[0].includes(&trials[1]), is_added);
     }
@@ -342,7 +343,7 @@ fn a_finding_includes_a_failure_from_before_the_confirmed_one() {
     }
     journal.apply(verified(&trials[1], VerificationVerdict::Confirmed, None));
 
-    let merged = merge_suspects(&journal, &trials);
+    let merged = merge_suspects(&journal, &trials, |_| false);
 
     assert!(merged.findings[0].includes(&trials[0]));
     assert!(merged.unconfirmed.is_empty());
@@ -359,7 +360,7 @@ fn the_worst_failure_is_the_first_to_be_confirmed() {
         journal.apply(failed_in_batch(trial, failure(severity, REFUSAL)));
     }
 
-    let merged = merge_suspects(&journal, &trials);
+    let merged = merge_suspects(&journal, &trials, |_| false);
 
     assert_eq!(merged.unconfirmed[0].trial, &trials[1]);
 }
@@ -383,7 +384,7 @@ fn no_later_entry_of_a_journal_takes_back_a_loss() {
             journal.apply(failed_in_batch(trial, failure(severity, REFUSAL)));
             journal.apply(later);
 
-            let findings = merge_suspects(&journal, &trials).findings;
+            let findings = merge_suspects(&journal, &trials, |_| false).findings;
 
             assert_eq!(
                 (findings[0].severity(), findings[0].run),
@@ -447,7 +448,7 @@ fn the_same_error_of_the_same_call_in_two_places_is_one_finding() {
         }
 
         assert_eq!(
-            merge_suspects(&journal, &trials).findings.len(),
+            merge_suspects(&journal, &trials, |_| false).findings.len(),
             finding_count
         );
     }
@@ -529,7 +530,17 @@ fn a_cluster_is_only_used_again_if_a_fault_has_ended_kubeadm_and_nothing_has_cha
         "its files are gone"
     );
 
-    baseline.before = ExpectedState::default();
+    let facts = failed.facts.as_ref().expect("facts");
+    let sources = facts.0.iter().filter_map(|(source, facts)| {
+        Some((
+            source.clone(),
+            facts.as_ref().ok()?.iter().cloned().collect(),
+        ))
+    });
+    baseline.before = ExpectedState {
+        has: sources.collect(),
+        ..ExpectedState::default()
+    };
     assert!(has_failed_without_change(
         &attempt("MemberList!"),
         &baseline
@@ -537,6 +548,13 @@ fn a_cluster_is_only_used_again_if_a_fault_has_ended_kubeadm_and_nothing_has_cha
     for (reason, log) in [
         ("no fault", attempt("MemberList")),
         ("a write", attempt("MemberRemove MemberList!")),
+        (
+            "no source has answered",
+            TaskLog {
+                facts: Some(ClusterFacts::default()),
+                ..attempt("MemberList!")
+            },
+        ),
         (
             "no facts",
             TaskLog {
@@ -557,7 +575,7 @@ fn a_cluster_is_only_used_again_if_a_fault_has_ended_kubeadm_and_nothing_has_cha
 }
 
 #[test]
-fn only_clean_failures_at_calls_without_a_retry_share_a_table() {
+fn only_established_clean_failures_at_calls_without_a_retry_share_a_table() {
     let trials = [CERTS_REFUSED, "cp2: list pods, refused"].map(join_trial);
     let unretried = |severity, error| Symptom {
         lacks_retry: true,
@@ -578,10 +596,26 @@ fn only_clean_failures_at_calls_without_a_retry_share_a_table() {
             VerificationVerdict::Confirmed,
             Some(first),
         ));
-        journal.apply(failed_in_batch(&trials[1], other));
+        journal.apply(failed_in_batch(&trials[1], other.clone()));
+        let count_rows = |journal: &Journal, is_known| {
+            let findings = merge_suspects(journal, &trials, |_| is_known).findings;
+            let tables = findings
+                .iter()
+                .map(|finding| finding.suspects_by_unretried_call().len());
+            tables.max()
+        };
 
-        let findings = merge_suspects(&journal, &trials).findings;
-
-        assert_eq!(findings[0].suspects_by_unretried_call().len(), row_count);
+        assert_eq!(
+            count_rows(&journal, false),
+            Some(0),
+            "it was seen only once"
+        );
+        assert_eq!(count_rows(&journal, true), Some(row_count));
+        journal.apply(verified(
+            &trials[1],
+            VerificationVerdict::Confirmed,
+            Some(other),
+        ));
+        assert_eq!(count_rows(&journal, false), Some(row_count));
     }
 }

@@ -2,7 +2,6 @@
 
 use super::fault_trials::Trial;
 use super::journal::{Attempt, Journal, SharedFailure, VerificationVerdict};
-use super::symptom::Symptom;
 
 impl SharedFailure {
     /// Whether the run had all faults of `trial`.
@@ -58,8 +57,8 @@ impl Journal {
         let mut combinations = Vec::new();
         for index in self.unexplained_failure_indexes() {
             let SharedFailure { combined, attempt } = &self.shared_failures[index];
-            if let Some(Symptom { severity, .. }) = attempt.symptom()
-                && (severity.is_loss() || !self.has_pending_parts(combined))
+            if let Some(symptom) = attempt.symptom()
+                && (symptom.is_loss() || !self.has_pending_parts(combined))
             {
                 combinations.push(combined);
             }

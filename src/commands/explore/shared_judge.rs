@@ -182,7 +182,7 @@ fn suspect_last_call(
         .faults()
         .filter(|fault| *fault != last)
         .all(|fault| hits.get(&fault.point).is_some_and(|hit| hit.is_retried));
-    let is_loss = matches!(&result, TrialResult::Suspect { symptom } if symptom.severity.is_loss());
+    let is_loss = matches!(&result, TrialResult::Suspect { symptom } if symptom.is_loss());
     let is_cause = hits.get(&last.point).is_some_and(|hit| {
         let has_failed_there =
             !log.has_step_passed() && log.calls.iter().all(|made| made.call.began <= hit.time);

@@ -1,8 +1,10 @@
 //! How a trial has gone wrong.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
-use crate::runner::Loss;
+use joinder_model::event::DamageKind;
 use joinder_model::text::style::one_line;
 use joinder_tasks::expect::{Difference, describe_differences};
 
@@ -22,17 +24,8 @@ pub(super) enum Severity {
     CleanFailure,
 }
 
-impl From<Loss> for Severity {
-    fn from(loss: Loss) -> Self {
-        match loss {
-            Loss::Data => Self::LostData,
-            Loss::Quorum => Self::LostQuorum,
-        }
-    }
-}
-
 impl Severity {
-    pub(super) fn is_loss(self) -> bool {
+    fn is_loss(self) -> bool {
         matches!(self, Self::LostData | Self::LostQuorum)
     }
 
@@ -64,12 +57,32 @@ pub(super) struct Symptom {
     /// kubeadm has failed without repeating the call that had the fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) lacks_retry: bool,
+    /// What waiting cannot heal. Journals before joinder 0.6 have only the severity.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) damage: BTreeSet<DamageKind>,
     /// The first thing that has failed, in joinder's words.
     #[serde(rename = "failure")]
     pub(super) failed_check: String,
 }
 
 impl Symptom {
+    pub(super) fn add_damage(&mut self, kind: DamageKind) {
+        self.damage.insert(kind);
+        if kind.is_loss_of_data() {
+            self.severity = Severity::LostData;
+        }
+    }
+
+    /// Whether only a known bug with the same damage excuses it.
+    pub(super) fn has_damage(&self) -> bool {
+        self.severity == Severity::LostData || !self.damage.is_empty()
+    }
+
+    /// Whether it is a finding even if it was seen only once.
+    pub(super) fn is_loss(&self) -> bool {
+        self.severity.is_loss() || self.has_damage()
+    }
+
     /// Returns a text that is equal for two failures from the same code of kubeadm, as far as its output shows that.
     pub(super) fn signature(&self) -> String {
         if let Some(error) = &self.error {
@@ -91,6 +104,9 @@ impl Symptom {
 
     /// Whether a report of this symptom leaves nothing to say about the `other` one.
     pub(super) fn covers(&self, other: &Self) -> bool {
+        if other.has_damage() && !self.is_loss() {
+            return false;
+        }
         if self.severity != other.severity || other.severity.is_loss() {
             return self.severity <= other.severity;
         }

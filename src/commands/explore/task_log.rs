@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::explored_task::Subject;
 use joinder_model::event::upstream::kubeadm;
 use joinder_model::event::{
-    CheckId, ClusterFacts, Event, EventRecord, Evidence, Judgement, KubeadmCall, Outcome, Verdict,
+    CheckId, ClusterFacts, DamageKind, Event, EventRecord, Evidence, Judgement, KubeadmCall,
+    Outcome, Verdict,
 };
 use joinder_model::state::STARVATION_CHECK;
 use joinder_system::clock::Stamp;
@@ -189,6 +190,12 @@ fn belongs_to_task(judgement: &Judgement) -> bool {
     }
 }
 
+fn reports_damage_of_run(judgement: &Judgement) -> bool {
+    matches!(judgement.name, CheckId::Invariant { .. })
+        && judgement.verdict == Verdict::Fail
+        && DamageKind::shown_by(&judgement.name).is_some()
+}
+
 fn is_inconclusive_invariant(judgement: &Judgement) -> bool {
     matches!(judgement.name, CheckId::Invariant { .. })
         && judgement.verdict == Verdict::Inconclusive
@@ -215,6 +222,8 @@ pub(super) struct RunLog<'a> {
     pub(super) inconclusive_invariant: Option<String>,
     /// Set if the run's failures are only timeouts on an overloaded machine.
     pub(super) starvation: Option<String>,
+    /// The verdicts on the whole run that show damage.
+    pub(super) damage: Vec<Judgement>,
 }
 
 impl<'a> RunLog<'a> {
@@ -233,11 +242,18 @@ impl<'a> RunLog<'a> {
             why_api_calls_unwatched: None,
             inconclusive_invariant: None,
             starvation: None,
+            damage: Vec::new(),
         }
     }
 
     /// Records an event of the run. If the event ends a top-level task, returns the name of that task.
     pub(super) fn apply(&mut self, entry: &EventRecord) -> Option<String> {
+        if let Event::Judged { judgement, .. } = &entry.event
+            && reports_damage_of_run(judgement)
+        {
+            self.damage.push(judgement.clone());
+        }
+
         match &entry.event {
             Event::CaseStarted { kubernetes, .. } => self.kubernetes.clone_from(kubernetes),
             Event::Warning { text } if self.warnings.len() < MAX_WARNINGS => {

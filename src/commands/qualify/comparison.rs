@@ -146,13 +146,12 @@ impl Comparison {
     }
 
     fn was_complete_for_its_writer(&self) -> bool {
-        let has_run = |test: &Test| self.round_count(test, test.only_side.unwrap_or(Side::New)) > 0;
         !self.is_quick
-            && self.tests.iter().any(has_run)
+            && self.tests.iter().any(|test| self.has_begun(test))
             && self
                 .tests
                 .iter()
-                .all(|test| has_run(test) || self.is_newer_than_ledger(test))
+                .all(|test| self.has_begun(test) || self.is_newer_than_ledger(test))
     }
 
     fn is_newer_than_ledger(&self, test: &Test) -> bool {
@@ -234,10 +233,10 @@ impl Comparison {
     pub(super) fn conclude(&self, test: &Test) -> Conclusion {
         let new = self.results(test, Side::New);
         let old = self.results(test, Side::Old);
-        let lacks_old_result =
-            test.runs_separately_with_old_version() && old.conclusive_count() == 0;
+        let lacks_old_result = self.lacks_old_result(test);
 
-        if !lacks_old_result && new.is_worse_than(&old) {
+        // Neither the old version nor the budget excuses damage.
+        if new.find_damage().is_some() || self.is_regression(test) {
             return Conclusion::Failed;
         }
         // This holds even if the old version fails in the same way: the test has not got to what it should show.
@@ -265,6 +264,17 @@ impl Comparison {
         } else {
             Conclusion::Known
         }
+    }
+
+    /// Whether the new version is seen to do worse than the old one.
+    pub(super) fn is_regression(&self, test: &Test) -> bool {
+        let [new, old] = [Side::New, Side::Old].map(|side| self.results(test, side));
+        !self.lacks_old_result(test) && new.is_worse_than(&old)
+    }
+
+    fn lacks_old_result(&self, test: &Test) -> bool {
+        test.runs_separately_with_old_version()
+            && self.results(test, Side::Old).conclusive_count() == 0
     }
 
     /// Whether merged ledgers have no round of this test with one of the versions.
@@ -319,6 +329,10 @@ impl Comparison {
             .entries
             .iter()
             .filter(move |round| self.is_round_of(round, test, side))
+    }
+
+    pub(crate) fn has_begun(&self, test: &Test) -> bool {
+        self.round_count(test, test.only_side.unwrap_or(Side::New)) > 0
     }
 
     pub(super) fn round_count(&self, test: &Test, side: Side) -> usize {

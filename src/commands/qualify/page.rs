@@ -16,6 +16,7 @@ use joinder_model::text::markdown::{code_cell, code_span, escape_markdown};
 
 const PASSED_NOTE: &str = "Each line names a situation that was tested. *Passed* means that kubeadm and etcd did what the test expects. \
                            Some tests expect a failure, because no known version avoids it.";
+const SHORTENED_UPGRADES_NOTE: &str = " Tests marked *shortened* kill each old static pod of an upgrade early, and block the old API server's port.";
 const NO_RESULT_NOTE: &str =
     "Each line names a situation to test. Call `joinder qualify` again to continue.";
 
@@ -59,6 +60,8 @@ impl Page {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Section {
     NewProblems,
+    /// Damage that is not known to be new.
+    Damage,
     UnexplainedInBoth,
     Fixed,
     ProblemsOfBoth,
@@ -74,7 +77,8 @@ impl Section {
         let is_compared = new.conclusive_count() > 0 && old.conclusive_count() > 0;
 
         match comparison.conclude(test) {
-            Conclusion::Failed => Self::NewProblems,
+            Conclusion::Failed if comparison.is_regression(test) => Self::NewProblems,
+            Conclusion::Failed => Self::Damage,
             Conclusion::Known if is_compared => Self::ProblemsOfBoth,
             _ if is_compared && new.has_failure_besides_known_bugs() => Self::UnexplainedInBoth,
             Conclusion::Inconclusive if comparison.is_quick => Self::NoResult,
@@ -120,6 +124,7 @@ impl<'a> PageWriter<'a> {
     fn headline(&self, new: &str, old: &str) -> String {
         let comparison = self.comparison;
         let new_problems = self.tests_in(Section::NewProblems);
+        let with_damage = self.tests_in(Section::Damage);
         let unexplained = self.tests_in(Section::UnexplainedInBoth);
         let without_result = self.tests_in(Section::NoResult);
 
@@ -127,6 +132,11 @@ impl<'a> PageWriter<'a> {
             format!(
                 "{} found a new problem in {new}.",
                 count_tests(new_problems.len())
+            )
+        } else if !with_damage.is_empty() {
+            format!(
+                "{} found damage in {new} that no known bug explains.",
+                count_tests(with_damage.len())
             )
         } else if let Some(headline) = self.kubeadm_headline(new) {
             headline
@@ -158,7 +168,17 @@ impl<'a> PageWriter<'a> {
         } else if comparison.kubeadm.conclusion() == Conclusion::Missing {
             "Inconclusive: the comparison of kubeadm is missing.".to_owned()
         } else {
-            "No new problem was found.".to_owned()
+            format!("No new problem was found.{}", self.describe_open_changes())
+        }
+    }
+
+    /// The sentence about changes that need not be accepted, with a space before it.
+    fn describe_open_changes(&self) -> String {
+        let report = self.comparison.kubeadm.report();
+        match report.map_or(0, DiffReport::count_open_changes) {
+            0 => String::new(),
+            1 => " kubeadm has 1 change to review.".to_owned(),
+            count => format!(" kubeadm has {count} changes to review."),
         }
     }
 
@@ -170,6 +190,9 @@ impl<'a> PageWriter<'a> {
             Conclusion::Failed if report.has_new_problems() => {
                 Some(format!("kubeadm has a new problem in {new}."))
             }
+            Conclusion::Failed if report.exposes_private_key() => Some(format!(
+                "kubeadm {new} lets others read a private key. If that is intended, copy its block into the file of --accepted."
+            )),
             Conclusion::Failed if self.comparison.is_quick => Some(format!(
                 "kubeadm has changes in {new} that are not accepted."
             )),
@@ -281,6 +304,7 @@ impl<'a> PageWriter<'a> {
     fn heading(&self, section: Section) -> String {
         match section {
             Section::NewProblems => format!("New problems in {}", self.new_name),
+            Section::Damage => format!("Damage that {} may do too", self.old_name),
             Section::UnexplainedInBoth => "Unexplained failures of both versions".into(),
             Section::Fixed => format!("Fixed since {}", self.old_name),
             Section::ProblemsOfBoth => "Problems of both versions".into(),
@@ -308,9 +332,19 @@ impl<'a> PageWriter<'a> {
             (None, Some(old_etcd)) => format!(" {old} ran with etcd {old_etcd}."),
             (None, None) => String::new(),
         };
+        let has_shortened_upgrades = self
+            .comparison
+            .tests()
+            .iter()
+            .any(|test| test.shortens_upgrades);
+        let upgrade_note = if has_shortened_upgrades {
+            SHORTENED_UPGRADES_NOTE
+        } else {
+            ""
+        };
         format!(
             "\nEach test creates a real cluster with kubeadm. Most tests then cause a fault on purpose.{etcd_note} A test ran once, \
-             unless its result gives a number of rounds. The old version only runs the tests in which its result matters.\n"
+             unless its result gives a number of rounds. The old version only runs the tests in which its result matters.{upgrade_note}\n"
         )
     }
 
@@ -351,6 +385,7 @@ impl<'a> PageWriter<'a> {
                 Section::Passed => self.test_table(PASSED_NOTE, tests),
                 Section::NoResult => self.test_table(NO_RESULT_NOTE, tests),
                 Section::NewProblems
+                | Section::Damage
                 | Section::UnexplainedInBoth
                 | Section::Fixed
                 | Section::ProblemsOfBoth => tests
@@ -429,11 +464,14 @@ fn count_tests(count: usize) -> String {
 }
 
 fn test_title(test: &Test) -> String {
-    if test.case.is_empty() {
-        escape_markdown(&test.summary)
-    } else {
-        escape_markdown(&format!("{}, with {}", test.summary, test.case))
+    let mut title = test.summary.clone();
+    if !test.case.is_empty() {
+        let _ = write!(title, ", with {}", test.case);
     }
+    if test.shortens_upgrades {
+        title += " (shortened)";
+    }
+    escape_markdown(&title)
 }
 
 /// The Markdown list item with the error of a failed round and, for a known bug, the link to its issue.

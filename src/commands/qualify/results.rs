@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::runner::{Conclusion, Loss};
+use crate::runner::Conclusion;
+use joinder_model::event::DamageKind;
 use joinder_model::ledger::file::{LedgerEntry, Reason};
 use joinder_model::ledger::statistics::{RoundOutcome, count_as_f64};
+use joinder_tasks::invariant::Invariant;
 
 /// Rounds with each version for a test whose failure is not a known bug.
 pub(super) const CONFIRMATION_ROUNDS: usize = 3;
@@ -71,6 +73,11 @@ impl<'a> TestResults<'a> {
     /// Is there a failure that is not a known bug?
     pub(super) fn has_failure_besides_known_bugs(&self) -> bool {
         self.failures().any(|failure| !failure.is_known_bug())
+    }
+
+    /// A failure that shows damage, unless that is a known bug.
+    pub(super) fn find_damage(&self) -> Option<RoundFailure<'a>> {
+        self.failures().find(|failure| shows_damage(failure.reason))
     }
 
     /// Finds a failure in these results that the `old` results never have, or have much less often.
@@ -195,11 +202,15 @@ pub(super) fn failure_reasons(round: &LedgerEntry) -> impl Iterator<Item = &Reas
     round.known_failures.iter().chain(other_failures)
 }
 
-/// The failure of a round that shows lost data or a lost quorum, unless that is a known bug.
+/// The failure of a round that shows damage or a lost quorum, unless that is a known bug.
 pub(super) fn find_loss(round: &LedgerEntry) -> Option<RoundFailure<'_>> {
     let reason = failure_reasons(round).find(|reason| {
-        let check = reason.check.check_id();
-        check.as_ref().and_then(Loss::shown_by).is_some()
+        shows_damage(reason) || reason.check.check_id() == Some(Invariant::AliveAtEnd.check_id())
     })?;
     Some(RoundFailure { round, reason })
+}
+
+fn shows_damage(reason: &Reason) -> bool {
+    let check = reason.check.check_id();
+    check.as_ref().and_then(DamageKind::shown_by).is_some()
 }

@@ -73,6 +73,9 @@ pub async fn run_case(
         observer.stop().await;
     }
     invariants.finish(&mut facts);
+    facts.member_damage = context
+        .events
+        .read_state(|state| state.cluster.find_member_damage());
     facts.record_signal_if_any(stop);
 
     publish_final_verdicts(decide_case(plan, &facts), &context.events)
@@ -422,11 +425,14 @@ async fn clean_up(context: &mut CaseContext, stop: &Stop) -> Result<(), StepErro
     step::delete_cluster(context, &stop_for_cleanup(stop)).await
 }
 
-/// Publishes the verdicts that could only be given at the end of the case: on the invariants, and on the known bugs
+/// Publishes the verdicts that could only be given at the end of the case: on the invariants, on damage, and on the known bugs
 /// that the workflow expected but that did not occur. Returns the result of the case.
 fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
     for invariant in decision.invariants {
         events.publish(invariant_event(invariant.judgement));
+    }
+    for damage in decision.damage {
+        events.publish(invariant_event(damage.into_judgement()));
     }
     if decision.has_timed_out_by_starvation {
         events.publish(invariant_event(starvation::inconclusive_verdict()));

@@ -1,6 +1,9 @@
 //! Everything that the result of a case depends on. A live run collects it as it goes, and a replay from the events.
 
-use joinder_model::event::{CheckId, ExpectationKey, Judgement, Outcome, StepFailure, Verdict};
+use joinder_model::event::{
+    CheckId, Damage, ExpectationKey, Judgement, Outcome, StepFailure, Verdict,
+};
+use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
 use joinder_tasks::expect::{Assessment, Build, Builds};
 use joinder_tasks::invariant::InvariantVerdict;
@@ -15,6 +18,8 @@ pub(super) struct CaseFacts {
     pub(super) violations_during_tasks: Vec<InvariantVerdict>,
     /// The verdicts on invariants that have waited for the end of the case.
     pub(super) invariant_verdicts: Vec<InvariantVerdict>,
+    /// The damage that etcd's members have at the end of the case, whether it is expected or not.
+    pub(super) member_damage: Vec<Damage>,
     /// How many tasks had ended when a signal was noticed.
     pub(super) tasks_before_signal: Option<usize>,
     /// Whether something could not be removed.
@@ -65,6 +70,7 @@ pub(super) struct UnhealedFault {
 #[derive(Clone, Debug)]
 pub(super) struct TaskFacts {
     pub(super) index: usize,
+    pub(super) began: Stamp,
     pub(super) step: StepResult,
     /// The builds of kubeadm and etcd that ran when the step ended.
     pub(super) running_versions: Builds,

@@ -69,7 +69,7 @@ pub struct ClusterOptions {
     pub(crate) upgrade_image: Option<String>,
     #[arg(skip)]
     pub(crate) fast: bool,
-    /// Only the shortcuts of upgrades. Such rounds count together with plain ones.
+    /// Only the shortcuts of upgrades. `qualify` chooses them for each test, so they are no part of the [`LedgerKey`].
     #[arg(skip)]
     pub(crate) fast_upgrades: bool,
     #[arg(skip)]

@@ -1,8 +1,6 @@
 //! The results of cases, tests and trials, and the exit code that they add up to. `run`, `qualify` and `explore` each
 //! list what they must have seen, and give every item a [`Conclusion`]. Only [`decide_exit_code`] says what passes.
 
-use joinder_model::event::{CheckId, ExpectationKey};
-
 /// What has come of one required item: a case of `run`, a test of `qualify` or its comparison of kubeadm, or a trial of `explore`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Conclusion {
@@ -66,26 +64,6 @@ pub(crate) fn decide_exit_code(
             (Leftovers, _) => ResultCode::Leftovers,
         });
     codes.max().unwrap_or(ResultCode::Inconclusive)
-}
-
-/// Damage that is reported even if it was seen only once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Loss {
-    Data,
-    Quorum,
-}
-
-impl Loss {
-    /// What is lost if this check fails.
-    pub(crate) fn shown_by(check: &CheckId) -> Option<Self> {
-        if check.is_expectation(ExpectationKey::LostWrites)
-            || check.is_invariant("data-equal")
-            || check.is_invariant("one-cluster")
-        {
-            return Some(Self::Data);
-        }
-        check.is_invariant("alive-at-end").then_some(Self::Quorum)
-    }
 }
 
 #[cfg(test)]

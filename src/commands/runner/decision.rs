@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use super::case_facts::{CaseFacts, TaskFacts};
 use super::conclusion::Conclusion;
+use super::damage::find_unexpected_damage;
 use super::starvation;
-use joinder_model::event::{Judgement, Outcome, Verdict};
+use joinder_model::event::{Damage, Judgement, Outcome, Verdict};
 use joinder_tasks::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad, TaskPass};
 use joinder_tasks::invariant::{Invariant, InvariantVerdict};
 use joinder_tasks::plan::{Plan, Task};
@@ -48,6 +49,8 @@ pub(super) struct Decision<'plan> {
     /// The verdicts on invariants, with those violations marked as known that belong to a known failure.
     pub(super) invariants: Vec<InvariantVerdict>,
     pub(super) absent_bugs: Vec<AbsentBug<'plan>>,
+    /// The unexpected damage of a case that has not simply passed. It makes the case fail.
+    pub(super) damage: Vec<Damage>,
     /// Whether it is inconclusive instead of failed, because the machine was overloaded.
     pub(super) has_timed_out_by_starvation: bool,
 }
@@ -95,7 +98,8 @@ pub(super) enum TaskFailure {
 /// Decides whether a case has passed, from the facts that were collected while it ran.
 ///
 /// A case fails by the first of these: a failed task, a failed fault, a violated invariant, or a
-/// task that passed although the workflow lists it as a known bug (`knownBad`).
+/// task that passed although the workflow lists it as a known bug (`knownBad`). With unexpected
+/// damage, it also fails if it would otherwise be excused, or be inconclusive.
 pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decision<'plan> {
     let tasks = decide_tasks(plan, facts);
     let invariants: Vec<InvariantVerdict> = facts
@@ -107,6 +111,16 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
     let stopped = signal_came_before_any_failure(plan, facts, &tasks);
     let failure = find_first_failure(plan, facts, &tasks, &invariants);
     let has_hit_known_bug = tasks.iter().any(DecidedTask::has_hit_known_bug);
+    let lacks_evidence = is_case_inconclusive(&tasks, facts, &invariants);
+
+    let needs_excuse = failure.is_some() || has_hit_known_bug || lacks_evidence;
+    // A signal may itself have interrupted a join.
+    let damage = if needs_excuse && !stopped {
+        find_unexpected_damage(plan, facts, &tasks)
+    } else {
+        Vec::new()
+    };
+    let failure = failure.or_else(|| Some(damage.first()?.kind.check_id().to_string()));
 
     // Only a case that ran to its end without any failure shows that a known bug did not occur.
     let has_ended_badly = failure.is_some() || stopped || has_hit_known_bug;
@@ -116,14 +130,14 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         judge_absent_bugs(&plan.known_bad, &tasks)
     };
 
-    let has_timed_out_by_starvation =
-        failure.is_some() && starvation_explains_all_failures(plan, facts, &tasks, &invariants);
+    let has_timed_out_by_starvation = failure.is_some()
+        && damage.is_empty()
+        && starvation_explains_all_failures(plan, facts, &tasks, &invariants);
     let failure = failure.filter(|_| !has_timed_out_by_starvation);
 
     let result = CaseResult {
         first_failure: failure.or_else(|| first_task_that_should_have_failed(&absent_bugs)),
-        inconclusive: has_timed_out_by_starvation
-            || is_case_inconclusive(&tasks, facts, &invariants),
+        inconclusive: has_timed_out_by_starvation || lacks_evidence,
         has_leftovers: facts.has_leftovers,
         stopped,
     };
@@ -131,6 +145,7 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         result,
         invariants,
         absent_bugs,
+        damage,
         has_timed_out_by_starvation,
     }
 }
@@ -327,13 +342,19 @@ fn affected_nodes(failures: &[Failure], kubeadm_nodes: BTreeSet<String>) -> BTre
 }
 
 /// A task that has run.
-struct DecidedTask<'plan, 'facts> {
-    planned: &'plan Task,
-    facts: &'facts TaskFacts,
-    decision: TaskDecision,
+pub(super) struct DecidedTask<'plan, 'facts> {
+    pub(super) planned: &'plan Task,
+    pub(super) facts: &'facts TaskFacts,
+    pub(super) decision: TaskDecision,
 }
 
 impl DecidedTask<'_, '_> {
+    pub(super) fn is_top_level(&self, plan: &Plan) -> bool {
+        plan.tasks
+            .iter()
+            .any(|top_level| top_level.index == self.planned.index)
+    }
+
     fn has_hit_known_bug(&self) -> bool {
         matches!(self.decision.failure, TaskFailure::Known { .. })
     }
@@ -369,16 +390,10 @@ pub(super) fn find_task(plan: &Plan, index: usize) -> Option<&Task> {
 /// The name of the first task that fails the case. Tasks inside a group are passed over: the group
 /// fails for them, unless it ignores errors.
 fn first_failed_task(plan: &Plan, tasks: &[DecidedTask<'_, '_>]) -> Option<String> {
-    let failed = tasks.iter().find(|task| {
-        task.decision.failure == TaskFailure::FailsCase && is_top_level(plan, task.planned)
-    })?;
-    Some(failed.planned.name.clone())
-}
-
-fn is_top_level(plan: &Plan, task: &Task) -> bool {
-    plan.tasks
+    let failed = tasks
         .iter()
-        .any(|top_level| top_level.index == task.index)
+        .find(|task| task.decision.failure == TaskFailure::FailsCase && task.is_top_level(plan))?;
+    Some(failed.planned.name.clone())
 }
 
 /// Whether a signal such as Ctrl-C has stopped the case before any task, fault or invariant had failed.

@@ -1,17 +1,18 @@
 //! Judges a case's invariants at each event.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 
 use super::case_facts::CaseFacts;
 use joinder_model::event::{
-    CheckId, Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Verdict,
+    Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Verdict,
 };
 use joinder_model::state::{Bus, RunState};
 use joinder_system::lock;
 use joinder_system::stop::Stop;
-use joinder_tasks::invariant::{InvariantChecker, InvariantVerdict};
+use joinder_tasks::invariant::{InvariantChecker, InvariantVerdict, Invariants};
 use joinder_tasks::plan::Plan;
 
 pub(super) fn invariant_event(judgement: Judgement) -> Event {
@@ -34,8 +35,12 @@ struct MonitorState {
     checker: Option<InvariantChecker>,
     /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal.
     signal_token: CancellationToken,
-    /// Ends the case's tasks, except those with `force: true`; `None` without `failFast`.
-    fail_fast_token: Option<CancellationToken>,
+    /// Ends the case's tasks, except those with `force: true`.
+    tasks_token: CancellationToken,
+    settings: Invariants,
+    /// The indexes of the tasks in which a user's command runs kubeadm.
+    tasks_with_own_kubeadm: BTreeSet<usize>,
+    running_tasks: BTreeSet<usize>,
     /// Does the workflow list known failures?
     workflow_has_known_bugs: bool,
     /// The invariants that were reported as violated before any signal.
@@ -94,15 +99,14 @@ impl MonitorState {
     /// `run_stop` tells of a signal such as Ctrl-C, and `tasks_stop` is the means to end the case's tasks. Of each,
     /// `soft` is the request to stop that still lets the cleanup run.
     fn new(plan: &Plan, run_stop: &Stop, tasks_stop: &Stop) -> Self {
-        let fail_fast_token = if plan.invariants.fail_fast {
-            Some(tasks_stop.soft.clone())
-        } else {
-            None
-        };
+        let installers = plan.all_tasks().filter(|task| task.watches_kubeadm());
         Self {
             checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
             signal_token: run_stop.soft.clone(),
-            fail_fast_token,
+            tasks_token: tasks_stop.soft.clone(),
+            settings: plan.invariants.clone(),
+            tasks_with_own_kubeadm: installers.map(|task| task.index).collect(),
+            running_tasks: BTreeSet::new(),
             workflow_has_known_bugs: !plan.known_bad.is_empty(),
             violations_during_tasks: Vec::new(),
             fatal_violation: None,
@@ -116,6 +120,7 @@ impl MonitorState {
         // The checker is taken away when the case ends.
         let checker = self.checker.as_mut()?;
         let violations = checker.apply(entry, &state.cluster);
+        self.track_running_tasks(&entry.event);
 
         let mut events = Vec::new();
         for violation in violations {
@@ -137,10 +142,16 @@ impl MonitorState {
         Some(events)
     }
 
-    /// Remembers a violation. If the workflow has `failFast` and the invariant
-    /// is one after whose violation the case cannot go on, also ends the running tasks.
+    fn track_running_tasks(&mut self, event: &Event) {
+        match event {
+            Event::TaskStarted { index, .. } => self.running_tasks.insert(*index),
+            Event::TaskFinished { index, .. } => self.running_tasks.remove(index),
+            _ => return,
+        };
+    }
+
+    /// Remembers a violation, and ends the running tasks if `failFast` says so.
     fn record_violation(&mut self, violation: &InvariantVerdict) {
-        let name = &violation.judgement.name;
         // A violation after a signal such as Ctrl-C may be caused by it, and must not fail the
         // case.
         let has_seen_signal = self.signal_token.is_cancelled();
@@ -148,21 +159,14 @@ impl MonitorState {
             self.violations_during_tasks.push(violation.clone());
         }
 
-        if violation.invariant.info().ends_tasks {
-            self.end_tasks_if_fail_fast(name);
-        }
-    }
-
-    /// With `failFast`, ends the case's tasks because this invariant is violated, unless they have
-    /// been told to end already.
-    fn end_tasks_if_fail_fast(&mut self, invariant: &CheckId) {
-        if let Some(token) = &self.fail_fast_token
-            && !token.is_cancelled()
-        {
+        let is_installer_running = !self.running_tasks.is_disjoint(&self.tasks_with_own_kubeadm);
+        let stops_tasks = self
+            .settings
+            .stops_tasks_after(violation.invariant, is_installer_running);
+        if stops_tasks && !self.tasks_token.is_cancelled() {
             // Store the name before cancelling, so that skipped tasks can give it as their reason.
-            self.fatal_violation
-                .get_or_insert_with(|| invariant.to_string());
-            token.cancel();
+            self.fatal_violation = Some(violation.judgement.name.to_string());
+            self.tasks_token.cancel();
         }
     }
 }

@@ -10,6 +10,7 @@ mod case_setup;
 mod child_executor;
 mod cluster_options;
 mod conclusion;
+mod damage;
 mod decision;
 mod declared_outage;
 mod examples;
@@ -54,7 +55,7 @@ pub(crate) use case_setup::{
 };
 pub(crate) use child_executor::{ChildExecutor, log_path};
 pub(crate) use cluster_options::{LedgerKey, parse_path, parse_patience};
-pub(crate) use conclusion::{Conclusion, InconclusivePolicy, Loss, decide_exit_code};
+pub(crate) use conclusion::{Conclusion, InconclusivePolicy, decide_exit_code};
 pub(crate) use examples::{
     example_unless_file_exists, examples_in_group, find_example, list_examples,
 };

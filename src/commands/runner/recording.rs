@@ -13,7 +13,7 @@ use joinder_model::event::{self, CasePlan, Event};
 use joinder_model::state::Bus;
 use joinder_report::{ArtifactsError, ArtifactsResult, Reporter};
 use joinder_system::wait::patience_factor;
-use joinder_tasks::plan::Plan;
+use joinder_tasks::plan::{Plan, Step};
 
 /// A run whose events are being shown and written.
 pub(crate) struct Recording {
@@ -137,6 +137,11 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, options: &ClusterOptions
         // `--patience` multiplies all time limits by this factor.
         patience: patience_factor(),
         is_fast: plan.cluster.fast,
+        has_fast_upgrades: options.fast_upgrades
+            && !plan.cluster.fast
+            && plan
+                .all_tasks()
+                .any(|task| matches!(task.step, Step::Upgrade(_))),
         has_custom_image: images.is_custom_build,
         node_image: images.used.clone().map(Box::new),
         upgrade_image: images.last_upgrade.clone().map(Box::new),

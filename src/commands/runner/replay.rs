@@ -18,6 +18,9 @@ use joinder_tasks::expect::{Assessment, FailedPart, Failure, JudgeContext, Runni
 use joinder_tasks::invariant::InvariantChecker;
 use joinder_tasks::plan::{Plan, PlanOptions, plan_text};
 
+#[cfg(test)]
+mod damage_tests;
+
 /// A recorded run, as far as its events were read.
 #[derive(Default)]
 pub struct Replay {
@@ -93,6 +96,8 @@ fn plan_stored_workflow(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>
     let options = PlanOptions {
         cluster_name: Some(recorded.cluster.clone()),
         fast: recorded.is_fast,
+        fast_upgrades: recorded.has_fast_upgrades,
+        is_recorded: true,
         ..PlanOptions::default()
     };
     // Only workflows in joinder's own format are stored.
@@ -186,13 +191,21 @@ impl ReplayedCase {
     fn track_tasks_and_invariants(&mut self, entry: &EventRecord, state: &ClusterState) {
         match &entry.event {
             Event::TaskStarted { index, .. } => {
-                self.running_tasks.insert(*index, ReplayedTask::default());
+                let task = ReplayedTask {
+                    began: entry.time,
+                    ..ReplayedTask::default()
+                };
+                self.running_tasks.insert(*index, task);
             }
             Event::Evidence {
                 task_index,
                 evidence,
             } => self.add_evidence(*task_index, evidence, state),
-            Event::TaskFinished { index, outcome, .. } => self.finish_task(*index, outcome),
+            Event::TaskFinished { index, outcome, .. } => {
+                // The search for lost writes after a failure has no verdict of its own.
+                self.rejudge_if_evidence_was_added(*index, state);
+                self.finish_task(*index, outcome);
+            }
             _ => {}
         }
 
@@ -323,6 +336,7 @@ impl ReplayedCase {
 
         self.facts.tasks.push(TaskFacts {
             index,
+            began: task.began,
             step: task.step_result(outcome),
             running_versions,
             assessment: task.assessment,
@@ -387,6 +401,7 @@ impl ReplayedCase {
         }
 
         self.finish_invariants(state);
+        self.facts.member_damage = state.find_member_damage();
         let replayed = decide_case(&self.plan, &self.facts).result;
         let before = describe_result(recorded);
         let now = describe_result(&replayed);
@@ -438,6 +453,7 @@ struct EndedStep<'a> {
 /// The evidence for a task, and the verdicts that follow from it.
 #[derive(Default)]
 struct ReplayedTask {
+    began: Stamp,
     evidence: Vec<Evidence>,
     /// How many pieces of evidence the assessment is based on.
     assessed_evidence_count: usize,

@@ -1,4 +1,5 @@
-//! Records when the machine is overloaded, and says which failures that can explain: timeouts, and what follows from them.
+//! Records when the machine is overloaded, and lists the failures that this can explain: timeouts, and what follows from them.
+//! None of that counts if the case has damage (`damage.rs`).
 
 use super::case_facts::TaskFacts;
 use joinder_model::event::{CheckId, Event, ExpectationKey, Judgement, Outcome, Verdict};
@@ -7,6 +8,22 @@ use joinder_system::run_queue::RunQueue;
 use joinder_tasks::expect::{FailedPart, Failure};
 use joinder_tasks::invariant::{Invariant, InvariantVerdict};
 use joinder_tasks::plan::{Step, Task};
+
+/// A step that has timed out has not reached its result, and has taken too long.
+const MISSED_BY_UNFINISHED_STEP: [ExpectationKey; 12] = [
+    ExpectationKey::Joins,
+    ExpectationKey::Members,
+    ExpectationKey::Nodes,
+    ExpectationKey::Promotion,
+    ExpectationKey::Order,
+    ExpectationKey::Calls,
+    ExpectationKey::State,
+    ExpectationKey::Changes,
+    ExpectationKey::Progress,
+    ExpectationKey::Time,
+    ExpectationKey::WriteGap,
+    ExpectationKey::FailedCalls,
+];
 
 pub(super) async fn record_starvation_during<T>(events: &Bus, work: impl Future<Output = T>) -> T {
     let record = async {
@@ -65,16 +82,12 @@ pub(super) fn explains_task(task: &Task, facts: &TaskFacts, failures: &[Failure]
         {
             timeouts().any(|timeout| timeout.node.is_none() || timeout.node == failure.node)
         }
-        // Readiness has a deadline, and so have the heartbeats of a leader.
-        FailedPart::Expectation(ExpectationKey::Nodes | ExpectationKey::Leader) => true,
-        FailedPart::Expectation(
-            ExpectationKey::LostWrites
-            | ExpectationKey::StaleReads
-            | ExpectationKey::Resources
-            | ExpectationKey::Logs,
-        ) => false,
-        // An unfinished step neither reaches its result nor triggers its faults.
-        FailedPart::Expectation(_) | FailedPart::Fault => has_timed_out,
+        FailedPart::Expectation(key) => {
+            assessment.timed_out_expectations.contains(&key)
+                || (has_timed_out && MISSED_BY_UNFINISHED_STEP.contains(&key))
+        }
+        // An unfinished step does not trigger its faults.
+        FailedPart::Fault => has_timed_out,
     };
     failures.iter().all(is_explained)
 }
@@ -87,7 +100,8 @@ pub(super) fn explains_violation(violation: &InvariantVerdict, has_step_timed_ou
 
     match violation.invariant {
         SameList | LearnerFlag | WriteGap | StableLeader => violation.was_starved,
-        Started | Limits | Truthful | Cause => has_step_timed_out,
+        Limits | Cause => has_step_timed_out,
+        Started | Truthful => has_step_timed_out && violation.is_timeout,
         _ => false,
     }
 }

@@ -325,6 +325,7 @@ impl<'a> StartedTask<'a> {
 
         let facts = TaskFacts {
             index: task.index,
+            began: self.start_time,
             step: ended_step.step,
             running_versions: running_builds(context),
             assessment,

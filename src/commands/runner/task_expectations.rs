@@ -4,7 +4,7 @@ use joinder_model::event::{Event, Evidence};
 use joinder_model::state::Bus;
 use joinder_system::stop::Stop;
 use joinder_system::time_range::TimeRange;
-use joinder_tasks::expect::{Assessment, GatherContext};
+use joinder_tasks::expect::{Assessment, GatherContext, look_for_lost_writes};
 use joinder_tasks::plan::Task;
 use joinder_tasks::step::CaseContext;
 
@@ -55,13 +55,18 @@ pub(super) async fn judge_expectations(
         step.evidence_before,
     );
 
-    // Evidence is needed for the expectations, and to tell what failed joins have left in etcd.
-    let needs_evidence = !task.expect.is_empty() || has_failed_joins(&gathering);
+    // Evidence is needed for the expectations, and to tell what a failure has left in etcd.
+    let may_have_done_damage = step.failed_unexpectedly && !task.ignore_error;
+    let needs_evidence =
+        !task.expect.is_empty() || may_have_done_damage || has_failed_joins(&gathering);
     if !needs_evidence {
         return Some(gathering.read_current(|observed| task.expect.assess(observed)));
     }
 
     gather_evidence(task, &gathering, &context.events).await;
+    if may_have_done_damage {
+        look_for_lost_writes(&gathering).await;
+    }
     // Unlike `read_current`, this gives `None` if a wait was cut short.
     gathering
         .finish(|observed| task.expect.assess(observed))

@@ -11,6 +11,7 @@ pub const FAST_MODE_SUMMARY: &str =
 
 /// Facts about a case that verdicts need, in addition to the descriptions of its tasks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct CasePlan {
     /// The cluster's name, with which its nodes' names begin.
     pub cluster: String,
@@ -22,6 +23,13 @@ pub struct CasePlan {
     /// Whether the cluster is fast, by `--fast` or by its workflow.
     #[serde(rename = "fast", default, skip_serializing_if = "std::ops::Not::not")]
     pub is_fast: bool,
+    /// Whether `--fast-upgrades` has shortened an upgrade of a cluster that is not fast.
+    #[serde(
+        rename = "fast_upgrades",
+        default,
+        skip_serializing_if = "std::ops::Not::not"
+    )]
+    pub has_fast_upgrades: bool,
     /// Programs that the user provided instead of those in the image: `kubeadm`, `kubelet`, `etcd`.
     #[serde(rename = "replaced")]
     pub replaced_programs: Vec<String>,

@@ -65,6 +65,9 @@ pub struct KubeadmInputs {
 pub struct NodeSettings {
     /// The address that the API server and etcd advertise.
     pub advertise_address: Option<String>,
+    /// The API server's port, if it is configured. Records before joinder 0.6 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bind_port: Option<u16>,
     /// The socket of the container runtime.
     pub cri_socket: Option<String>,
     /// The taints, each as `KEY=VALUE:EFFECT`; `None` for kubeadm's default.

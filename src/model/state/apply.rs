@@ -11,6 +11,7 @@ use super::{
     ClusterState, Downtime, JoinSpan, LeaderTerm, NodeMilestone, Observation, OperationRecord,
     RecordedSpan, learner_slot,
 };
+use crate::event::upstream::kubeadm_args::KubeadmArgs;
 use crate::event::{
     CallKind, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, KubeadmCall, Member,
     MemberId, MemberMilestone, NodeChange, Notice, Operation, Role,
@@ -30,6 +31,7 @@ impl ClusterState {
         self.apply_node_event(entry);
         self.apply_kubeadm_event(entry);
         let mut derived_events = self.apply_etcd_event(entry);
+        self.track_member_damage(entry);
 
         if let Some(join) = self.join_tracker.apply(entry, &self.members) {
             derived_events.extend(self.report_join(&join));
@@ -145,8 +147,10 @@ impl ClusterState {
     fn apply_kubeadm_event(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::KubeadmStarted { node, pid, argv } => {
+                let args = KubeadmArgs::parse(argv);
                 let run = KubeadmRun {
                     pid: *pid,
+                    wipes_member: args.is_reset() || args.deletes_etcd_data(),
                     ..KubeadmRun::new(&name_command(argv, *pid), self.now)
                 };
                 self.record_kubeadm_start(entry.seq, node, run);

@@ -52,6 +52,7 @@ pub struct Case {
     pub(crate) inputs_id: Option<String>,
     /// Whether the waits around kubeadm were shortened (`--fast`).
     pub is_fast: bool,
+    pub has_fast_upgrades: bool,
     /// Variables set on the command line.
     pub vars: Vec<(String, String)>,
 
@@ -167,6 +168,7 @@ impl Case {
             customizations,
             inputs_id: plan.inputs_id,
             is_fast: plan.is_fast,
+            has_fast_upgrades: plan.has_fast_upgrades,
             vars,
             is_old_record,
             began: entry.time,

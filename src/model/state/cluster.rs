@@ -9,6 +9,7 @@ use super::fault_log::FaultKey;
 use super::join_tracker::JoinTracker;
 use super::kubeadm_run::UnseenKubeadm;
 use super::measurements::Measurements;
+use super::member_damage::MemberDamage;
 use super::{
     ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, OperationRecord,
     StableValue,
@@ -133,6 +134,7 @@ pub struct ClusterState {
     pub max_voters: usize,
     /// Whether the newest list has a voter that never started. It counts for the quorum.
     pub(super) has_unstarted_voter: bool,
+    pub(super) member_damage: MemberDamage,
     /// The last list that any member returned, for when none answers.
     pub(super) fallback_member_list: Vec<Member>,
     /// The peers that each member last reported to be connected to.

@@ -28,6 +28,8 @@ pub struct KubeadmRun {
     pub command: String,
     /// Set if joinder has not started it itself.
     pub pid: Option<u32>,
+    /// Whether it deletes the data or the manifest of the node's etcd member.
+    pub wipes_member: bool,
     pub began: Stamp,
     pub ended: Option<Stamp>,
     /// Its exit code; `None` while it runs, and when it was killed.

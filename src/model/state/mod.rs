@@ -20,6 +20,7 @@ mod kubeadm_failure;
 mod kubeadm_run;
 mod learner_slot;
 mod measurements;
+mod member_damage;
 mod member_history;
 mod member_tracking;
 mod nodes;

@@ -42,6 +42,11 @@ pub trait Expectation {
             .all(|judgement| judgement.verdict != Verdict::Inconclusive)
     }
 
+    /// Whether a failure of it is a timeout: the cluster was too slow, and did nothing wrong.
+    fn has_timed_out(&self, _context: &JudgeContext<'_>) -> bool {
+        false
+    }
+
     /// Lists what has gone wrong, so that each item can be compared with the known bugs
     /// (`knownBad`). By default, each failed verdict is one item. An expectation that puts
     /// unrelated things into one verdict separates them here, so that a known bug in one does not
@@ -134,6 +139,9 @@ macro_rules! expectations {
                     was_starved: context.state.measurements.starvation.is_severe_during(context.window),
                     ..Assessment::default()
                 };
+                if self.lost_writes.is_none() {
+                    assessment.lost_writes = lost_writes::find_writes_lost_in_task(context);
+                }
                 if let Some(joins) = &self.joins {
                     assessment.failed_as_expected = joins.nodes_failed_as_expected(context);
                 }
@@ -150,6 +158,9 @@ macro_rules! expectations {
                     let part = FailedPart::Expectation(key);
                     let failures = expectation.failures(part, &context, &judgements);
 
+                    if !failures.is_empty() && expectation.has_timed_out(&context) {
+                        assessment.timed_out_expectations.insert(key);
+                    }
                     assessment.failures.extend(failures);
                     assessment.judgements.extend(judgements);
                 }

@@ -77,6 +77,27 @@ impl Expectation for Leader {
             .await;
     }
 
+    /// Late heartbeats cause an election. That only explains further changes during the task, and none if the workflow has taken a member down.
+    fn has_timed_out(&self, context: &JudgeContext<'_>) -> bool {
+        let count_changes = |time_scope| {
+            let in_scope = Self {
+                time_scope,
+                ..self.clone()
+            };
+            in_scope
+                .reported_leaderships(context)
+                .len()
+                .saturating_sub(1)
+        };
+        let changes = count_changes(self.time_scope);
+        let before_task = changes.saturating_sub(count_changes(TimeScope::Step));
+
+        let allowed = self.allowed_changes;
+        let is_excess_in_task = allowed.is_too_high(changes) && !allowed.is_too_high(before_task);
+        let since = context.covered_range(self.time_scope).start;
+        is_excess_in_task && !context.state.was_interrupted_since(since)
+    }
+
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         vec![
             self.conclude(context)

@@ -7,7 +7,8 @@ use serde::Deserialize;
 use super::register_writes::{ReadAnomaly, RegisterWrites};
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, final_read};
 use joinder_model::event::{
-    CallOutcome, ClientCall, ExpectationKey, FinalRead, Judgement, Verdict, write_ids,
+    CallOutcome, ClientCall, Damage, DamageKind, ExpectationKey, FinalRead, Judgement, Verdict,
+    write_ids,
 };
 use joinder_model::state::ClientHistory;
 use joinder_model::workflow::When;
@@ -77,7 +78,8 @@ impl LostWrites {
     fn conclude(&self, history: &ClientHistory, final_read: &FinalRead) -> Conclusion {
         let mut tally = WriteTally::default();
         // The test clients write some keys only once, and overwrite others again and again.
-        tally.check_unique_keys(history, final_read);
+        let writes = unique_writes_before(history, final_read.began);
+        tally.check_unique_keys(writes, history, final_read);
         tally.check_overwritten_keys(history, final_read);
 
         let inconclusive_reasons = tally.inconclusive_reasons(history);
@@ -96,6 +98,38 @@ impl LostWrites {
 
         Conclusion::new(verdict, actual).with_evidence(tally.events_of_first_lost_writes())
     }
+}
+
+/// Reads the clients' writes back after a failed step, so that no excuse for the failure can hide their loss.
+pub async fn look_for_lost_writes(context: &GatherContext<'_>) {
+    let can_be_read = context.read_current(|current| {
+        let state = current.state;
+        state
+            .etcd_write_gap
+            .has_acknowledgement_after(current.window.start)
+            && state.has_leader_report_at(state.now)
+    });
+    if can_be_read {
+        final_read::read_back_test_keys(context).await;
+    }
+}
+
+/// Only writes that were acknowledged during the task count, because an earlier task may have deleted the others on purpose.
+pub(super) fn find_writes_lost_in_task(context: &JudgeContext<'_>) -> Option<Damage> {
+    let final_read = final_read::find_result(context)?.as_ref().ok()?;
+    let history = &context.state.client_history;
+    let mut writes = unique_writes_before(history, final_read.began);
+    writes.retain(|write| write.acknowledged_at >= context.window.start);
+
+    let mut tally = WriteTally::default();
+    tally.check_unique_keys(writes, history, final_read);
+    (!tally.lost.is_empty()).then(|| Damage {
+        kind: DamageKind::LostWrites,
+        since: context.window.start,
+        node: None,
+        description: tally.describe(),
+        evidence: tally.events_of_first_lost_writes(),
+    })
 }
 
 struct LostWrite {
@@ -118,8 +152,13 @@ impl WriteTally {
     /// Checks the keys that joinder's test clients write only once, each made of a client's prefix
     /// and a number. Every write that was acknowledged before the final read began must be in that
     /// read, unless a restore from a backup has undone it.
-    fn check_unique_keys(&mut self, history: &ClientHistory, final_read: &FinalRead) {
-        for write in unique_writes_before(history, final_read.began) {
+    fn check_unique_keys(
+        &mut self,
+        writes: Vec<UniqueWrite<'_>>,
+        history: &ClientHistory,
+        final_read: &FinalRead,
+    ) {
+        for write in writes {
             self.acknowledged += 1;
             if has_unique_key(final_read, write.prefix, write.number) {
                 continue;

@@ -112,6 +112,15 @@ impl Expectation for NodesReady {
         });
     }
 
+    /// Nodes need time to become Ready, so only too many of them are a wrong result.
+    fn has_timed_out(&self, context: &JudgeContext<'_>) -> bool {
+        let ready_count = context.last_evidence(|evidence| match evidence {
+            Evidence::Nodes { nodes, .. } => Some(nodes.as_ref().ok()?.ready.len()),
+            _ => None,
+        });
+        ready_count.is_some_and(|count| self.ready.is_too_low(count))
+    }
+
     /// Judges the last answer about Ready nodes in the task's evidence. Inconclusive if no API
     /// server answered.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {

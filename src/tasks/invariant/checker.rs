@@ -32,6 +32,8 @@ pub struct InvariantVerdict {
     pub judgement: Judgement,
     /// Whether the machine was severely overloaded just before an event violated the invariant.
     pub was_starved: bool,
+    /// Whether the violation is that something was too slow.
+    pub is_timeout: bool,
 }
 
 impl InvariantChecker {
@@ -61,7 +63,10 @@ impl InvariantChecker {
             };
             let may_be_misled =
                 invariant.info().needs_kubeadm_events && state.last_unseen_kubeadm.is_some();
-            if !may_be_misled && let Err(violation) = rule.check_event(record, &context) {
+            if !may_be_misled && let Err(mut violation) = rule.check_event(record, &context) {
+                if invariant.info().compares_nodes {
+                    violation = violation.with_way_to_accept(&context);
+                }
                 let recent_past =
                     TimeRange::new(record.time.before(STARVATION_WINDOW), record.time);
                 violated.push(InvariantVerdict {
@@ -165,6 +170,7 @@ impl InvariantVerdict {
         };
         Self {
             was_starved: false,
+            is_timeout: false,
             invariant,
             node: None,
             judgement,
@@ -178,9 +184,14 @@ impl InvariantVerdict {
             actual,
             evidence,
             node,
+            is_timeout,
         } = violation;
         let verdict = Self::new(invariant, Verdict::Fail, actual, evidence);
-        Self { node, ..verdict }
+        Self {
+            node,
+            is_timeout,
+            ..verdict
+        }
     }
 
     /// Converts the result that an invariant has at the end of a case into its verdict.

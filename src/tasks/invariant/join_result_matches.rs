@@ -206,7 +206,10 @@ impl ReportedJoin {
         if let Some(listed) = listed {
             evidence.push(listed.list_event_number);
         }
-        Violation::new(actual, evidence).on_node(&self.node)
+        Violation {
+            is_timeout: listed.is_some_and(|listed| !listed.member.is_learner),
+            ..Violation::new(actual, evidence).on_node(&self.node)
+        }
     }
 
     /// Checks what a failed join has left in etcd's member list. A change needs a moment to show

@@ -16,6 +16,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "a control-plane node joined, but no two voters returned their lists",
     origin: "etcd-io/etcd#19557, #20995",
     needs_all_samples: true,
+    compares_nodes: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -188,7 +189,8 @@ mod tests {
         assert_eq!(verdict, Verdict::Fail);
         assert_eq!(
             actual,
-            "for 3.0s, the list of cp-2 was cp-1, cp-2, and that of cp-1 was cp-1, cp-2, cp-3"
+            "for 3.0s, the list of cp-2 was cp-1, cp-2, and that of cp-1 was cp-1, cp-2, cp-3. \
+             If that is intended, add `invariants: {off: [same-list]}` to the workflow"
         );
     }
 

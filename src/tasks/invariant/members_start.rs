@@ -198,7 +198,11 @@ impl MembersStart {
             attempt.location,
             human_duration(waited)
         );
-        Err(Violation::new(actual, [first_listed.seq, seq]).on_node(&attempt.location))
+        Err(Violation {
+            // kubeadm's voter that does not run has already endangered the quorum.
+            is_timeout: member.is_learner || !state.has_kubeadm,
+            ..Violation::new(actual, [first_listed.seq, seq]).on_node(&attempt.location)
+        })
     }
 }
 

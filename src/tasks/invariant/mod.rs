@@ -33,6 +33,7 @@ mod prober;
 mod reachable;
 mod ready_cluster;
 mod ready_probes;
+mod replaced_cluster;
 mod rule;
 mod rule_context;
 mod rule_result;

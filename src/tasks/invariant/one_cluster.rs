@@ -1,7 +1,8 @@
-//! I1: all running members have the same cluster ID, including those that are in no member list.
+//! I1: all running members have the same cluster ID, including those that are in no member list, and no installer replaces its cluster.
 
 use std::collections::BTreeSet;
 
+use super::replaced_cluster::ReplacedCluster;
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::{Event, EventRecord, MemberId};
 use joinder_model::state::ClusterState;
@@ -9,7 +10,8 @@ use joinder_model::state::ClusterState;
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(1),
     requirement: "all running members have the same cluster ID",
-    evidence: "the cluster ID in the status of each member, including those in no member list",
+    evidence: "the cluster ID in the status of each member, including those in no member list; for an installer, a second `kubeadm init` after which etcd's log begins again",
+    tolerance: "the workflow's own steps and scripts may replace the cluster; an installer may repeat an `init` that has failed",
     inconclusive_if: "no member reported a cluster ID",
     origin: "k0sproject/k0s#5149, gardener/etcd-druid#361",
     needs_all_samples: true,
@@ -25,6 +27,8 @@ pub(super) struct OneCluster {
     /// The members that have reported the same ID.
     members: BTreeSet<MemberId>,
     last_report_seq: u64,
+    /// Reported at the end, so that the installer's expectations still show what it has lost.
+    replacement: ReplacedCluster,
 }
 
 struct ClusterReport {
@@ -41,9 +45,11 @@ impl Rule for OneCluster {
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
+        self.replacement.apply(record, context);
         // After a reset, `init` creates a cluster with a new ID.
         if record.event.begins_cluster() {
-            *self = Self::default();
+            self.first_report = None;
+            self.members.clear();
         }
 
         let Event::EtcdSampled { node, sample } = &record.event else {
@@ -78,6 +84,9 @@ impl Rule for OneCluster {
     }
 
     fn final_result(&self, context: &RuleContext) -> RuleResult {
+        if let Some(violation) = self.replacement.violation() {
+            return RuleResult::Violated(violation.clone());
+        }
         let Some(first) = &self.first_report else {
             return context.result_if_etcd_gave_no_evidence("no member reported a cluster ID");
         };

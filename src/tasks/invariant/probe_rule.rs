@@ -86,12 +86,6 @@ impl ProbeRule {
             return Ok(());
         }
 
-        if context.is_violation_expected {
-            return Err(Violation::new(actual, [seq]));
-        }
-        let name = context.invariant.as_str();
-        let advice =
-            format!("If that is intended, add `invariants: {{off: [{name}]}}` to the workflow");
-        Err(Violation::new(format!("{actual}. {advice}"), [seq]))
+        Err(Violation::new(actual, [seq]).with_way_to_accept(context))
     }
 }

@@ -21,6 +21,8 @@ pub struct InvariantInfo {
     pub origin: &'static str,
     /// Does a violation stop the workflow's ordinary tasks? Not useful if the task fails anyway.
     pub ends_tasks: bool,
+    /// Does it compare nodes with each other? An installer may make them differ on purpose, so by default a violation does not stop it.
+    pub compares_nodes: bool,
     /// If a node's join fails in a known way and this invariant is violated on that node, is that known too?
     pub excused_by_known_join_failure: bool,
     /// Does it need the samples of every member in order to hold?
@@ -41,6 +43,7 @@ impl InvariantInfo {
         inconclusive_if: "never",
         origin: "",
         ends_tasks: true,
+        compares_nodes: false,
         excused_by_known_join_failure: false,
         needs_all_samples: false,
         needs_inspection: false,

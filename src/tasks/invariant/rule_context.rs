@@ -32,6 +32,8 @@ pub struct CaseSetup {
     pub adds_learners: bool,
     /// The nodes on which the workflow expects a join to fail. Its `joins` then judges the error, and what is left in etcd.
     pub nodes_expected_to_fail: BTreeSet<String>,
+    /// The indexes of the `install` tasks, except those with `ignoreError`.
+    pub installer_tasks: BTreeSet<usize>,
 }
 
 impl Default for CaseSetup {
@@ -43,6 +45,7 @@ impl Default for CaseSetup {
             has_etcd_services: false,
             adds_learners: true,
             nodes_expected_to_fail: BTreeSet::new(),
+            installer_tasks: BTreeSet::new(),
         }
     }
 }

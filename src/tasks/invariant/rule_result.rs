@@ -1,5 +1,7 @@
 //! What an invariant finds: a violation, or its result at the end of a case.
 
+use super::RuleContext;
+
 /// A verdict lists at most this many passed checks.
 const MAX_LISTED_CHECKS: usize = 12;
 
@@ -11,6 +13,8 @@ pub(super) struct Violation {
     pub(super) evidence: Vec<u64>,
     /// The node that it is about, if it is about one.
     pub(super) node: Option<String>,
+    /// Whether something was only too slow.
+    pub(super) is_timeout: bool,
 }
 
 impl Violation {
@@ -20,6 +24,22 @@ impl Violation {
             actual: actual.into(),
             evidence: evidence.into(),
             node: None,
+            is_timeout: false,
+        }
+    }
+
+    /// Adds the key that turns the invariant off, unless the workflow wants to see it violated.
+    pub(super) fn with_way_to_accept(self, context: &RuleContext) -> Self {
+        if context.is_violation_expected {
+            return self;
+        }
+
+        let name = context.invariant.as_str();
+        let advice =
+            format!("If that is intended, add `invariants: {{off: [{name}]}}` to the workflow");
+        Self {
+            actual: format!("{}. {advice}", self.actual),
+            ..self
         }
     }
 

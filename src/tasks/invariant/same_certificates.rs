@@ -1,7 +1,7 @@
 //! A control plane that has joined has the cluster's CAs and keys, and certificates like those of the first one.
 
 use std::collections::BTreeSet;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -15,10 +15,11 @@ use joinder_system::clock::human_duration;
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node has the cluster's CAs and keys, and certificates like the first one's",
     evidence: "each certificate's subject, names, usages, issuer, key and lifetime; the fingerprints of the CAs and of the service account key",
-    tolerance: "names, addresses, and what the configuration asks for; 15 min of lifetime; new CAs that another control-plane node has too",
+    tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files or kubeadm's configuration could not be read",
     origin: "`join` downloads the shared keys, and signs the other certificates itself",
     needs_inspection: true,
+    compares_nodes: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -258,7 +259,7 @@ fn expected_alt_names(
     let mut expected: BTreeSet<String> = first_cert
         .alt_names
         .iter()
-        .map(|name| nodes.with_joined_name_or_addresses(name))
+        .map(|name| alt_name_on_joined_node(name, nodes))
         .collect();
 
     let configured_at_init =
@@ -285,29 +286,46 @@ fn expected_alt_names(
     Ok(expected)
 }
 
-/// Returns the subject alternative names, in lower case, that the `ClusterConfiguration` in
+/// A DNS name that only contains the first node's address, such as `10.0.0.1.nip.io`, is configured for all nodes.
+fn alt_name_on_joined_node(name_on_first: &str, nodes: ControlPlanePair<'_>) -> String {
+    if name_on_first == nodes.first.name || name_on_first.parse::<IpAddr>().is_ok() {
+        nodes.with_joined_name_or_addresses(name_on_first)
+    } else {
+        name_on_first.to_owned()
+    }
+}
+
+/// Returns the subject alternative names, as a certificate spells them, that the `ClusterConfiguration` in
 /// `cluster` adds to the certificate at this path.
 fn configured_names(path: &str, cluster: &Value) -> BTreeSet<String> {
     match short_path(path) {
         "apiserver.crt" => {
-            let mut names = lowercase_items(&cluster["apiServer"]["certSANs"]);
+            let mut names = read_alt_names(&cluster["apiServer"]["certSANs"]);
             if let Some(endpoint) = cluster["controlPlaneEndpoint"].as_str() {
-                names.insert(host_of(endpoint).to_lowercase());
+                names.insert(normalize_alt_name(host_of(endpoint)));
             }
             names
         }
-        "etcd/server.crt" => lowercase_items(&cluster["etcd"]["local"]["serverCertSANs"]),
-        "etcd/peer.crt" => lowercase_items(&cluster["etcd"]["local"]["peerCertSANs"]),
+        "etcd/server.crt" => read_alt_names(&cluster["etcd"]["local"]["serverCertSANs"]),
+        "etcd/peer.crt" => read_alt_names(&cluster["etcd"]["local"]["peerCertSANs"]),
         _ => BTreeSet::new(),
     }
 }
 
-fn lowercase_items(list: &Value) -> BTreeSet<String> {
+fn read_alt_names(list: &Value) -> BTreeSet<String> {
     let items = list.as_array().into_iter().flatten();
     items
         .filter_map(Value::as_str)
-        .map(str::to_lowercase)
+        .map(normalize_alt_name)
         .collect()
+}
+
+/// An IPv6 address has many spellings, and the case of a DNS name does not matter.
+fn normalize_alt_name(name: &str) -> String {
+    match name.parse::<IpAddr>() {
+        Ok(address) => address.to_string(),
+        Err(_) => name.to_lowercase(),
+    }
 }
 
 /// Returns the host of an endpoint, whose port is optional: `lb` for `lb:6443`, and `::1` for `[::1]:6443`.

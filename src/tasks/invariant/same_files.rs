@@ -3,15 +3,18 @@
 use super::comparison::{ControlPlanePair, short_path};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use joinder_model::event::Inspection;
-use joinder_model::event::inspection::{FileContent, InspectedFile};
+use joinder_model::event::inspection::{
+    FileContent, InspectedFile, KUBELET_CONFIGS, KUBELET_FLAGS, MANIFESTS_DIR, SHARED_KEYS,
+};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node has the same files as the first one, with the same permissions, and no secret that everybody can read",
     evidence: "manifests, kubeconfigs, certificates, keys, the kubelet's files and etcd's data directory: whether they exist and are valid, their modes and owners",
-    tolerance: "only the first has `super-admin.conf`; who may read a public key; files that kubeadm did not write; skipped phases",
+    tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files could not be read",
     origin: "the CIS Kubernetes Benchmark, section 1.1",
     needs_inspection: true,
+    compares_nodes: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -28,6 +31,22 @@ const PHASES_WITHOUT_FILES: [&str; 8] = [
     "show-join-command",
     "upload-",
 ];
+/// kubeadm's files in `/etc/kubernetes` and in the directory of the manifests. Installers add others, also while kubeadm runs.
+const KUBECONFIGS_AND_MANIFESTS: [&str; 10] = [
+    "admin.conf",
+    "bootstrap-kubelet.conf",
+    "controller-manager.conf",
+    "kubelet.conf",
+    "scheduler.conf",
+    "super-admin.conf",
+    "etcd.yaml",
+    "kube-apiserver.yaml",
+    "kube-controller-manager.yaml",
+    "kube-scheduler.yaml",
+];
+const PKI_DIR: &str = "/etc/kubernetes/pki";
+/// The mode of kubeadm's directories for certificates, with the usual umask.
+const PKI_DIR_MODE: u32 = 0o755;
 const READ_BY_GROUP_AND_OTHERS: u32 = 0o044;
 const ACCESS_BY_OTHERS: u32 = 0o007;
 
@@ -47,7 +66,7 @@ impl JoinCheck for Files {
         }
 
         for (path, file) in &nodes.joined.files {
-            if is_written_by_kubeadm(file)
+            if is_written_by_kubeadm(path, file)
                 && let Some(flaw) = find_flaw_of_file(path, file, nodes.first)
             {
                 flaws.push(format!("{} {flaw}", short_path(path)));
@@ -77,7 +96,8 @@ fn may_write_files(phase: &str) -> bool {
 fn find_missing_and_extra_files(nodes: ControlPlanePair<'_>) -> Vec<String> {
     let mut flaws = Vec::new();
     for path in written_paths(nodes.first) {
-        if path != SUPER_ADMIN && !nodes.joined.files.contains_key(path) {
+        let is_optional = path == SUPER_ADMIN || is_key_of_external_ca(path, nodes.joined);
+        if !is_optional && !nodes.joined.files.contains_key(path) {
             flaws.push(format!("{} is missing", short_path(path)));
         }
     }
@@ -97,20 +117,39 @@ fn find_missing_and_extra_files(nodes: ControlPlanePair<'_>) -> Vec<String> {
 fn written_paths(node: &Inspection) -> impl Iterator<Item = &str> {
     node.files
         .iter()
-        .filter(|(_, file)| is_written_by_kubeadm(file) && file.content != FileContent::Folder)
+        .filter(|(path, file)| {
+            is_written_by_kubeadm(path, file) && file.content != FileContent::Folder
+        })
         .map(|(path, _)| path.as_str())
 }
 
-fn is_written_by_kubeadm(file: &InspectedFile) -> bool {
-    file.is_new
+fn is_written_by_kubeadm(path: &str, file: &InspectedFile) -> bool {
+    let (directory, name) = path.rsplit_once('/').unwrap_or_default();
+    let is_kubeconfig = directory == "/etc/kubernetes" && path != PKI_DIR && path != MANIFESTS_DIR;
+    let is_foreign =
+        (is_kubeconfig || directory == MANIFESTS_DIR) && !KUBECONFIGS_AND_MANIFESTS.contains(&name);
+
+    // The kubelet creates a missing `hostPath` as a directory or an empty file, and kube-vip mounts this one on all nodes.
+    let is_mount_point = path == SUPER_ADMIN
+        && matches!(file.content, FileContent::Folder | FileContent::Invalid(_));
+    file.is_new && !is_foreign && !is_mount_point
+}
+
+/// A node that was given a CA's certificate and its own certificates does not need that CA's key.
+fn is_key_of_external_ca(path: &str, node: &Inspection) -> bool {
+    let certificate = path
+        .strip_suffix("ca.key")
+        .map(|stem| format!("{stem}ca.crt"));
+    SHARED_KEYS.contains(&path)
+        && certificate.is_some_and(|path| node.files.get(&path).is_some_and(|file| !file.is_new))
 }
 
 /// Describes the first thing that is wrong with a file on the joined control plane: other
 /// permissions than on the first control plane, or else a flaw of the file itself.
 fn find_flaw_of_file(path: &str, file: &InspectedFile, first_node: &Inspection) -> Option<String> {
     if let Some(file_on_first) = first_node.files.get(path)
-        && is_written_by_kubeadm(file_on_first)
-        && let Some(difference) = compare_permissions(file_on_first, file)
+        && is_written_by_kubeadm(path, file_on_first)
+        && let Some(difference) = compare_permissions(path, file_on_first, file)
     {
         return Some(difference);
     }
@@ -119,8 +158,12 @@ fn find_flaw_of_file(path: &str, file: &InspectedFile, first_node: &Inspection) 
 
 /// Describes how the mode, or else the owner, of a file on the joined control plane differs from
 /// the same file on the first. `None` if they agree.
-fn compare_permissions(first: &InspectedFile, joined: &InspectedFile) -> Option<String> {
-    if !has_acceptable_mode(joined, first.mode) {
+fn compare_permissions(
+    path: &str,
+    first: &InspectedFile,
+    joined: &InspectedFile,
+) -> Option<String> {
+    if !has_acceptable_mode(path, joined, first.mode) {
         Some(format!(
             "has mode {:o}, but {:o} on the first control plane",
             joined.mode, first.mode
@@ -135,20 +178,21 @@ fn compare_permissions(first: &InspectedFile, joined: &InspectedFile) -> Option<
     }
 }
 
-/// Whether a file on the joined control plane has the Unix mode that the same file has on the
-/// first one, apart from harmless differences.
-fn has_acceptable_mode(file: &InspectedFile, mode_on_first: u32) -> bool {
+/// Whether a file on the joined control plane has the Unix mode that the same file has on the first one. `init` and `join` may run with
+/// different umasks, and differ themselves in who may read a certificate.
+fn has_acceptable_mode(path: &str, file: &InspectedFile, mode_on_first: u32) -> bool {
+    let is_public = matches!(
+        file.content,
+        FileContent::Certificates(_) | FileContent::PublicKey(_)
+    ) || KUBELET_CONFIGS.contains(&path)
+        || path == KUBELET_FLAGS;
+
     match file.content {
-        // These are public, and `init` and `join` differ in who may read them.
-        FileContent::Certificates(_) | FileContent::PublicKey(_) => {
-            let relevant_bits = !READ_BY_GROUP_AND_OTHERS;
-            (file.mode & relevant_bits) == (mode_on_first & relevant_bits)
+        FileContent::Folder if path.starts_with(PKI_DIR) => {
+            file.mode & !(mode_on_first | PKI_DIR_MODE) == 0
         }
-        // A folder may be stricter than on the first control plane.
-        FileContent::Folder => {
-            let additional_permissions = file.mode & !mode_on_first;
-            additional_permissions == 0
-        }
+        FileContent::Folder => file.mode & !mode_on_first == 0,
+        _ if is_public => (file.mode ^ mode_on_first) & !READ_BY_GROUP_AND_OTHERS == 0,
         _ => file.mode == mode_on_first,
     }
 }

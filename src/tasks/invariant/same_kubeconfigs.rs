@@ -1,6 +1,8 @@
 //! The kubeconfigs of a control plane that has joined lead to the same servers, as the same users, as those of the first one.
 
-use super::comparison::{ControlPlanePair, describe_set_difference, short_path};
+use super::comparison::{
+    ControlPlanePair, advertised_address, describe_set_difference, short_path,
+};
 use super::same_certificates::{compare_certificates, compare_subjects};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use joinder_model::event::inspection::{CLUSTER_CA, FileContent, Kubeconfig};
@@ -9,10 +11,11 @@ use joinder_model::event::{Inspection, parse_address};
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node has kubeconfigs like the first one's",
     evidence: "the server, the CA, the certificate and the names of all other settings in each `/etc/kubernetes/*.conf`",
-    tolerance: "names, addresses, and what the configuration asks for; a kubelet may use its own API server instead of the cluster's endpoint",
+    tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files or kubeadm's configuration could not be read",
     origin: "a component that uses another node's API server fails with that node",
     needs_inspection: true,
+    compares_nodes: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -146,7 +149,8 @@ impl<'a> KubeconfigPair<'a> {
             return false;
         };
         let server = &self.joined.server;
-        parse_address(server) == Some(self.nodes.joined.address) && *server == scheduler.server
+        parse_address(server) == Some(advertised_address(self.nodes.joined))
+            && *server == scheduler.server
     }
 
     /// Describes how the client certificate in the joined node's kubeconfig differs from the first node's.

@@ -2,20 +2,26 @@
 
 use super::comparison::{AllowedDifferences, ControlPlanePair, FieldPath};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
+use joinder_model::event::Inspection;
 use joinder_model::event::inspection::{KUBELET_CONFIGS, KUBELET_FLAGS};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node's kubelet has the same settings as the first one's",
     evidence: "`config.yaml`, `instance-config.yaml` and `kubeadm-flags.env` in `/var/lib/kubelet`",
-    tolerance: "names, addresses, and what configuration or patches ask for; between two versions, only flags that both have are compared",
+    tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files or the cluster's `KubeletConfiguration` could not be read",
     origin: "`init` writes them from its own configuration, `join` from the one in the cluster",
     needs_inspection: true,
+    compares_nodes: true,
     ..InvariantInfo::DEFAULTS
 };
 
 /// What kubeadm calls the kubelet's configuration in the name of a patch.
 const PATCH_TARGET: &str = "kubeletconfiguration";
+const SOCKET_KEY: &str = "containerRuntimeEndpoint";
+const SOCKET_FLAG: &str = "container-runtime-endpoint";
+/// kubeadm sets `resolvConf` to this on a node where systemd-resolved is active.
+const SYSTEMD_RESOLV_CONF: &str = "/run/systemd/resolve/resolv.conf";
 
 pub(super) type SameKubelet = AfterJoin<KubeletSettings>;
 
@@ -37,6 +43,13 @@ impl JoinCheck for KubeletSettings {
                 continue;
             };
             allowed.defaults_may_differ = nodes.has_version_skew();
+            if has_right_socket(path, nodes) {
+                let fields = [
+                    FieldPath::from_segments(&[SOCKET_KEY]),
+                    flag_path(SOCKET_FLAG),
+                ];
+                allowed.ignored_fields.extend(fields);
+            }
             flaws.extend(allowed.find_forbidden_differences(path, nodes));
         }
         Ok(flaws)
@@ -62,7 +75,53 @@ fn allowed_config_differences(
         ..AllowedDifferences::default()
     };
     allowed.add_patches(PATCH_TARGET, file_path, nodes);
+
+    let mut documents = [nodes.first, nodes.joined]
+        .into_iter()
+        .filter_map(|node| node.document(file_path));
+    if documents.any(|document| document["resolvConf"] == SYSTEMD_RESOLV_CONF) {
+        allowed
+            .ignored_fields
+            .push(FieldPath::from_segments(&["resolvConf"]));
+    }
     Ok(allowed)
+}
+
+/// Whether this file of the joined node has the runtime's socket that the first node has, or the one that was configured.
+/// If only the first node's is configured, kubeadm has detected the other, which may be any.
+fn has_right_socket(path: &str, nodes: ControlPlanePair<'_>) -> bool {
+    let Some((on_first, on_joined)) =
+        read_socket(nodes.first, path).zip(read_socket(nodes.joined, path))
+    else {
+        return false;
+    };
+    let [for_first, for_joined] =
+        [nodes.first, nodes.joined].map(|node| node.kubeadm_inputs.node.cri_socket.as_deref());
+
+    is_same_socket(on_joined, on_first)
+        || for_joined.map_or(for_first.is_some(), |configured| {
+            is_same_socket(on_joined, configured)
+        })
+}
+
+fn read_socket<'a>(node: &'a Inspection, path: &str) -> Option<&'a str> {
+    let document = node.document(path)?;
+    let prefix = format!("--{SOCKET_FLAG}=");
+    let mut flags = document["command"].as_array().into_iter().flatten();
+    flags
+        .find_map(|flag| flag.as_str()?.strip_prefix(&prefix))
+        .or(document[SOCKET_KEY].as_str())
+}
+
+/// The scheme is optional, and `/var/run` is a link to `/run`.
+fn is_same_socket(left: &str, right: &str) -> bool {
+    let [left, right] = [left, right].map(|url| {
+        let path = url.trim_start_matches("unix://");
+        path.strip_prefix("/var/run/")
+            .or(path.strip_prefix("/run/"))
+            .unwrap_or(path)
+    });
+    left == right
 }
 
 /// Returns the kubelet's flags that may differ between the two nodes: two that kubeadm derives

@@ -11,23 +11,33 @@ use joinder_model::event::inspection::{KubeadmInputs, NodeObject};
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node has the same labels and taints as the first one",
     evidence: "the Node objects",
-    tolerance: "the host name; what `node-labels`, `taints` or `skipPhases` ask for; taints for a node's condition; labels of other programs",
+    tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "a Node object could not be read",
     origin: "without them, ordinary pods run next to etcd, and `kubeadm upgrade` does not find the node",
     needs_inspection: true,
+    compares_nodes: true,
     ..InvariantInfo::DEFAULTS
 };
 
 const CONTROL_PLANE_LABEL: &str = "node-role.kubernetes.io/control-plane";
 const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane:NoSchedule";
-/// The labels that the phase `mark-control-plane` sets.
-const MARKING_LABELS: [&str; 2] = [
+/// The labels that the phase `mark-control-plane` sets; the second one only before Kubernetes 1.24.
+const MARKING_LABELS: [&str; 3] = [
     CONTROL_PLANE_LABEL,
+    "node-role.kubernetes.io/master",
     "node.kubernetes.io/exclude-from-external-load-balancers",
 ];
-const HOST_NAME_LABEL: &str = "kubernetes.io/hostname";
-/// Kubernetes sets and removes these taints by itself, as for a node that is not Ready yet.
-const CONDITION_TAINTS: [&str; 2] = ["node.kubernetes.io/", "node.cloudprovider.kubernetes.io/"];
+/// The labels that each kubelet sets by itself, apart from its host name.
+const KUBELET_LABELS: [&str; 2] = ["kubernetes.io/arch", "kubernetes.io/os"];
+/// Any other taint that the configuration does not name is from Kubernetes, from an add-on, or from the kubelet's unit.
+const ROLE_PREFIX: &str = "node-role.kubernetes.io/";
+/// Parts of the taints that a controller removes as soon as the node is ready for it.
+const STARTUP_TAINTS: [&str; 4] = [
+    "node.kubernetes.io/",
+    "/agent-not-ready",
+    "/uninitialized",
+    "/unregistered",
+];
 
 pub(super) type SameLabels = AfterJoin<LabelsAndTaints>;
 
@@ -70,7 +80,7 @@ fn compare_labels(
     joined_object: &NodeObject,
     nodes: ControlPlanePair<'_>,
 ) -> Vec<String> {
-    let keys = comparable_label_keys(first_object, joined_object, nodes);
+    let keys = comparable_label_keys(nodes);
     let actual = labels_with_keys(joined_object, &keys);
 
     let mut expected = labels_with_keys(first_object, &keys);
@@ -81,28 +91,14 @@ fn compare_labels(
     describe_set_difference(&actual, &expected)
 }
 
-/// Returns the keys of the labels that must be the same on both nodes.
-fn comparable_label_keys<'a>(
-    first: &'a NodeObject,
-    joined: &'a NodeObject,
-    nodes: ControlPlanePair<'_>,
-) -> BTreeSet<&'a str> {
-    let mut keys: BTreeSet<&str> = first.labels.keys().map(String::as_str).collect();
-    // Labels that only the joined node has are from other programs, unless they are roles.
-    for key in joined.labels.keys() {
-        if key.starts_with("node-role.kubernetes.io/") {
-            keys.insert(key);
-        }
+/// Returns the keys of the labels that must be the same on both nodes. An installer or an add-on may set any other one.
+fn comparable_label_keys(nodes: ControlPlanePair<'_>) -> BTreeSet<&str> {
+    let mut keys = BTreeSet::from(KUBELET_LABELS);
+    if were_both_marked_as_control_plane(nodes) {
+        keys.extend(MARKING_LABELS);
     }
-
-    // Each node has its own host name, and may have its own `--node-labels`.
-    keys.remove(HOST_NAME_LABEL);
     for key in configured_label_keys(nodes) {
         keys.remove(key);
-    }
-    // A node that has skipped the phase `mark-control-plane` lacks the labels that this phase sets.
-    if !were_both_marked_as_control_plane(nodes) {
-        keys.retain(|key| !MARKING_LABELS.contains(key));
     }
     keys
 }
@@ -134,26 +130,21 @@ fn describe_label(key: &str, value: &str) -> String {
 }
 
 /// Describes how the taints of the joined node differ from those that its own kubeadm configuration
-/// asks for, by default the control-plane taint. Taints that Kubernetes sets for a node's condition
-/// are ignored.
+/// asks for, by default the control-plane taint.
 fn compare_taints(joined_object: &NodeObject, nodes: ControlPlanePair<'_>) -> Vec<String> {
-    let settings = &nodes.joined.kubeadm_inputs.node;
-    let mut expected = match &settings.taints {
+    let inputs = &nodes.joined.kubeadm_inputs;
+    let mut expected = match &inputs.node.taints {
         Some(taints) => taints.clone(),
         None => BTreeSet::from([CONTROL_PLANE_TAINT.to_owned()]),
     };
+    expected.retain(|taint| !STARTUP_TAINTS.iter().any(|part| taint.contains(part)));
 
-    // The kubelet's own taints are optional, so each is only expected if the node has it.
-    for taint in taints_of_kubelet(&nodes.joined.kubeadm_inputs) {
-        if joined_object.taints.contains(&taint) {
-            expected.insert(taint);
-        }
-    }
-
-    describe_set_difference(
-        &without_condition_taints(&joined_object.taints),
-        &without_condition_taints(&expected),
-    )
+    let of_kubelet = taints_of_kubelet(inputs);
+    let mut actual = joined_object.taints.clone();
+    actual.retain(|taint| {
+        expected.contains(taint) || (taint.starts_with(ROLE_PREFIX) && !of_kubelet.contains(taint))
+    });
+    describe_set_difference(&actual, &expected)
 }
 
 /// Returns the taints with which the kubelet registers, as the Node object has them. Its flag overrides its
@@ -175,18 +166,4 @@ fn describe_taint(taint: &Value) -> String {
     let [key, value, effect] =
         ["key", "value", "effect"].map(|field| taint[field].as_str().unwrap_or_default());
     format!("{}:{effect}", describe_label(key, value))
-}
-
-fn without_condition_taints(taints: &BTreeSet<String>) -> BTreeSet<String> {
-    taints
-        .iter()
-        .filter(|taint| !is_condition_taint(taint))
-        .cloned()
-        .collect()
-}
-
-fn is_condition_taint(taint: &str) -> bool {
-    CONDITION_TAINTS
-        .iter()
-        .any(|prefix| taint.starts_with(prefix))
 }

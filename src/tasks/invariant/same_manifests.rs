@@ -9,10 +9,11 @@ use joinder_model::event::inspection::MANIFESTS_DIR;
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node has the same static pods as the first one",
     evidence: "the manifests of etcd, the API server, the controller manager and the scheduler, field by field",
-    tolerance: "names, addresses, etcd's `--initial-cluster`, and what configuration or patches ask for; between two versions, only flags that both have are compared",
+    tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files or kubeadm's configuration could not be read",
     origin: "`init` and `join` write them with different code",
     needs_inspection: true,
+    compares_nodes: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -57,6 +58,24 @@ const SETTINGS_NOT_IN_MANIFESTS: [&str; 8] = [
     "proxy",
 ];
 
+/// kubeadm copies these from its own environment, in either case.
+const PROXY_VARIABLES: [&str; 5] = [
+    "ALL_PROXY",
+    "FTP_PROXY",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "NO_PROXY",
+];
+/// kubeadm mounts each of these directories with CA certificates only if the host has it.
+const OPTIONAL_VOLUMES: [&str; 6] = [
+    "etc-ca-certificates",
+    "etc-pki",
+    "etc-pki-ca-trust",
+    "etc-pki-tls-certs",
+    "usr-local-share-ca-certificates",
+    "usr-share-ca-certificates",
+];
+
 impl JoinCheck for Manifests {
     /// Compares the manifest of each static pod on the joined control plane with that on the first,
     /// and describes the differences that nothing accounts for.
@@ -94,6 +113,11 @@ impl StaticPod {
         self.container_field("command").join(&format!("--{name}"))
     }
 
+    fn volume_fields(&self, name: &str) -> [FieldPath; 2] {
+        let volume = FieldPath::from_segments(&["spec", "volumes", name]);
+        [volume, self.container_field("volumeMounts").join(name)]
+    }
+
     /// Returns how this pod's manifest may differ between the first and the joined control plane,
     /// given their kubeadm configurations, patches and versions. Fails if a configuration could not
     /// be read.
@@ -124,6 +148,16 @@ impl StaticPod {
             self.flag("initial-cluster"),
             self.flag("initial-cluster-state"),
         ];
+
+        for name in PROXY_VARIABLES {
+            let env = self.container_field("env");
+            fields.extend([env.join(name), env.join(&name.to_lowercase())]);
+        }
+        fields.extend(
+            OPTIONAL_VOLUMES
+                .into_iter()
+                .flat_map(|name| self.volume_fields(name)),
+        );
 
         // kubeadm derives the startup probe's threshold from its timeout for health checks.
         let first_timeout = &nodes.first.kubeadm_inputs.node.health_check_timeout;
@@ -176,11 +210,7 @@ impl StaticPod {
         match setting_path {
             ["extraArgs", name, ..] => Some(vec![self.flag(name)]),
             ["extraEnvs", name, ..] => Some(vec![self.container_field("env").join(name)]),
-            ["extraVolumes", name, ..] => {
-                let volume = FieldPath::from_segments(&["spec", "volumes", name]);
-                let mount = self.container_field("volumeMounts").join(name);
-                Some(vec![volume, mount])
-            }
+            ["extraVolumes", name, ..] => Some(self.volume_fields(name).into()),
             _ => None,
         }
     }

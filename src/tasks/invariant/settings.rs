@@ -9,12 +9,12 @@ use super::Invariant;
 use joinder_model::event::CheckId;
 
 /// Which invariants are checked, and what a violation does.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Invariants {
-    /// A violation stops the ordinary tasks immediately; with `false` it only fails the case at its end. Default: true.
-    #[serde(default = "default_fail_fast")]
-    pub fail_fast: bool,
+    /// Whether a violation stops the ordinary tasks immediately, or only fails the case at its end. Default: it stops them, except that an
+    /// installer may finish after a violation of a `same-*` invariant.
+    pub fail_fast: Option<bool>,
     /// Invariants that are not checked.
     #[serde(default)]
     pub off: Vec<Invariant>,
@@ -26,30 +26,22 @@ pub struct Invariants {
     pub alive_at_end: bool,
 }
 
-fn default_fail_fast() -> bool {
-    true
-}
-
-impl Default for Invariants {
-    fn default() -> Self {
-        Self {
-            fail_fast: true,
-            off: Vec::new(),
-            violated: Vec::new(),
-            alive_at_end: false,
-        }
-    }
-}
-
 impl Invariants {
     /// No invariant is checked.
     pub fn none() -> Self {
         Self {
-            fail_fast: false,
+            fail_fast: Some(false),
             off: Invariant::ALL.to_vec(),
             violated: Vec::new(),
             alive_at_end: false,
         }
+    }
+
+    /// Whether a violation of this invariant stops the ordinary tasks.
+    pub fn stops_tasks_after(&self, invariant: Invariant, is_installer_running: bool) -> bool {
+        let info = invariant.info();
+        let by_default = !(info.compares_nodes && is_installer_running);
+        info.ends_tasks && self.fail_fast.unwrap_or(by_default)
     }
 
     /// The invariants that are checked, in the order of the documentation.

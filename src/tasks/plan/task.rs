@@ -162,7 +162,7 @@ impl Task {
 
     /// Whether the task's expectations allow a join to fail: they name the nodes that must fail, or let joinder
     /// predict the results (`oracle`).
-    fn expects_failed_joins(&self) -> bool {
+    pub fn expects_failed_joins(&self) -> bool {
         matches!(self.expect.joins, Some(Joins::Failing(_) | Joins::Oracle))
     }
 

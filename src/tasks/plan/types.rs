@@ -124,6 +124,11 @@ impl Plan {
                 || patches.cluster_setting("/etcd/external").is_some(),
             adds_learners,
             nodes_expected_to_fail: self.nodes_expected_to_fail(),
+            installer_tasks: self
+                .all_tasks()
+                .filter(|task| matches!(task.step, Step::Install(_)) && !task.ignore_error)
+                .map(|task| task.index)
+                .collect(),
         }
     }
 

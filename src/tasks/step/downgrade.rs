@@ -484,10 +484,10 @@ impl Voter {
                 node: node.clone(),
                 status,
             }),
-            Err(error) => Err(StepError::Failed(format!(
-                "a downgrade needs all members, but etcd of {}: {error}",
-                node.name
-            ))),
+            Err(error) => Err(StepError::during(
+                format!("a downgrade needs all members, but etcd of {}", node.name),
+                error,
+            )),
         }
     }
 

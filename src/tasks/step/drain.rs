@@ -21,7 +21,7 @@ pub(super) async fn drain(
     let action = format!("cannot drain {}", node.name);
     let object_name = retry_api_query(stop, async || cluster.node_object_name(node).await)
         .await
-        .map_err(|error| StepError::failed(&action, error))?;
+        .map_err(|error| StepError::during(&action, error))?;
     let control_plane = cluster.wait_for_ready_control_plane(stop).await?;
     let port = control_plane.layout().await?.api_port();
 
@@ -31,6 +31,6 @@ pub(super) async fn drain(
     control_plane
         .run_script(include_str!("shell/drain.sh"), &args, timeout + REPORT_TIME)
         .await
-        .map_err(|error| StepError::failed(action, error))?;
+        .map_err(|error| StepError::during(action, error))?;
     Ok(())
 }

@@ -69,7 +69,13 @@ pub enum StepError {
     /// An earlier step has failed, or has deleted the cluster.
     #[error("there is no cluster")]
     NoCluster,
-    /// A failure that no caller tells apart from others.
+    /// What the step was doing when `source` occurred.
+    #[error("{action}: {source}")]
+    During { action: String, source: Box<Self> },
+    /// Something was not done in time.
+    #[error("{0}")]
+    TimedOut(String),
+    /// A wrong result, which no caller tells apart from others.
     #[error("{0}")]
     Failed(String),
 }
@@ -90,6 +96,14 @@ impl StepError {
     /// A [`Self::Failed`] whose message is `ACTION: CAUSE`.
     pub(super) fn failed(action: impl Display, cause: impl Display) -> Self {
         Self::Failed(format!("{action}: {cause}"))
+    }
+
+    /// Like [`Self::failed`], for a cause that may be a timeout.
+    pub(super) fn during(action: impl Display, source: impl Into<Self>) -> Self {
+        Self::During {
+            action: action.to_string(),
+            source: Box::new(source.into()),
+        }
     }
 
     /// Converts this error into entries for the event that reports a failed step. An error about several nodes gives one entry for each
@@ -120,19 +134,35 @@ impl StepError {
         }
     }
 
-    fn is_timeout(&self) -> bool {
+    pub(super) fn is_timeout(&self) -> bool {
         match self {
-            Self::Wait(error) => matches!(error, WaitError::TimedOut { .. }),
-            Self::Node(error)
-            | Self::Create(CreateError::Node(error))
-            | Self::Kubeadm(KubeadmError::Node(error)) => is_node_timeout(error),
-            Self::Create(CreateError::Engine(error)) => error.has_kind(EngineErrorKind::TimedOut),
-            Self::EtcdQuery(EtcdQueryError::Agent(AgentError::TimedOut { .. })) => true,
+            Self::TimedOut(_)
+            | Self::Wait(WaitError::TimedOut { .. })
+            | Self::EtcdQuery(EtcdQueryError::TimedOut) => true,
+            Self::During { source, .. } => source.is_timeout(),
             Self::Joins { failures, .. } | Self::Nodes { failures, .. } => {
                 failures.iter().all(Self::is_timeout)
             }
-            // These quote kubeadm, etcd or a command.
-            _ => reports_timeout(&self.to_string()),
+            Self::Node(error)
+            | Self::Create(CreateError::Node(error))
+            | Self::Kubeadm(KubeadmError::Node(error))
+            | Self::Kubeconfig(KubeconfigError::Node(error)) => is_node_timeout(error),
+            Self::Create(CreateError::Engine(error)) => error.has_kind(EngineErrorKind::TimedOut),
+            Self::EtcdQuery(EtcdQueryError::Agent(error)) | Self::Arm(ArmError::Proxy(error)) => {
+                is_agent_timeout(error)
+            }
+
+            // kubeadm, etcd and the API server report their timeouts only as text.
+            Self::Kubeadm(KubeadmError::Failed { error: reply, .. })
+            | Self::EtcdRefused { reason: reply, .. }
+            | Self::EtcdQuery(EtcdQueryError::NoStatus(reply)) => reports_timeout(reply),
+            Self::Select(SelectError::NoEtcdAnswer { replies, .. }) => {
+                replies.iter().any(|reply| reports_timeout(reply))
+            }
+            Self::Api(replies @ (ApiError::NoServerAnswers(_) | ApiError::NoServerReady(_))) => {
+                reports_timeout(&replies.to_string())
+            }
+            _ => false,
         }
     }
 
@@ -152,9 +182,16 @@ fn is_node_timeout(error: &NodeError) -> bool {
             matches!(wait, WaitError::TimedOut { .. })
         }
         NodeError::Engine(error) => error.has_kind(EngineErrorKind::TimedOut),
-        NodeError::Agent(AgentError::TimedOut { .. }) => true,
-        NodeError::Agent(AgentError::Refused { reason, .. }) => reports_timeout(reason),
+        NodeError::Agent(error) => is_agent_timeout(error),
         _ => false,
+    }
+}
+
+fn is_agent_timeout(error: &AgentError) -> bool {
+    match error {
+        AgentError::TimedOut { .. } => true,
+        AgentError::Refused { reason, .. } => reports_timeout(reason),
+        AgentError::Lost { .. } => false,
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::{Result, StepError};
 use joinder_cluster::agent_client::AgentError;
 use joinder_cluster::node::{Node, Role};
+use joinder_model::event::upstream::timeout::reports_timeout;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -28,8 +29,21 @@ pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
         .await
         .map_err(|error| {
             let command = format!("etcdctl {} on {}", args.join(" "), node.name);
-            StepError::failed(command, extract_error(&error.to_string()))
+            StepError::during(command, classify_error(error))
         })
+}
+
+pub(super) fn classify_error(error: AgentError) -> StepError {
+    let AgentError::Refused { .. } = error else {
+        return error.into();
+    };
+
+    let reason = extract_error(&error.to_string()).to_owned();
+    if reports_timeout(&reason) {
+        StepError::TimedOut(reason)
+    } else {
+        StepError::Failed(reason)
+    }
 }
 
 /// Runs etcdctl in a node, and returns its output. A node with only etcd has that program itself. On other nodes, a

@@ -251,9 +251,8 @@ impl Exec {
                     reason: reason.to_owned(),
                 }
             }
-            AgentError::Lost { .. } | AgentError::TimedOut { .. } => {
-                StepError::failed(label, error)
-            }
+            AgentError::Lost { .. } => StepError::failed(label, error),
+            AgentError::TimedOut { .. } => StepError::TimedOut(format!("{label}: {error}")),
         }
     }
 }

@@ -327,7 +327,7 @@ async fn write_preload(
         result = agent.request(request, PRELOAD_TIMEOUT) => result,
     };
     result.map_err(|error| {
-        StepError::Failed(format!("cannot put {size} into etcd's store: {error}"))
+        StepError::during(format!("cannot put {size} into etcd's store"), error)
     })?;
 
     let elapsed = human_duration(Stamp::now().since(began));

@@ -3,7 +3,6 @@
 //! `kubeadm reset` is not enough: without a Node object it finds no configuration, and leaves the member in etcd (seen with
 //! 1.36.3). The next join from the same address would reuse that member, but a member that had started must not return without its data.
 
-use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -350,7 +349,7 @@ async fn check_quorum_without(leaving: &Node, cluster: &Cluster, members: &[Memb
         let reason = format!(
             "only {answering} of the {total} remaining voters answer, so the quorum would be lost; restart other members first"
         );
-        return Err(repair_error(leaving, reason));
+        return Err(repair_error(leaving, StepError::Failed(reason)));
     }
     Ok(())
 }
@@ -383,7 +382,7 @@ async fn remove_orphaned_learners(
     let voter = first_answering_voter(cluster).await?;
     let members = list_members(&voter)
         .await
-        .map_err(|error| StepError::failed("cannot repair etcd", error))?;
+        .map_err(|error| StepError::during("cannot repair etcd", error))?;
     let orphans: Vec<&Member> = members
         .iter()
         .filter(|member| member.is_learner && !has_node(cluster, member))
@@ -424,6 +423,6 @@ async fn remove_member(via: &Node, member: &Member, label: &str, stop: &Stop) ->
     Ok(())
 }
 
-fn repair_error(node: &Node, cause: impl Display) -> StepError {
-    StepError::Failed(format!("cannot repair {}: {cause}", node.name))
+fn repair_error(node: &Node, cause: impl Into<StepError>) -> StepError {
+    StepError::during(format!("cannot repair {}", node.name), cause)
 }

@@ -361,7 +361,7 @@ fn check_not_listed(
     let left_behind = format!(
         "its etcd member, according to {peer_name}; remove it with `etcdctl member remove` on {peer_name}"
     );
-    Err(reset_left_behind_error(node, &left_behind))
+    Err(StepError::Failed(describe_left_behind(node, &left_behind)))
 }
 
 /// Decides whether a reset of `node` has succeeded when the other control planes (`peers`) do not answer. It has if
@@ -387,7 +387,7 @@ async fn check_no_peer_has_data(
         "possibly its etcd member: there is no quorum that could remove it ({} did not answer); restart other members first",
         peers_with_data.join(", ")
     );
-    Err(reset_left_behind_error(node, &left_behind))
+    Err(StepError::Failed(describe_left_behind(node, &left_behind)))
 }
 
 /// Whether the node has a data folder of etcd. Also true if the node cannot be checked.
@@ -439,7 +439,7 @@ async fn delete_node_object_via(
     let object_name = cluster
         .node_object_name(node)
         .await
-        .map_err(|error| reset_left_behind_error(node, &format!("its Node object: {error}")))?;
+        .map_err(|error| StepError::during(describe_left_behind(node, "its Node object"), error))?;
 
     let port = control_plane.layout().await?.api_port();
     let server = format!("https://{}", SocketAddr::new(control_plane.address, port));
@@ -450,7 +450,7 @@ async fn delete_node_object_via(
             DELETE_TIMEOUT,
         )
         .await
-        .map_err(|error| reset_left_behind_error(node, &format!("its Node object: {error}")))?;
+        .map_err(|error| StepError::during(describe_left_behind(node, "its Node object"), error))?;
     Ok(())
 }
 
@@ -461,11 +461,8 @@ fn other_control_planes<'a>(cluster: &'a Cluster, node: &Node) -> Vec<&'a Arc<No
         .collect()
 }
 
-fn reset_left_behind_error(node: &Node, left_behind: &str) -> StepError {
-    StepError::Failed(format!(
-        "kubeadm reset on {} has left {left_behind}",
-        node.name
-    ))
+fn describe_left_behind(node: &Node, left_behind: &str) -> String {
+    format!("kubeadm reset on {} has left {left_behind}", node.name)
 }
 
 /// If no node is left to ask about a node's `object`, the cluster is gone, as after a reset of all.

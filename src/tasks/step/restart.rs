@@ -211,7 +211,7 @@ impl Restart {
         let id = match self.find_process(node).await {
             Ok(Some(id)) => id,
             Ok(None) => return Err(StepError::failed(action, "it is not running")),
-            Err(error) => return Err(StepError::failed(action, error)),
+            Err(error) => return Err(StepError::during(action, error)),
         };
 
         node.run_script(
@@ -220,7 +220,7 @@ impl Restart {
             COMMAND_TIMEOUT,
         )
         .await
-        .map_err(|error| StepError::failed(action, error))?;
+        .map_err(|error| StepError::during(action, error))?;
         Ok(id)
     }
 

@@ -10,7 +10,7 @@ use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
 use joinder_cluster::node::FileOverrides;
 use joinder_containers::engine::label::{self, Labels, Lifetime};
 use joinder_containers::engine::timeouts::TimeoutEngine;
-use joinder_model::event::Event;
+use joinder_model::event::{Event, EventRecord};
 use joinder_model::state::Bus;
 use joinder_system::stop::Stop;
 use joinder_system::wait::timeout;
@@ -37,6 +37,8 @@ struct RunOptions<'a> {
     retain: bool,
     /// How long to wait after the run before listing what is left in the engine.
     settle_time: Duration,
+    /// Gets each event while the run goes on.
+    on_event: Option<&'a mut dyn FnMut(&EventRecord)>,
 }
 
 impl<'a> RunOptions<'a> {
@@ -46,6 +48,7 @@ impl<'a> RunOptions<'a> {
             stop,
             retain: false,
             settle_time: SETTLE_TIME,
+            on_event: None,
         }
     }
 }
@@ -103,6 +106,20 @@ impl Rig {
 
     pub(crate) async fn run_with_stop(&self, plan: &Plan, stop: &Stop) -> FinishedRun {
         self.run_with(plan, RunOptions::new(stop)).await
+    }
+
+    /// Runs a plan, and passes each event to `on_event` as it happens.
+    pub(crate) async fn run_and_watch(
+        &self,
+        plan: &Plan,
+        stop: &Stop,
+        on_event: &mut dyn FnMut(&EventRecord),
+    ) -> FinishedRun {
+        let options = RunOptions {
+            on_event: Some(on_event),
+            ..RunOptions::new(stop)
+        };
+        self.run_with(plan, options).await
     }
 
     /// Runs a plan under another run id than `r1`, for tests with two runs on one engine.
@@ -179,7 +196,7 @@ impl Rig {
     }
 
     /// Runs a plan and collects its events. Asserts what holds of every run: it ends, and each task finishes exactly once.
-    async fn run_with(&self, plan: &Plan, options: RunOptions<'_>) -> FinishedRun {
+    async fn run_with(&self, plan: &Plan, mut options: RunOptions<'_>) -> FinishedRun {
         let bus = Bus::new();
         if self.is_starved {
             starve(&bus);
@@ -188,21 +205,31 @@ impl Rig {
         let artifacts = tempfile::tempdir().expect("a folder");
         let mut context = self.case_context(plan, options.run_id, &bus, artifacts.path());
 
-        let began = Instant::now();
-        let case = runner::run_case(plan, &mut context, options.stop, options.retain);
-        let result = timeout(RUN_TIMEOUT, case)
-            .await
-            .expect("a run ends, whatever the engine does");
-        let duration = began.elapsed();
-        assert!(context.observer.is_none(), "nobody watches after the end");
-        drop(context);
+        let run = async {
+            let began = Instant::now();
+            let case = runner::run_case(plan, &mut context, options.stop, options.retain);
+            let result = timeout(RUN_TIMEOUT, case)
+                .await
+                .expect("a run ends, whatever the engine does");
+            let duration = began.elapsed();
+            assert!(context.observer.is_none(), "nobody watches after the end");
+            drop(context);
 
-        tokio::time::sleep(options.settle_time).await;
-        bus.close();
+            tokio::time::sleep(options.settle_time).await;
+            bus.close();
+            (result, duration)
+        };
         let mut records = Vec::new();
-        while let Some(record) = subscription.recv().await {
-            records.push(record);
-        }
+        let watch = async {
+            while let Some(record) = subscription.recv().await {
+                if let Some(on_event) = &mut options.on_event {
+                    on_event(&record);
+                }
+                records.push(record);
+            }
+        };
+        let ((result, duration), ()) = tokio::join!(run, watch);
+
         let events: Vec<Event> = records.iter().map(|record| record.event.clone()).collect();
         assert_each_task_finished_once(plan, &events);
         self.nodes.assert_all_scripts_were_known();

@@ -4,11 +4,12 @@
 pub const NO_ANSWER: &str = "no answer in time";
 
 /// The word "timeout" alone is also in the URL of each request to the API server.
-const TIMEOUT_TEXTS: [&str; 12] = [
+const TIMEOUT_TEXTS: [&str; 13] = [
     NO_ANSWER,
     "deadline exceeded",
     "would exceed context deadline",
     "timed out",
+    "timeout waiting for",
     "i/o timeout",
     "handshake timeout",
     "Client.Timeout",
@@ -20,6 +21,7 @@ const TIMEOUT_TEXTS: [&str; 12] = [
     "can only promote a learner member which is in sync",
 ];
 
+/// Only for the error of another program. joinder's own timeouts have types, and a user's command may print anything.
 pub fn reports_timeout(error: &str) -> bool {
     TIMEOUT_TEXTS.iter().any(|text| error.contains(text)) && !error.contains("panic: ")
 }

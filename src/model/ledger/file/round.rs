@@ -59,6 +59,13 @@ pub struct LedgerEntry {
     pub inputs_id: Option<String>,
     #[serde(rename = "fast", default, skip_serializing_if = "std::ops::Not::not")]
     pub is_fast: bool,
+    /// Ledgers before joinder 0.6 lack it.
+    #[serde(
+        rename = "fast_upgrades",
+        default,
+        skip_serializing_if = "std::ops::Not::not"
+    )]
+    pub has_fast_upgrades: bool,
     pub(super) round: u32,
     pub(super) seed: u64,
     pub outcome: RoundOutcome,
@@ -180,6 +187,7 @@ impl LedgerEntry {
             customizations: case.customizations.clone(),
             inputs_id: case.inputs_id.clone(),
             is_fast: case.is_fast,
+            has_fast_upgrades: case.has_fast_upgrades,
 
             // How it ended.
             outcome,
@@ -220,6 +228,9 @@ impl LedgerEntry {
         let mut name = self.workflow_with_variables();
         if self.is_fast {
             name.push_str(", fast");
+        }
+        if self.has_fast_upgrades {
+            name.push_str(", fast upgrades");
         }
         for part in self.replaced_parts() {
             name.push_str(", custom ");

@@ -45,6 +45,14 @@ impl<T: Comparable> Bounds<T> {
             && self.max.is_none_or(|max| value <= max)
     }
 
+    pub fn is_too_low(&self, value: T) -> bool {
+        self.equals.or(self.min).is_some_and(|min| value < min)
+    }
+
+    pub fn is_too_high(&self, value: T) -> bool {
+        self.equals.or(self.max).is_some_and(|max| value > max)
+    }
+
     /// Why these limits are invalid, if they are.
     pub fn invalid_reason(&self) -> Option<&'static str> {
         let has_range = self.min.is_some() || self.max.is_some();

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
+use std::net::IpAddr;
 use std::ops::Range;
 
 use serde_json::Value;
 
 use super::fields::{self, FieldPath};
 use joinder_model::event::{Inspection, NotCollected};
+
+const DEFAULT_BIND_PORT: u16 = 6443;
 
 /// A control plane that has joined, next to the first one.
 #[derive(Clone, Copy)]
@@ -81,40 +84,18 @@ impl<'a> ControlPlanePair<'a> {
     }
 
     /// Turns a text from the first control plane into the text that the joined one should have, by
-    /// replacing the first node's address with the joined node's.
+    /// replacing the first node's address and API server port with those of the joined node.
     ///
-    /// The advertised address, the actual address and the CRI socket are tried in this order, and
-    /// only the first of them that occurs in the text is replaced.
+    /// The actual address is only replaced if the advertised one does not occur.
     pub(in crate::invariant) fn with_joined_addresses(self, text: &str) -> String {
-        for AddressPair { first, joined } in self.address_pairs() {
-            if let Some(replaced) = replace_address(text, &first, &joined) {
-                return replaced;
-            }
-        }
-        text.to_owned()
-    }
-
-    /// Returns the corresponding addresses of the two nodes, in the order in which they are looked for in a text: the
-    /// advertised one, the actual one, and the URL of the container runtime's socket. An address that either node lacks
-    /// is left out.
-    fn address_pairs(self) -> Vec<AddressPair> {
-        let first = &self.first.kubeadm_inputs.node;
-        let joined = &self.joined.kubeadm_inputs.node;
-
-        let advertised = AddressPair::if_both_set(
-            first.advertise_address.as_deref(),
-            joined.advertise_address.as_deref(),
-        );
-        let actual = AddressPair {
-            first: self.first.address.to_string(),
-            joined: self.joined.address.to_string(),
+        let replace = |text: &str, value_of: fn(&Inspection) -> String| {
+            replace_address(text, &value_of(self.first), &value_of(self.joined))
         };
-        let cri_sockets =
-            AddressPair::if_both_set(first.cri_socket.as_deref(), joined.cri_socket.as_deref());
-        [advertised, Some(actual), cri_sockets]
-            .into_iter()
-            .flatten()
-            .collect()
+
+        let with_address = replace(text, |node| advertised_address(node).to_string())
+            .or_else(|| replace(text, |node| node.address.to_string()))
+            .unwrap_or_else(|| text.to_owned());
+        replace(&with_address, |node| bind_port(node).to_string()).unwrap_or(with_address)
     }
 
     /// Turns a text from the first control plane into the text that the joined one should have. The
@@ -135,19 +116,20 @@ fn was_written_by_kubeadm(node: &Inspection, path: &str) -> bool {
     node.files.get(path).is_some_and(|file| file.is_new)
 }
 
-/// An address of the first control plane, and the corresponding one of the joined control plane.
-struct AddressPair {
-    first: String,
-    joined: String,
+/// kubeadm takes the node's actual address if none is configured, or `0.0.0.0`.
+pub(in crate::invariant) fn advertised_address(node: &Inspection) -> IpAddr {
+    let configured = node.kubeadm_inputs.node.advertise_address.as_deref();
+    configured
+        .and_then(|text| text.parse().ok())
+        .filter(|address: &IpAddr| !address.is_unspecified())
+        .unwrap_or(node.address)
 }
 
-impl AddressPair {
-    fn if_both_set(first: Option<&str>, joined: Option<&str>) -> Option<Self> {
-        Some(Self {
-            first: first?.to_owned(),
-            joined: joined?.to_owned(),
-        })
-    }
+fn bind_port(node: &Inspection) -> u16 {
+    let configured = node.kubeadm_inputs.node.bind_port;
+    configured
+        .filter(|port| *port != 0)
+        .unwrap_or(DEFAULT_BIND_PORT)
 }
 
 /// Returns the settings that differ between two versions of a configuration, each with its old and

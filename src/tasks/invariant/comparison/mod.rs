@@ -11,6 +11,6 @@ mod patches;
 
 pub(super) use allowed_differences::AllowedDifferences;
 pub(super) use control_plane_pair::{
-    ChangedSetting, ControlPlanePair, describe_set_difference, short_path,
+    ChangedSetting, ControlPlanePair, advertised_address, describe_set_difference, short_path,
 };
 pub(super) use fields::FieldPath;

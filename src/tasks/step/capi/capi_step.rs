@@ -484,7 +484,7 @@ fn check_finished(progress: Progress, stop: &Stop) -> Result<()> {
     if stop.soft.is_cancelled() {
         return Err(StepError::Stopped);
     }
-    Err(StepError::Failed(format!(
+    Err(StepError::TimedOut(format!(
         "Cluster API did not finish in time; last seen: {reason}"
     )))
 }

@@ -59,7 +59,8 @@ pub struct Join {
     pub watch_calls: bool,
     /// Changes to the `JoinConfiguration` for these joins only, after those of `cluster`.
     pub kubeadm: Option<String>,
-    /// Further arguments of `kubeadm join`, such as `--ignore-preflight-errors=DirAvailable--var-lib-etcd`.
+    /// Further arguments of `kubeadm join`, such as `--ignore-preflight-errors=DirAvailable--var-lib-etcd`. joinder passes `--config`, so use `kubeadm`
+    /// for any flag that stands for a key of that file.
     #[serde(default)]
     pub args: Vec<String>,
 }

@@ -156,7 +156,7 @@ impl ChangeMember {
 
         let members = list_members(&contacted_node)
             .await
-            .map_err(|error| StepError::failed(&description, error))?;
+            .map_err(|error| StepError::during(&description, error))?;
         let member = Member::find_for_node(&members, &node.name, node.address)
             .ok_or_else(|| StepError::failed(&description, "it is not in the member list"))?;
 

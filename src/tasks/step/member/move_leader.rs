@@ -35,12 +35,12 @@ impl MoveLeader {
 
         let members = list_members(&leader)
             .await
-            .map_err(|error| StepError::failed(&request, error))?;
+            .map_err(|error| StepError::during(&request, error))?;
         let member = Member::find_for_node(&members, &node.name, node.address)
             .ok_or_else(|| StepError::failed(&request, "it is not in the member list"))?;
         run_etcdctl(&leader, &["move-leader", &member.id.to_string()])
             .await
-            .map_err(|error| classify_error(request, error.to_string()))?;
+            .map_err(|error| recognize_refusal(request, error))?;
 
         context.events.note(format!("{} is the leader", node.name));
         Ok(())
@@ -48,27 +48,44 @@ impl MoveLeader {
 }
 
 /// Only a response of etcd is a refusal that `fails` can expect. A timeout is not.
-fn classify_error(request: String, reason: String) -> StepError {
-    if reason.contains("etcdserver: ") {
+fn recognize_refusal(request: String, error: StepError) -> StepError {
+    let reason = error.to_string();
+    if reason.contains("etcdserver: ") && !error.is_timeout() {
         StepError::EtcdRefused { request, reason }
     } else {
-        StepError::failed(request, reason)
+        StepError::during(request, error)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::step::etcdctl::classify_error;
+    use joinder_cluster::agent_client::AgentError;
 
     #[test]
     fn a_timeout_is_no_refusal() {
-        for (reason, is_refusal) in [
+        for (output, is_refusal) in [
             ("etcdserver: bad leader transferee", true),
             ("context deadline exceeded", false),
+            (
+                "etcdserver: request timed out, leader transfer took too long",
+                false,
+            ),
         ] {
-            let error = classify_error(String::new(), reason.to_owned());
+            let error = classify_error(AgentError::Refused {
+                node: "cp1".to_owned(),
+                reason: format!("a log line\nError: {output}"),
+            });
 
-            assert_eq!(matches!(error, StepError::EtcdRefused { .. }), is_refusal);
+            let error = recognize_refusal(String::new(), error);
+
+            assert_eq!(
+                matches!(error, StepError::EtcdRefused { .. }),
+                is_refusal,
+                "{output}"
+            );
+            assert_eq!(error.is_timeout(), !is_refusal, "{output}");
         }
     }
 }

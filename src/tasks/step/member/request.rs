@@ -85,7 +85,8 @@ impl RequestFailure {
                 request: description.to_owned(),
                 reason,
             },
-            CallFailure::NotSent | CallFailure::NoAnswer => StepError::failed(description, reason),
+            CallFailure::NoAnswer => StepError::during(description, StepError::TimedOut(reason)),
+            CallFailure::NotSent => StepError::failed(description, reason),
         };
         Self {
             error,
@@ -111,7 +112,7 @@ pub(super) async fn send_request(
         }
         Ok(_) => Ok(Vec::new()),
         Err(agent_error) => Err(RequestFailure {
-            error: StepError::failed(description, agent_error),
+            error: StepError::during(description, agent_error),
             is_temporary: false,
         }),
     }

@@ -204,7 +204,7 @@ async fn spawn_etcd(context: &CaseContext, cluster: &Cluster, node: &Node) -> Re
     node.agent()
         .request(request, REQUEST_TIMEOUT)
         .await
-        .map_err(|error| StepError::failed(action, error))?;
+        .map_err(|error| StepError::during(action, error))?;
 
     context.publish_node_change(node, NodeChange::EtcdStarted);
     Ok(())

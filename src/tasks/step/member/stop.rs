@@ -71,10 +71,9 @@ pub(in crate::step) async fn stop_etcd(node: &Node, method: Ending) -> Result<()
 
     match node.agent().request(request, STOP_TIMEOUT).await {
         Ok(_) => Ok(()),
-        Err(error) => Err(StepError::Failed(format!(
-            "{} etcd of {}: {error}",
-            method.as_str(),
-            node.name
-        ))),
+        Err(error) => Err(StepError::during(
+            format!("{} etcd of {}", method.as_str(), node.name),
+            error,
+        )),
     }
 }

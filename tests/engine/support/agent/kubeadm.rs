@@ -98,6 +98,8 @@ impl CallHandler {
             | Behavior::PromotesOnce { .. }
             | Behavior::RetriesOnce
             | Behavior::IgnoresFailedAdd
+            | Behavior::LeavesVoter(_)
+            | Behavior::ChecksBeforeReset
             | Behavior::Named(_) => None,
         }
     }
@@ -136,6 +138,16 @@ impl CallHandler {
 
     /// Imitates `kubeadm reset`, and returns the exit code.
     async fn reset(&self, behavior: Option<&Behavior>) -> i32 {
+        if behavior == Some(&Behavior::ChecksBeforeReset) {
+            for method in ["MemberList", "Status"] {
+                if !self.call_etcd(method, |_| {}).await {
+                    self.print_slowly("error execution phase preflight: etcd does not answer")
+                        .await;
+                    return 1;
+                }
+            }
+        }
+
         self.print_slowly("[reset] Stopping the kubelet service")
             .await;
         if let Some(code) = self.misbehave(behavior).await {
@@ -212,6 +224,14 @@ impl CallHandler {
         {
             self.print_slowly(error).await;
         }
+        if let Some(Behavior::LeavesVoter(error)) = behavior {
+            sleep(Duration::from_secs(1)).await;
+            self.with_cluster(|cluster| cluster.promote(&self.node));
+            sleep(Duration::from_secs(1)).await;
+            self.print_slowly(error).await;
+            return Some(1);
+        }
+
         // The learner is added already; this call only lets faults on `MemberAdd` trigger.
         let mut has_retried = false;
         while !self.call_etcd("MemberAdd", |_| {}).await

@@ -126,6 +126,10 @@ pub(crate) enum Behavior {
     RetriesOnce,
     /// `join` goes on if its `MemberAdd` gets no answer.
     IgnoresFailedAdd,
+    /// `join` promotes its learner before it has started, and then fails with this error line.
+    LeavesVoter(&'static str),
+    /// `reset` first calls `MemberList` and `Status`, and fails without a change if one of them gets no answer.
+    ChecksBeforeReset,
     /// `join` gives the node this name.
     Named(&'static str),
 }

@@ -1,0 +1,94 @@
+//! Damage that waiting cannot heal. Nothing but a known bug with that very damage excuses it, in `run`, `qualify` and `explore` alike.
+
+use serde::{Deserialize, Serialize};
+
+use super::{CheckId, ExpectationKey, Judgement, Verdict};
+use joinder_system::clock::Stamp;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DamageKind {
+    LostWrites,
+    /// Voters have different data or member lists.
+    MembersDisagree,
+    SecondCluster,
+    /// A voter has never started, and no join is left that would start it.
+    UnstartedVoter,
+    /// A member is still listed, but its node was reset or deleted.
+    LostMember,
+}
+
+impl DamageKind {
+    const ALL: [Self; 5] = [
+        Self::LostWrites,
+        Self::MembersDisagree,
+        Self::SecondCluster,
+        Self::UnstartedVoter,
+        Self::LostMember,
+    ];
+
+    /// The damage that a failure of this check proves, if any.
+    pub fn shown_by(check: &CheckId) -> Option<Self> {
+        if check.is_expectation(ExpectationKey::LostWrites) {
+            Some(Self::LostWrites)
+        } else if check.is_invariant("data-equal") {
+            Some(Self::MembersDisagree)
+        } else if check.is_invariant("one-cluster") {
+            Some(Self::SecondCluster)
+        } else {
+            Self::ALL
+                .into_iter()
+                .find(|kind| check.is_invariant(kind.verdict_name()))
+        }
+    }
+
+    /// Whether it concerns the cluster's data, and not one member.
+    pub fn is_loss_of_data(self) -> bool {
+        match self {
+            Self::LostWrites | Self::MembersDisagree | Self::SecondCluster => true,
+            Self::UnstartedVoter | Self::LostMember => false,
+        }
+    }
+
+    /// The name of the verdict that reports it.
+    pub fn check_id(self) -> CheckId {
+        CheckId::invariant(None, self.verdict_name())
+    }
+
+    /// Records and ledgers store it.
+    fn verdict_name(self) -> &'static str {
+        match self {
+            Self::LostWrites => "damage-lost-writes",
+            Self::MembersDisagree => "damage-members-disagree",
+            Self::SecondCluster => "damage-second-cluster",
+            Self::UnstartedVoter => "damage-unstarted-voter",
+            Self::LostMember => "damage-lost-member",
+        }
+    }
+}
+
+/// Damage for which there is positive evidence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Damage {
+    pub kind: DamageKind,
+    /// The earliest time at which it can have been done.
+    pub since: Stamp,
+    /// The node of the member that it is about, if it is about one.
+    pub node: Option<String>,
+    /// A sentence for the user.
+    pub description: String,
+    /// The numbers of the events that show it.
+    pub evidence: Vec<u64>,
+}
+
+impl Damage {
+    pub fn into_judgement(self) -> Judgement {
+        Judgement {
+            name: self.kind.check_id(),
+            verdict: Verdict::Fail,
+            expected: "no lasting damage to etcd".to_owned(),
+            actual: self.description,
+            evidence: self.evidence,
+        }
+    }
+}

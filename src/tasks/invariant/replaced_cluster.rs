@@ -1,0 +1,135 @@
+//! The part of `one-cluster` that notices an installer that replaces its working cluster with a new one.
+//!
+//! The cluster ID does not show that: etcd derives it from the peer URL, so a second `kubeadm init` on the same node gives the same ID.
+
+use super::{RuleContext, Violation};
+use joinder_model::event::{Event, EventRecord, MemberId, MemberStatus, Operation};
+use joinder_model::state::ClusterState;
+use joinder_system::clock::Stamp;
+
+#[derive(Default)]
+pub(super) enum ReplacedCluster {
+    /// No installer runs. What other tasks do to a cluster, they do on purpose.
+    #[default]
+    NoInstaller,
+    /// The installer may repeat `kubeadm init` until that succeeds.
+    NoCluster,
+    WorkingCluster,
+    /// It has run `kubeadm init` again. That is harmless if it fails its preflight checks, or if etcd keeps its data.
+    RepeatedInit(RepeatedInit),
+    Replaced(Violation),
+}
+
+pub(super) struct RepeatedInit {
+    node: String,
+    began: Stamp,
+    seq: u64,
+    old_cluster_id: Option<MemberId>,
+    /// How far the log of the node's member had come; 0 if it had no member.
+    old_raft_index: u64,
+}
+
+impl ReplacedCluster {
+    pub(super) fn apply(&mut self, record: &EventRecord, context: &RuleContext) {
+        if let Some(next) = self.next_state(record, context) {
+            *self = next;
+        }
+    }
+
+    pub(super) fn violation(&self) -> Option<&Violation> {
+        match self {
+            Self::Replaced(violation) => Some(violation),
+            _ => None,
+        }
+    }
+
+    /// `None` if the event changes nothing.
+    fn next_state(&self, record: &EventRecord, context: &RuleContext) -> Option<Self> {
+        let state = context.state;
+        let is_installer = |index| context.setup.installer_tasks.contains(index);
+
+        match (self, &record.event) {
+            (Self::NoInstaller, Event::TaskStarted { index, .. }) if is_installer(index) => {
+                Some(if state.has_leader_report_at(record.time) {
+                    Self::WorkingCluster
+                } else {
+                    Self::NoCluster
+                })
+            }
+            (Self::Replaced(_), _) => None,
+            (_, Event::TaskFinished { index, .. }) if is_installer(index) => {
+                Some(Self::NoInstaller)
+            }
+            (
+                Self::NoCluster,
+                Event::OperationFinished {
+                    operation: Operation::Init,
+                    ..
+                },
+            ) => Some(Self::WorkingCluster),
+            // An `init` in single phases has no event for its end until the task ends.
+            (Self::NoCluster, Event::KubeadmStarted { node, .. }) if context.is_joining(node) => {
+                Some(Self::WorkingCluster)
+            }
+            (Self::WorkingCluster | Self::RepeatedInit(_), Event::KubeadmStarted { node, .. })
+                if record.event.begins_cluster() =>
+            {
+                Some(Self::RepeatedInit(RepeatedInit::new(node, record, state)))
+            }
+            (Self::RepeatedInit(init), Event::EtcdSampled { node, sample }) => {
+                let is_replaced = *node == init.node && init.has_founded(sample.status.as_ref()?);
+                is_replaced.then(|| Self::Replaced(init.to_violation(record.seq, context)))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl RepeatedInit {
+    fn new(node: &str, record: &EventRecord, state: &ClusterState) -> Self {
+        let mut statuses = state
+            .nodes
+            .keys()
+            .filter_map(|name| state.last_status(name));
+        Self {
+            node: node.to_owned(),
+            began: record.time,
+            seq: record.seq,
+            old_cluster_id: statuses.find_map(|status| status.cluster_id),
+            old_raft_index: state
+                .last_status(node)
+                .map_or(0, |status| status.raft_index),
+        }
+    }
+
+    /// Whether this status of the node's member is that of a new cluster.
+    fn has_founded(&self, status: &MemberStatus) -> bool {
+        let has_other_id = self
+            .old_cluster_id
+            .zip(status.cluster_id)
+            .is_some_and(|(old, new)| old != new);
+        has_other_id || status.raft_index < self.old_raft_index
+    }
+
+    fn to_violation(&self, sample_seq: u64, context: &RuleContext) -> Violation {
+        let state = context.state;
+        let node = &self.node;
+        let mut runs = state
+            .nodes
+            .get(node)
+            .into_iter()
+            .flat_map(|node| &node.kubeadm_runs);
+        let reset = runs
+            .rfind(|run| run.wipes_member && run.began < self.began)
+            .map(|run| format!("kubeadm reset at {} and ", state.format_time(run.began)));
+
+        let actual = format!(
+            "the installer has replaced the cluster: on {node} it ran {}kubeadm init at {}, which began a new etcd cluster",
+            reset.unwrap_or_default(),
+            state.format_time(self.began)
+        );
+        Violation::new(actual, [self.seq, sample_seq])
+            .on_node(node)
+            .with_way_to_accept(context)
+    }
+}
