@@ -103,8 +103,14 @@ mod tests {
         }
         for template in ["password = §", "become_pass=§ -v", "?token=§&page=2"] {
             let masked = template.replace('§', MASK);
-            assert_eq!(mask(&template.replace('§', "Tr0u@4&3x")), masked);
+            for password in ["Tr0u@4&3x", "P@ss;w0rd!", "Ab1,Tail9w0rd"] {
+                assert_eq!(mask(&template.replace('§', password)), masked);
+            }
         }
+        assert_eq!(
+            mask("DB_PASS=P@ssw0rd;make"),
+            format!("DB_PASS={MASK};make")
+        );
     }
 
     #[test]

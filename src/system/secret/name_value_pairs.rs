@@ -339,17 +339,25 @@ fn find_leading_value(text: &str) -> Option<Range<usize>> {
     }
 
     let mut ends = text.match_indices(ends_unquoted_value);
-    let end = ends.find(|(index, _)| !is_ampersand_within_value(&text[*index..]));
+    let end = ends.find(|(index, _)| !is_separator_within_value(&text[*index..]));
     Some(0..end.map_or(text.len(), |(index, _)| index))
 }
 
-/// Whether `rest` begins with an `&` that begins neither the next command nor the next parameter of a URL.
-fn is_ampersand_within_value(rest: &str) -> bool {
-    let Some(after_ampersand) = rest.strip_prefix('&') else {
+/// Whether `rest` begins with a separator that begins neither the next command nor the next `name=value`.
+fn is_separator_within_value(rest: &str) -> bool {
+    let Some(after_separator) = rest.strip_prefix(['&', ';', ',', '|']) else {
         return false;
     };
-    let after_word = after_ampersand.trim_start_matches(is_name_char);
-    after_word.len() < after_ampersand.len() && !after_word.starts_with('=')
+    let after_word = after_separator.trim_start_matches(is_name_char);
+    let word = &after_separator[..after_separator.len() - after_word.len()];
+
+    // A command can follow the others without a blank, but its name rarely has a digit.
+    let is_part_of_value = if rest.starts_with('&') {
+        !word.is_empty()
+    } else {
+        word.contains(|c: char| c.is_ascii_digit())
+    };
+    is_part_of_value && !after_word.starts_with('=')
 }
 
 /// The length of the value without quotes with which `text` begins. It may have any symbol, so only a blank ends it, or the end of a

@@ -124,7 +124,7 @@ impl RepeatedInit {
             .map(|run| format!("kubeadm reset at {} and ", state.format_time(run.began)));
 
         let actual = format!(
-            "the installer has replaced the cluster: on {node} it ran {}kubeadm init at {}, which began a new etcd cluster",
+            "the installer has replaced the cluster: on {node} it ran {}kubeadm init at {}, so the data of the first one is lost",
             reset.unwrap_or_default(),
             state.format_time(self.began)
         );

@@ -57,9 +57,20 @@ pub(super) fn check_join_flags(
             findings.report_with_help(
                 &path.key("join").key("args"),
                 format!("kubeadm refuses --{flag} together with --config, which joinder always passes"),
-                format!("remove the flag; to change what joinder configures, set `{key}` of the JoinConfiguration in `join.kubeadm`"),
+                format!(
+                    "remove the flag, and if joinder's own value does not fit, set `{key}` in the step: `kubeadm: \"{{kind: JoinConfiguration, {}}}\"`",
+                    to_flow_yaml(key)
+                ),
             );
         }
+    }
+}
+
+/// `a: {b: VALUE}` for `a.b`.
+fn to_flow_yaml(key: &str) -> String {
+    match key.split_once('.') {
+        Some((outer, inner)) => format!("{outer}: {{{}}}", to_flow_yaml(inner)),
+        None => format!("{key}: VALUE"),
     }
 }
 
