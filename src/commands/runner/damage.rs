@@ -4,7 +4,7 @@
 //! has no check of its own, or whose check can be excused.
 
 use super::case_facts::CaseFacts;
-use super::decision::{DecidedTask, TaskFailure};
+use super::decided_task::{DecidedTask, TaskFailure};
 use joinder_model::event::{Damage, DamageKind, Judgement, Outcome, Verdict};
 use joinder_model::workflow::Residue;
 use joinder_system::clock::Stamp;

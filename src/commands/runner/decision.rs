@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::case_facts::{CaseFacts, TaskFacts};
 use super::conclusion::Conclusion;
 use super::damage::find_unexpected_damage;
+use super::decided_task::{DecidedTask, TaskDecision, TaskFailure};
 use super::starvation;
 use joinder_model::event::{Damage, Judgement, Outcome, Verdict};
 use joinder_tasks::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad, TaskPass};
@@ -60,39 +61,6 @@ pub(super) struct Decision<'plan> {
 pub(super) struct AbsentBug<'plan> {
     pub(super) task: &'plan Task,
     pub(super) judgement: Judgement,
-}
-
-/// What a task means for its case.
-#[derive(Debug)]
-pub(super) struct TaskDecision {
-    /// The outcome of its step, or `Stopped` if a stop has prevented verdicts that were needed.
-    pub(super) outcome: Outcome,
-    pub(super) failure: TaskFailure,
-    pub(super) inconclusive: bool,
-    /// The verdicts on entries of `knownBad`.
-    pub(super) known_bug_verdicts: Vec<Judgement>,
-}
-
-impl TaskDecision {
-    fn without_failure(outcome: Outcome) -> Self {
-        Self {
-            outcome,
-            failure: TaskFailure::None,
-            inconclusive: false,
-            known_bug_verdicts: Vec::new(),
-        }
-    }
-}
-
-/// Whether a task has failed, after `ignoreError`, `joins` and `knownBad`.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum TaskFailure {
-    /// Nothing has failed that was not expected or is not ignored.
-    None,
-    /// It has failed in a known way, on these nodes.
-    Known { nodes: BTreeSet<String> },
-    /// It makes the case fail.
-    FailsCase,
 }
 
 /// Decides whether a case has passed, from the facts that were collected while it ran.
@@ -338,29 +306,6 @@ fn affected_nodes(failures: &[Failure], kubeadm_nodes: BTreeSet<String>) -> BTre
         kubeadm_nodes
     } else {
         named
-    }
-}
-
-/// A task that has run.
-pub(super) struct DecidedTask<'plan, 'facts> {
-    pub(super) planned: &'plan Task,
-    pub(super) facts: &'facts TaskFacts,
-    pub(super) decision: TaskDecision,
-}
-
-impl DecidedTask<'_, '_> {
-    pub(super) fn is_top_level(&self, plan: &Plan) -> bool {
-        plan.tasks
-            .iter()
-            .any(|top_level| top_level.index == self.planned.index)
-    }
-
-    fn has_hit_known_bug(&self) -> bool {
-        matches!(self.decision.failure, TaskFailure::Known { .. })
-    }
-
-    fn has_hit_known_bug_on(&self, node: &str) -> bool {
-        matches!(&self.decision.failure, TaskFailure::Known { nodes } if nodes.contains(node))
     }
 }
 

@@ -11,6 +11,7 @@ mod child_executor;
 mod cluster_options;
 mod conclusion;
 mod damage;
+mod decided_task;
 mod decision;
 mod declared_outage;
 mod examples;

@@ -7,7 +7,8 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::case_facts::{CaseFacts, CustomPrograms, StepResult, TaskFacts};
-use super::decision::{TaskFailure, decide_task};
+use super::decided_task::TaskFailure;
+use super::decision::decide_task;
 use super::task_expectations::{FinishedStep, collect_evidence_before_step, judge_expectations};
 use super::task_faults::{
     StepWithFaults, arm_faults, heal_lasting_fault, inject_lasting_fault, run_with_faults,

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::client_stats::LongestWriteGap;
+use super::damage_evidence::DamageEvidence;
 use super::fault_log::FaultKey;
 use super::join_tracker::JoinTracker;
 use super::kubeadm_run::UnseenKubeadm;
 use super::measurements::Measurements;
-use super::member_damage::MemberDamage;
 use super::{
     ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, OperationRecord,
     StableValue,
@@ -134,7 +134,7 @@ pub struct ClusterState {
     pub max_voters: usize,
     /// Whether the newest list has a voter that never started. It counts for the quorum.
     pub(super) has_unstarted_voter: bool,
-    pub(super) member_damage: MemberDamage,
+    pub(super) member_damage: DamageEvidence,
     /// The last list that any member returned, for when none answers.
     pub(super) fallback_member_list: Vec<Member>,
     /// The peers that each member last reported to be connected to.

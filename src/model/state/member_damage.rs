@@ -1,6 +1,5 @@
 //! The damage that etcd's member lists show: a voter that never started, a member without its node, and lists that stay different.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::cluster::VoterReport;
@@ -13,18 +12,6 @@ use joinder_system::clock::Stamp;
 
 /// A member that has received a change of the list applies it within this time.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(3);
-
-#[derive(Clone, Debug, Default)]
-pub(super) struct MemberDamage {
-    /// The members whose node was reset or deleted, and that have not answered since. Most have left the list too.
-    wiped_members: BTreeMap<MemberId, Damage>,
-    /// When a member last returned the newest member list, and the number of that event.
-    list_confirmed: Option<(Stamp, u64)>,
-    /// By node: the Raft index of its member when that first returned its current list.
-    index_at_list_change: BTreeMap<String, u64>,
-    /// By pair of nodes, until their lists agree again.
-    disagreements: BTreeMap<[String; 2], Damage>,
-}
 
 impl ClusterState {
     /// The damage that the members have at this time.

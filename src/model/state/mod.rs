@@ -8,6 +8,7 @@ mod case;
 mod client_history;
 mod client_stats;
 mod cluster;
+mod damage_evidence;
 mod describe_event;
 mod event_bus;
 mod explained_verdict;

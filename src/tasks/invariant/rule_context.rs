@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Invariant, RuleResult};
+use super::{Invariant, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
 use joinder_model::event::{Event, Operation};
 use joinder_model::state::{ClusterState, KubeadmRun};
@@ -160,5 +160,22 @@ impl RuleContext<'_> {
             .nodes
             .get(node)
             .is_some_and(|node| node.is_joining)
+    }
+}
+
+impl Violation {
+    /// Adds the key that turns the invariant off, unless the workflow wants to see it violated.
+    pub(super) fn with_way_to_accept(self, context: &RuleContext) -> Self {
+        if context.is_violation_expected {
+            return self;
+        }
+
+        let name = context.invariant.as_str();
+        let advice =
+            format!("If that is intended, add `invariants: {{off: [{name}]}}` to the workflow");
+        Self {
+            actual: format!("{}. {advice}", self.actual),
+            ..self
+        }
     }
 }

@@ -1,7 +1,5 @@
 //! What an invariant finds: a violation, or its result at the end of a case.
 
-use super::RuleContext;
-
 /// A verdict lists at most this many passed checks.
 const MAX_LISTED_CHECKS: usize = 12;
 
@@ -25,21 +23,6 @@ impl Violation {
             evidence: evidence.into(),
             node: None,
             is_timeout: false,
-        }
-    }
-
-    /// Adds the key that turns the invariant off, unless the workflow wants to see it violated.
-    pub(super) fn with_way_to_accept(self, context: &RuleContext) -> Self {
-        if context.is_violation_expected {
-            return self;
-        }
-
-        let name = context.invariant.as_str();
-        let advice =
-            format!("If that is intended, add `invariants: {{off: [{name}]}}` to the workflow");
-        Self {
-            actual: format!("{}. {advice}", self.actual),
-            ..self
         }
     }
 
