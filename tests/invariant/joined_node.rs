@@ -275,12 +275,12 @@ const ASKED_FOR: &[(&str, Change)] = &[
 /// What differs in correct clusters that installers have built, each with the changes of the first and of the joined node.
 const HARMLESS: &[(&str, Change, Change)] = &[
     (
-        "only init is told the socket",
+        "only init has a criSocket",
         |first| set_socket(first, "unix:///run/containerd/containerd.sock"),
         |_| {},
     ),
     (
-        "only join is told the socket",
+        "only join has a criSocket",
         |_| {},
         |joined| {
             set_socket(joined, "unix:///run/crio/crio.sock");
