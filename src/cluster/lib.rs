@@ -49,7 +49,6 @@ pub mod snapshot;
 mod topology;
 mod topology_error;
 mod tracker;
-mod unavailable_components;
 mod unfreeze;
 mod version_skew;
 mod workload_status;

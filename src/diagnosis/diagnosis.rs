@@ -3,7 +3,7 @@
 use serde::{Serialize, Serializer};
 
 use super::catalog::ForeignSetup;
-use super::instruction::Instruction;
+use super::instruction::{Instruction, to_numbered_lines};
 
 /// Its serialized form is the output of `joinder explain -o json`.
 #[derive(Clone, Debug, Serialize)]
@@ -78,8 +78,8 @@ pub struct UnfinishedCommand {
 pub struct ProvenCause {
     /// The name of its file in `causes/`.
     pub id: &'static str,
-    pub(crate) cause: String,
-    pub(crate) evidence: Vec<String>,
+    pub cause: String,
+    pub evidence: Vec<String>,
     /// The part of the repair that is printed with the cause.
     #[serde(skip)]
     pub(super) correction: Vec<Instruction>,
@@ -92,7 +92,7 @@ pub struct ProvenCause {
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Undecided {
-    pub(crate) symptom: String,
+    pub symptom: String,
     pub(crate) evidence: Vec<String>,
     /// The most likely first.
     pub(crate) candidates: Vec<Candidate>,
@@ -110,6 +110,13 @@ pub(crate) struct Candidate {
     pub(crate) hint: Option<String>,
 }
 
+impl ProvenCause {
+    /// The numbered steps of the part of the repair that destroys nothing. Commands are indented.
+    pub fn correction_lines(&self) -> Vec<String> {
+        to_numbered_lines(&self.correction)
+    }
+}
+
 impl Diagnosis {
     /// For a run in which no kubeadm command has failed. `run_failure` is the task or invariant that has.
     pub fn of_run_without_error(succeeded: bool, run_failure: Option<String>) -> Self {
@@ -123,6 +130,15 @@ impl Diagnosis {
             },
             basis: Basis::Run,
             clean_up: Vec::new(),
+        }
+    }
+
+    /// What was seen of a failure whose cause is not proven.
+    pub fn open_evidence(&self) -> &[String] {
+        match &self.finding {
+            Finding::Undecided(Undecided { evidence, .. })
+            | Finding::UnknownError { evidence, .. } => evidence,
+            Finding::Proven { .. } | Finding::NoFailure { .. } => &[],
         }
     }
 

@@ -51,11 +51,11 @@ mod tests;
 
 pub use clues::Clues;
 pub use diagnose::diagnose;
-pub use diagnosis::{Diagnosis, Finding};
+pub use diagnosis::{Diagnosis, Finding, ProvenCause};
 pub use fact::{Fact, FactKind};
 pub use manual::{describe_topic, topic_names};
 pub use obstacles::NodeReport;
-pub use recorded_failure::diagnose_case;
+pub use recorded_failure::{diagnose_case, diagnose_unavailable_components};
 pub use row::Row;
 pub use section::Source;
 pub use snapshot_facts::combine_with_snapshots;

@@ -1,11 +1,13 @@
-//! The diagnoses of what has failed in a run: kubeadm's commands, and installers.
+//! The diagnoses of what has failed in a run: kubeadm's commands, installers, and components that are down.
+
+use std::collections::BTreeSet;
 
 use super::clues::Clues;
 use super::diagnose::diagnose;
 use super::diagnosis::{Diagnosis, Finding};
 use super::fact::{Fact, FactKind};
-use super::run_facts::collect_clues;
-use joinder_model::event::failure::InstallerMistake;
+use super::run_facts::{collect_clues, collect_clues_without_command};
+use joinder_model::event::failure::{InstallerMistake, Program};
 use joinder_model::state::{Case, KubeadmFailure, RecordedMistake};
 use joinder_system::clock::Stamp;
 
@@ -25,6 +27,22 @@ pub fn diagnose_case(case: &Case, is_selected: impl Fn(Stamp) -> bool) -> Vec<Di
         .filter(|failure| quorum_loss.is_none_or(|loss| failure.time < loss.time))
         .map(diagnose_failure)
         .chain(mistakes.map(diagnose_mistake))
+        .collect()
+}
+
+/// Diagnoses each node on which a component was down when the case failed. etcd comes first, because the others depend on it.
+pub fn diagnose_unavailable_components(case: &Case) -> Vec<Diagnosis> {
+    let Some(facts) = &case.facts_at_failure else {
+        return Vec::new();
+    };
+    let mut components = Vec::from_iter(&case.unavailable_at_failure);
+    components.sort_by_key(|component| component.program != Program::Etcd);
+
+    let mut seen_nodes = BTreeSet::new();
+    components.retain(|component| seen_nodes.insert(&component.node));
+    components
+        .iter()
+        .flat_map(|component| diagnose(&collect_clues_without_command(&component.node, facts)))
         .collect()
 }
 

@@ -1,4 +1,4 @@
-//! The clues in what a run has collected after kubeadm failed.
+//! The clues in what a run has collected after a failure.
 
 use std::net::IpAddr;
 
@@ -43,6 +43,26 @@ pub(crate) fn collect_clues(failed_node: &str, collected: &FailureFacts) -> Clue
     clues.facts.extend(cluster.failed.worker_fact());
     clues.facts.extend(cluster.failed.leftovers());
     clues.facts.extend(cluster.failed.component_facts());
+    clues
+}
+
+/// Searches what a run has collected while a component on `node` was down.
+pub(crate) fn collect_clues_without_command(node: &str, collected: &FailureFacts) -> Clues {
+    let mut clues = Clues::of_node_in_run(node);
+    let Some(cluster) = FailedCluster::new(node, collected) else {
+        return clues;
+    };
+
+    cluster.read_logs(&mut clues);
+    clues.facts.extend(cluster.blocked_ports());
+    clues.facts.extend(cluster.certificate_facts());
+    clues.facts.extend(cluster.failed.worker_fact());
+    clues.facts.extend(cluster.failed.component_facts());
+    if let Some(mut fact) = cluster.failed.foreign_address() {
+        // The node has worked with that address.
+        fact.kind = FactKind::LostAddress;
+        clues.add_fact(fact);
+    }
     clues
 }
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use super::account::{account_of, account_of_known_failure};
 use super::case_files::{
     ReportFile, render_case_files, render_junit_file, render_junit_file_without_case,
     render_run_files,
@@ -143,7 +144,8 @@ impl ArtifactsWriter {
     /// runs), the case is also appended to that.
     fn write_ended_case(&mut self, entry: &EventRecord, run: &RunState, case: &Case) {
         if let Some(ledger) = &mut self.ledger {
-            let result = ledger.append(run, case);
+            let account = account_of(case).or_else(|| account_of_known_failure(case));
+            let result = ledger.append(run, case, account);
             self.remember_error(result);
         }
 

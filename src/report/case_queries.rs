@@ -30,6 +30,10 @@ pub(super) fn tasks_in_group<'a>(
         .filter(move |task| task.plan.group == Some(group.plan.index))
 }
 
+pub(super) fn has_failed_subtask(case: &Case, group: &TaskRecord) -> bool {
+    tasks_in_group(case, group).any(|task| task.step_error().is_some())
+}
+
 pub(super) fn is_group(case: &Case, task: &TaskRecord) -> bool {
     tasks_in_group(case, task).next().is_some()
 }
@@ -121,11 +125,10 @@ pub(super) fn expected_and_actual(verdict: &ExplainedVerdict) -> String {
     )
 }
 
-/// What was expected and what was seen, followed by one line for each sample that the verdict is
-/// based on.
+/// What was expected and what was seen, followed by the samples that the verdict is based on.
 pub(super) fn explain_with_samples(verdict: &ExplainedVerdict) -> String {
     let mut lines = vec![expected_and_actual(verdict)];
-    lines.extend(verdict.evidence_lines());
+    lines.extend(verdict.folded_evidence());
     lines.join("\n")
 }
 

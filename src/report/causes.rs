@@ -1,4 +1,4 @@
-//! Why kubeadm has failed in a case, as the rows that all formats begin with.
+//! Why kubeadm has failed in a case, in full.
 
 use super::case_queries::was_running_at;
 use joinder_diagnosis::{Diagnosis, Row, diagnose_case};
@@ -34,13 +34,23 @@ fn distinct_explanations(case: &Case, diagnoses: &[Diagnosis]) -> Vec<Vec<Row>> 
     explanations
 }
 
-/// The rows of a failure's diagnosis, with the cluster's name removed from the names of nodes.
 fn explain_failure(case: &Case, diagnosis: &Diagnosis) -> Vec<Row> {
     let mut rows = diagnosis.rows();
-    for row in &mut rows {
-        for line in &mut row.lines {
-            *line = case.strip_cluster_name(line);
-        }
+    for line in rows.iter_mut().flat_map(|row| &mut row.lines) {
+        *line = shorten_node_names(case, line);
     }
     rows
+}
+
+/// Removes the cluster's name from the names of nodes in a line of a diagnosis. Commands and quotations keep it.
+pub(super) fn shorten_node_names(case: &Case, line: &str) -> String {
+    let is_command = line.starts_with(' ');
+    let prose_length = if is_command {
+        0
+    } else {
+        let quotations = [line.find(['"', '`']), line.find(": ")];
+        quotations.into_iter().flatten().min().unwrap_or(line.len())
+    };
+    let (prose, rest) = line.split_at(prose_length);
+    case.strip_cluster_name(prose) + rest
 }

@@ -6,17 +6,15 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-use super::case_queries::task_verdicts;
-use super::causes::explain_failure_causes;
+use serde_json::Value;
+
+use super::account::{account_of, describe_briefly, list_failures};
 use super::optional_text::prefix_unless_empty;
-use joinder_diagnosis::Row;
-use joinder_model::event::{
-    Event, EventRecord, Evidence, FAST_MODE_SUMMARY, FaultStatus, INVARIANTS_TASK, Judgement,
-    MemberMilestone, Verdict,
-};
+use joinder_model::event::{Event, EventRecord, Evidence, FAST_MODE_SUMMARY, MemberMilestone};
 use joinder_model::record::{EndEvent, RecordError, events_file, read_events};
-use joinder_model::state::{Case, CaseStatus, RunState};
-use joinder_model::text::markdown::{code_block, code_cell, escape_markdown};
+use joinder_model::state::{Case, CaseStatus, ChangeKind, CommandEnd, RunState};
+use joinder_model::text::Account;
+use joinder_model::text::markdown::{code_block, code_cell, escape_markdown, folded};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::repeated_lines::FoldedLog;
 use joinder_system::shell;
@@ -82,9 +80,16 @@ pub fn render_confirmed_issue(dir: &Path, confirmation: &Confirmation) -> Option
     Some(failure.to_markdown())
 }
 
+/// The account of the first failed case of the run in `dir`. `None` if its record is unreadable or shows no failure.
+pub fn read_account(dir: &Path) -> Option<Account> {
+    let mut search = FailureSearch::default();
+    read_events(dir, |entry| search.apply(entry)).ok()?;
+    account_of(search.first_failure()?.case)
+}
+
 struct FailedCase {
     case: Case,
-    history: CaseHistory,
+    extras: CaseExtras,
 }
 
 /// Replays a run, and remembers its first failed case.
@@ -92,13 +97,13 @@ struct FailedCase {
 struct FailureSearch {
     run: RunState,
     highest_seq: u64,
-    current_history: CaseHistory,
+    current_extras: CaseExtras,
     first_failed: Option<FailedCase>,
 }
 
 impl FailureSearch {
     /// Takes the next event of the record. If it ends the first failed case, that case is kept with
-    /// its history.
+    /// its extras.
     fn apply(&mut self, entry: &EventRecord) {
         // Skip events that the record repeats, or their case would be counted twice.
         if entry.seq <= self.highest_seq {
@@ -107,10 +112,7 @@ impl FailureSearch {
         self.highest_seq = entry.seq;
         self.run.apply(entry);
 
-        if let Event::CaseStarted { .. } = entry.event {
-            self.current_history = CaseHistory::default();
-        }
-        self.current_history.apply(entry);
+        self.current_extras.apply(entry);
 
         if self.first_failed.is_none()
             && let Some(case) = self.run.just_ended()
@@ -118,7 +120,7 @@ impl FailureSearch {
         {
             self.first_failed = Some(FailedCase {
                 case: case.clone(),
-                history: std::mem::take(&mut self.current_history),
+                extras: std::mem::take(&mut self.current_extras),
             });
         }
     }
@@ -126,14 +128,14 @@ impl FailureSearch {
     /// The first case that ended as failed. If there is no such case, returns the case that had
     /// already failed when the run was killed.
     fn first_failure(&self) -> Option<Failure<'_>> {
-        let (case, history) = match &self.first_failed {
-            Some(FailedCase { case, history }) => (case, history),
-            None => (unfinished_failed_case(&self.run)?, &self.current_history),
+        let (case, extras) = match &self.first_failed {
+            Some(FailedCase { case, extras }) => (case, extras),
+            None => (unfinished_failed_case(&self.run)?, &self.current_extras),
         };
         Some(Failure {
             run: &self.run,
             case,
-            history,
+            extras,
             confirmation: None,
         })
     }
@@ -146,67 +148,25 @@ fn unfinished_failed_case(run: &RunState) -> Option<&Case> {
         .filter(|case| case.status() == CaseStatus::Failed)
 }
 
-/// What kubeadm, etcd and faults have done in a case.
+/// What an issue needs of a case, and its state does not keep.
 #[derive(Default)]
-struct CaseHistory {
-    rows: Vec<HistoryRow>,
+struct CaseExtras {
+    workflow: Value,
     kubeadm_lines_by_node: BTreeMap<String, VecDeque<String>>,
-    /// The first node on which kubeadm failed.
-    first_failed_node: Option<String>,
     /// The versions of Kubernetes that the nodes had at the ends of steps, without repetitions.
     kubernetes_versions: Vec<String>,
 }
 
-struct HistoryRow {
-    time: Stamp,
-    node: String,
-    markdown: String,
-}
-
-impl CaseHistory {
-    /// Adds a row if the event is the start or end of kubeadm, a change of etcd's membership, or a
-    /// triggered fault. Lines of kubeadm's output are kept separately.
+impl CaseExtras {
     fn apply(&mut self, entry: &EventRecord) {
-        let time = entry.time;
         match &entry.event {
+            Event::CaseStarted { plan, .. } => {
+                *self = Self {
+                    workflow: plan.workflow.clone(),
+                    ..Self::default()
+                };
+            }
             Event::KubeadmLine { node, line, .. } => self.add_kubeadm_line(node, line),
-            Event::KubeadmStarted { node, argv, .. } => {
-                let command = code_cell(&shell::command_line(argv));
-                self.add_row(time, node, command);
-            }
-            Event::KubeadmFinished {
-                node,
-                exit_code,
-                error,
-                duration,
-                ..
-            } => {
-                let has_failed = *exit_code != Some(0);
-                if has_failed && self.first_failed_node.is_none() {
-                    self.first_failed_node = Some(node.clone());
-                }
-                let end = describe_kubeadm_end(*exit_code, error.as_deref(), *duration);
-                self.add_row(time, node, end);
-            }
-            Event::MemberMilestone {
-                id,
-                name,
-                milestone,
-                ..
-            } => {
-                if let Some(change) = describe_membership_change(*milestone) {
-                    self.add_row(time, name, format!("etcd: member {id} {change}"));
-                }
-            }
-            Event::FaultChanged {
-                node,
-                description,
-                status: FaultStatus::Triggered { .. },
-                ..
-            } => {
-                let fault = format!("fault: {}", escape_markdown(description));
-                self.add_row(time, node, fault);
-            }
             Event::Evidence {
                 evidence: Evidence::StepEnded { kubernetes, .. },
                 ..
@@ -215,16 +175,6 @@ impl CaseHistory {
                 self.kubernetes_versions.dedup();
             }
             _ => {}
-        }
-    }
-
-    fn add_row(&mut self, time: Stamp, node: &str, markdown: String) {
-        if self.rows.len() < MAX_HISTORY_ROWS {
-            self.rows.push(HistoryRow {
-                time,
-                node: node.to_owned(),
-                markdown,
-            });
         }
     }
 
@@ -251,18 +201,56 @@ impl CaseHistory {
     }
 }
 
-/// Says in Markdown how a kubeadm command ended. `error` is the message that kubeadm printed, if
-/// any. Without an exit code, the command did not end by itself.
-fn describe_kubeadm_end(exit_code: Option<i32>, error: Option<&str>, duration: Duration) -> String {
-    let duration = human_duration(duration);
-    if let Some(error) = error {
-        return format!(
-            "**kubeadm fails** after {duration}: {}",
-            escape_markdown(error)
-        );
+struct HistoryRow<'a> {
+    time: Stamp,
+    node: &'a str,
+    markdown: String,
+}
+
+/// The starts and ends of kubeadm, the changes of etcd's members, and the faults, the earliest first.
+fn list_history_rows(case: &Case) -> Vec<HistoryRow<'_>> {
+    let mut rows = Vec::new();
+    for command in &case.history.commands {
+        let node = &command.node;
+        let markdown = code_cell(&shell::command_line(&command.argv));
+        rows.push(HistoryRow {
+            time: command.began,
+            node,
+            markdown,
+        });
+        if let Some(end) = &command.end {
+            let markdown = describe_kubeadm_end(end, end.time.since(command.began));
+            rows.push(HistoryRow {
+                time: end.time,
+                node,
+                markdown,
+            });
+        }
     }
 
-    match exit_code {
+    for change in &case.history.changes {
+        let text = match &change.kind {
+            ChangeKind::FaultInjected { description, .. } => Some(format!("fault: {description}")),
+            ChangeKind::Member { id, milestone } => describe_membership_change(*milestone)
+                .map(|change| format!("etcd: member {id} {change}")),
+            _ => None,
+        };
+        rows.extend(text.map(|text| HistoryRow {
+            time: change.time,
+            node: change.node.as_deref().unwrap_or_default(),
+            markdown: escape_markdown(&case.strip_cluster_name(&text)),
+        }));
+    }
+
+    rows.sort_by_key(|row| row.time);
+    rows.truncate(MAX_HISTORY_ROWS);
+    rows
+}
+
+/// Says in Markdown how a kubeadm command ended.
+fn describe_kubeadm_end(end: &CommandEnd, duration: Duration) -> String {
+    let duration = human_duration(duration);
+    match end.exit_code {
         Some(0) => format!("kubeadm has finished after {duration}"),
         Some(code) => format!("**kubeadm fails** after {duration} with exit code {code}"),
         None => format!(
@@ -286,16 +274,11 @@ fn describe_membership_change(milestone: MemberMilestone) -> Option<&'static str
     }
 }
 
-struct FailedCheck<'a> {
-    task_name: &'a str,
-    judgement: &'a Judgement,
-}
-
 /// What an issue reports.
 struct Failure<'a> {
     run: &'a RunState,
     case: &'a Case,
-    history: &'a CaseHistory,
+    extras: &'a CaseExtras,
     confirmation: Option<&'a Confirmation>,
 }
 
@@ -315,46 +298,14 @@ impl Failure<'_> {
         text
     }
 
-    /// Writes the section that says why kubeadm has failed, and lists the failed steps and checks.
     fn write_what_happened(&self, text: &mut String) {
         text.push_str("#### What happened?\n\n");
 
-        for rows in explain_failure_causes(self.case) {
-            let _ = writeln!(text, "{}", code_block(Row::to_text(&rows).trim_end()));
-        }
-        self.write_failed_steps(text);
-        self.write_failed_checks(text);
-    }
-
-    fn write_failed_steps(&self, text: &mut String) {
-        for task in &self.case.tasks {
-            if task.failed()
-                && let Some(reason) = task.step_error()
-            {
-                let _ = writeln!(
-                    text,
-                    "- {}: {}",
-                    self.quote(&task.plan.name),
-                    self.quote(&reason)
-                );
-            }
-        }
-    }
-
-    fn write_failed_checks(&self, text: &mut String) {
-        for FailedCheck {
-            task_name,
-            judgement,
-        } in self.failed_checks()
-        {
-            let _ = writeln!(
-                text,
-                "- {} / {}: wanted {}; saw {}",
-                self.quote(task_name),
-                self.quote(&judgement.name.to_string()),
-                self.quote(&judgement.expected),
-                self.quote(&judgement.actual)
-            );
+        if let Some(mut account) = account_of(self.case) {
+            // Those rows are for the one who has the run's directory.
+            account.next.clear();
+            account.location = None;
+            text.push_str(&code_block(&account.to_text()));
         }
     }
 
@@ -362,15 +313,16 @@ impl Failure<'_> {
     fn write_what_was_expected(&self, text: &mut String) {
         text.push_str("\n#### What did you expect to happen?\n\n");
 
-        let failed_checks = self.failed_checks();
-        let has_kubeadm_failed = self.history.first_failed_node.is_some();
-        // If no check has failed, only a command can have failed the case.
-        let has_command_failed = has_kubeadm_failed || failed_checks.is_empty();
-        if has_command_failed {
-            text.push_str("- every command succeeds\n");
-        }
-        for check in failed_checks {
-            let _ = writeln!(text, "- {}", self.quote(&check.judgement.expected));
+        let mut wishes = Vec::new();
+        for failure in list_failures(self.case) {
+            let wish = match failure.check {
+                Some(_) => describe_briefly(self.case, failure).check,
+                None => "every command succeeds".to_owned(),
+            };
+            if !wishes.contains(&wish) {
+                let _ = writeln!(text, "- {}", escape_markdown(&wish));
+                wishes.push(wish);
+            }
         }
     }
 
@@ -382,13 +334,13 @@ impl Failure<'_> {
         );
 
         text.push_str("| time | node | |\n|---|---|---|\n");
-        for row in &self.history.rows {
+        for row in list_history_rows(self.case) {
             let _ = writeln!(
                 text,
                 "| {} | {} | {} |",
-                human_duration(row.time.since(self.case.began)),
-                self.quote(&row.node),
-                shorten_names_in_markdown(self.case, &row.markdown)
+                human_duration(row.time.since(self.case.time_origin)),
+                self.quote(row.node),
+                row.markdown
             );
         }
 
@@ -399,6 +351,14 @@ impl Failure<'_> {
                 link_to_joinder(),
                 code_block(command)
             );
+        }
+        // JSON is YAML too.
+        if self.extras.workflow.is_object() {
+            let workflow = code_block(&format!("{:#}", self.extras.workflow));
+            text.push_str(&folded(
+                "The workflow, with its variables filled in",
+                &workflow,
+            ));
         }
     }
 
@@ -438,10 +398,12 @@ impl Failure<'_> {
 
     /// Writes the end of kubeadm's output from the first node on which it failed, if there is one.
     fn write_kubeadm_lines(&self, text: &mut String) {
-        let Some(node) = &self.history.first_failed_node else {
+        let commands = self.case.history.commands.iter();
+        let failures = commands.filter_map(|command| Some((command.failure()?.seq, &command.node)));
+        let Some((_, node)) = failures.min() else {
             return;
         };
-        let Some(lines) = self.history.kubeadm_lines_by_node.get(node) else {
+        let Some(lines) = self.extras.kubeadm_lines_by_node.get(node) else {
             return;
         };
 
@@ -459,26 +421,6 @@ impl Failure<'_> {
         );
     }
 
-    /// The expectations and invariants that make the case fail.
-    fn failed_checks(&self) -> Vec<FailedCheck<'_>> {
-        let mut checks = Vec::new();
-        for (task, check) in task_verdicts(self.case) {
-            if check.judgement.verdict == Verdict::Fail && !task.ignores_failures() {
-                checks.push(FailedCheck {
-                    task_name: &task.plan.name,
-                    judgement: &check.judgement,
-                });
-            }
-        }
-        for check in self.case.invariants_with(Verdict::Fail) {
-            checks.push(FailedCheck {
-                task_name: INVARIANTS_TASK,
-                judgement: &check.judgement,
-            });
-        }
-        checks
-    }
-
     /// Names the versions that the case ran with, what was replaced by the user's own builds, and
     /// the container engine.
     fn describe_versions(&self) -> String {
@@ -494,7 +436,7 @@ impl Failure<'_> {
 
         let mut versions = join_versions(kubernetes, etcd);
         for later in self
-            .history
+            .extras
             .kubernetes_versions
             .iter()
             .skip_while(|version| *version == kubernetes)
@@ -529,24 +471,6 @@ fn join_versions(kubernetes: &str, etcd: &str) -> String {
     } else {
         format!("{kubernetes}, etcd {etcd}")
     }
-}
-
-/// Removes the cluster's name from the names of nodes in text that is already Markdown.
-///
-/// In an edited record, the cluster's name may contain markup, so that removing it would undo the
-/// escaping. The text is then left as it is.
-fn shorten_names_in_markdown(case: &Case, markdown: &str) -> String {
-    let shortened = case.strip_cluster_name(markdown);
-    let is_markup_intact = without_name_characters(&shortened) == without_name_characters(markdown);
-    if is_markup_intact {
-        shortened
-    } else {
-        markdown.to_owned()
-    }
-}
-
-fn without_name_characters(text: &str) -> String {
-    text.replace(|c: char| c.is_ascii_alphanumeric() || "-.".contains(c), "")
 }
 
 /// joinder's name in Markdown. It is not a link while the repository in `Cargo.toml` is a placeholder.

@@ -1,8 +1,9 @@
 //! Output: lines and a live view for people, commands for CI systems, files for programs, and the summary at the end.
 //! Only this module writes to the terminal.
 //!
-//! `terminal`, `ci`, `html`, `trace` and `issue` turn the state into their formats. `reporter` does so during a run, `rebuild` from a record.
+//! `account` says what has failed in a case. `terminal`, `ci`, `html`, `trace` and `issue` turn the state into their formats. `reporter` does so during a run, `rebuild` from a record.
 
+mod account;
 mod artifacts;
 mod case_files;
 mod case_queries;
@@ -27,11 +28,12 @@ mod terminal;
 mod tolerated_failure;
 mod trace;
 
+pub use account::account_of_reason;
 pub use artifacts::ArtifactsError;
 pub use artifacts::ArtifactsWriter;
 pub use compare_runs::compare_runs;
 pub use html::{GridCell, GridRow, PageFinding, SearchPage, UnretriedCall};
-pub use issue::{Confirmation, render_confirmed_issue, render_issue};
+pub use issue::{Confirmation, read_account, render_confirmed_issue, render_issue};
 pub use rebuild::rebuild_report;
 pub use reporter::ArtifactsResult;
 pub use reporter::Reporter;

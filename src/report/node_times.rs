@@ -90,6 +90,15 @@ impl Metric {
         node: &NodeState,
     ) -> Option<Duration> {
         match self {
+            // An installer that starts over has replaced the cluster of its first init.
+            Self::Operation {
+                node_operation: Operation::Init,
+                ..
+            } => {
+                let mut operations = node.operations.iter();
+                let last_init = operations.rfind(|record| record.operation == Operation::Init)?;
+                Some(last_init.duration)
+            }
             Self::Operation { node_operation, .. } => node.total_duration(node_operation),
             Self::Member { from, to } => {
                 let milestones = cluster.milestones_on_node(name)?;

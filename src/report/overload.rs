@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::account::list_failures;
 use joinder_model::state::{Case, CaseStatus};
 
 /// Each cluster overloads a small machine for some seconds when it starts.
@@ -10,19 +11,29 @@ const ADVICE: &str =
     "run fewer jobs on this machine, give it more CPUs, or allow more time with --patience 3";
 
 /// What was measured, what it means for the result, and what to do.
-pub(crate) fn describe_overload(case: &Case) -> Option<[String; 3]> {
-    let meaning = if case.has_timed_out_by_starvation() {
-        "the timeouts of this run say nothing about kubeadm, so it is inconclusive"
+pub(crate) fn describe_overload(case: &Case) -> Option<Vec<String>> {
+    let conclusions: &[&str] = if case.has_timed_out_by_starvation() {
+        &[
+            "the timeouts of this run say nothing about kubeadm, so it is inconclusive",
+            ADVICE,
+        ]
     } else if case.starvation.duration() < MIN_REPORTED_STARVATION {
         return None;
+    } else if list_failures(case)
+        .iter()
+        .any(|failure| failure.damage().is_some())
+    {
+        &["the run fails nevertheless, because that does not explain damage"]
     } else if case.status() == CaseStatus::Failed {
-        "the run fails nevertheless, because that does not explain all of its failures"
+        &[
+            "the run fails nevertheless, because that does not explain all of its failures",
+            ADVICE,
+        ]
     } else {
-        "the times of this run are longer than usual"
+        &["the times of this run are longer than usual", ADVICE]
     };
-    Some([
-        case.starvation.describe(),
-        meaning.to_owned(),
-        ADVICE.to_owned(),
-    ])
+
+    let mut lines = vec![case.starvation.describe()];
+    lines.extend(conclusions.iter().map(ToString::to_string));
+    Some(lines)
 }

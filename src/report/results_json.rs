@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::account::account_of;
 use joinder_diagnosis::diagnose_case;
 use joinder_model::state::{Case, CaseStatus, ExplainedVerdict, RunState, TaskRecord, TaskState};
 
@@ -24,6 +25,7 @@ fn describe_case(case: &Case) -> Value {
         "kubernetes": case.kubernetes,
         "etcd": case.etcd,
         "result": result,
+        "account": account_of(case),
         "tasks": case.tasks.iter().map(describe_task).collect::<Value>(),
         "invariants": describe_verdicts(&case.invariants),
         "diagnoses": diagnose_case(case, |_| true),

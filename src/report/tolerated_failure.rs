@@ -53,7 +53,7 @@ pub(crate) fn has_tolerated_failure(task: &TaskRecord) -> bool {
         && (task.step_error().is_some() || has_failed_check || has_hit_known_bug(task))
 }
 
-fn has_hit_known_bug(task: &TaskRecord) -> bool {
+pub(crate) fn has_hit_known_bug(task: &TaskRecord) -> bool {
     checks_with(task, Verdict::KnownFailure).any(|check| check.known_bad_issue().is_some())
 }
 

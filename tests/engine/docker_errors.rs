@@ -464,7 +464,11 @@ fn a_full_disk_fails_the_creation_in_the_engines_words_and_leaves_nothing() {
         combined_output(&output)
     );
     let message = "cannot create container joinder-control-plane-1: mkdir /var/lib/docker/overlay2/ab: no space left on device";
-    assert_contains(&combined_output(&output), message);
+    let words: Vec<String> = combined_output(&output)
+        .split_whitespace()
+        .map(str::to_owned)
+        .collect();
+    assert_contains(&words.join(" "), message);
 }
 
 #[test]

@@ -677,7 +677,7 @@ async fn what_is_restarted_runs_again_and_is_watched_again() {
             "etcd of one-control-plane-2",
             "kube-apiserver of one-control-plane-2",
         ] {
-            assert_contains(&run.messages(), &format!("{subject} is running again "));
+            assert_contains(&run.messages(), &format!("{subject} has started again "));
         }
 
         // The node's agent is lost only while the node restarts, and samples come again afterwards.

@@ -138,7 +138,7 @@ fn every_step_works_on_a_real_cluster() {
         "there is no directory /no/such",
         "the script on real-steps-control-plane-1: exit code 4",
         "etcd of real-steps-control-plane-",
-        "container real-steps-control-plane-2 has exited with code 137, and is running again",
+        "container real-steps-control-plane-2 has exited with code 137, and has started again",
         "real-steps-worker-1 has left the cluster, and its container was removed",
     ] {
         assert_contains(&printed, message);

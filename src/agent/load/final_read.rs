@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use super::member_connection::{MemberConnection, MemberError};
 use crate::etcd::EtcdAccess;
+use joinder_model::event::FINAL_READER_NAME;
 use joinder_model::event::write_ids::{REGISTER_COUNT, register_key};
 use joinder_model::event::{CallKind, ClientCall, FinalRead};
 use joinder_system::clock::Stamp;
 
 /// Where the keys are that are written only once, below the prefix.
 const UNIQUE_KEYS_FOLDER: &str = "own/";
-/// The name of the client under which the reads at the end of a run are recorded.
-const FINAL_READER_NAME: &str = "judge";
 
 /// Reads, at the end of a run, what joinder's test clients have written to etcd below `prefix`, so that lost writes can be
 /// found. `node` is the name of this node.

@@ -12,6 +12,7 @@ mod pod_settings;
 pub mod predict;
 mod recording;
 mod transcript;
+mod unavailable_components;
 pub mod version_rules;
 pub mod watch;
 

@@ -13,6 +13,7 @@ use super::page::PAGE_FILE;
 use super::progress::{Novelty, Progress};
 use super::symptom::join_lines;
 use super::unretried_calls::{format_as_markdown, format_for_terminal};
+use joinder_model::text::Account;
 use joinder_model::text::markdown::escape_markdown;
 use joinder_model::text::style::{join_counts, one_line};
 use joinder_report::{Confirmation, render_confirmed_issue};
@@ -68,6 +69,19 @@ impl Finding<'_> {
             lines.insert(0, format!("confirmed with {}", self.example.trial));
         }
         lines.iter().map(|line| join_lines(line)).collect()
+    }
+
+    /// The details without what the account of its run says already.
+    pub(super) fn details_besides(&self, account: Option<&Account>) -> Vec<String> {
+        let symptom = self.example.symptom;
+        let mut details = self.details();
+        if account.is_some_and(|account| !account.error.is_empty()) && symptom.error.is_some() {
+            details.retain(|line| *line != join_lines(&symptom.describe_kubeadm_result()));
+        }
+        if account.is_some() {
+            details.retain(|line| *line != join_lines(&symptom.failed_check));
+        }
+        details
     }
 }
 

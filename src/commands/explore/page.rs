@@ -6,7 +6,7 @@ use super::error::ExploreError;
 use super::fault_trials::{FaultKind, Trial};
 use super::finding::Finding;
 use super::progress::{Novelty, Progress, RecordedSubject, Status};
-use joinder_report::{GridCell, GridRow, PageFinding, SearchPage};
+use joinder_report::{GridCell, GridRow, PageFinding, SearchPage, read_account};
 
 pub(crate) const PAGE_FILE: &str = "explore.html";
 
@@ -52,11 +52,13 @@ impl Progress<'_> {
 
     /// Returns what the page shows of one bug: its description, whether it is already known, and links to its files.
     fn page_finding(&self, finding: &Finding<'_>) -> PageFinding {
+        let account = read_account(&self.folder.path().join(finding.run));
         PageFinding {
             title: finding.title(),
             novelty: self.novelty(finding).describe(),
             class: self.css_class_of(finding),
-            details: finding.details(),
+            details: finding.details_besides(account.as_ref()),
+            account,
             unretried_calls: self.list_unretried_calls(finding),
             workflow: finding.workflow_file(),
             issue: finding.issue_file(),

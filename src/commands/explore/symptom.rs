@@ -169,7 +169,7 @@ impl Symptom {
         lines
     }
 
-    fn describe_kubeadm_result(&self) -> String {
+    pub(super) fn describe_kubeadm_result(&self) -> String {
         if let Some(error) = &self.error {
             return format!("it fails: {error}");
         }

@@ -12,7 +12,10 @@ use super::test_definition::Test;
 use super::test_list::rules_out_upgrades;
 use crate::runner::Conclusion;
 use joinder_model::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
-use joinder_model::text::markdown::{code_cell, code_span, escape_markdown};
+use joinder_model::ledger::statistics::RoundOutcome;
+use joinder_model::text::Account;
+use joinder_model::text::markdown::{code_block, code_cell, code_span, escape_markdown, folded};
+use joinder_report::account_of_reason;
 
 const PASSED_NOTE: &str = "Each line names a situation that was tested. *Passed* means that kubeadm and etcd did what the test expects. \
                            Some tests expect a failure, because no known version avoids it.";
@@ -35,14 +38,18 @@ impl Page {
 
         let headline = writer.headline(&writer.new_name, &writer.old_name);
         let mut markdown = writer.overview(&headline, &performance);
+        markdown += &writer.warnings();
+        markdown += &writer.losses_section();
+        markdown += &writer.test_sections(Section::needs_attention);
+        markdown.extend(comparison.kubeadm.report().map(DiffReport::findings));
+
+        markdown += "\n## Other results\n";
         if !comparison.is_quick {
             markdown += &writer.method_paragraph();
         }
-        markdown += &writer.warnings();
-        markdown += &writer.losses_section();
-        markdown.extend(comparison.kubeadm.report().map(DiffReport::findings));
-        markdown += &writer.test_sections();
-        markdown += &performance.sections(&writer.new_name, &writer.old_name);
+        markdown += &writer.test_sections(|section| !section.needs_attention());
+        let times = performance.sections(&writer.new_name, &writer.old_name);
+        markdown += &folded("Times and resource use", &times);
         markdown.extend(comparison.kubeadm.report().map(DiffReport::background));
 
         let [new, old] = Side::BOTH.map(|side| comparison.candidate(side).label());
@@ -70,6 +77,25 @@ enum Section {
 }
 
 impl Section {
+    /// What the reader clicks on if it is folded.
+    fn label(self) -> &'static str {
+        match self {
+            Self::Fixed => "Fixed",
+            Self::ProblemsOfBoth => "Problems of both versions",
+            Self::Passed => "As expected",
+            Self::NoResult => "No result yet",
+            Self::NewProblems | Self::Damage | Self::UnexplainedInBoth => "Failed",
+        }
+    }
+
+    /// The other sections are folded.
+    fn needs_attention(self) -> bool {
+        matches!(
+            self,
+            Self::NewProblems | Self::Damage | Self::UnexplainedInBoth
+        )
+    }
+
     /// The section of the page in which a test belongs, given its results with the new and the old version.
     fn for_test(test: &Test, comparison: &Comparison) -> Self {
         let new = comparison.results(test, Side::New);
@@ -271,7 +297,7 @@ impl<'a> PageWriter<'a> {
         format!("\n## Lost data or quorum\n\n{items}")
     }
 
-    /// The top of the page: the title, the headline, the number of tests in each section, and a summary of the times.
+    /// The top of the page: the title, the headline, a line for each problem, the number of tests in each section, and a summary of the times.
     fn overview(&self, headline: &str, performance: &Performance) -> String {
         let mut text = format!(
             "# Kubernetes {} compared with {}\n\n**{headline}**{}{}\n\n",
@@ -280,6 +306,14 @@ impl<'a> PageWriter<'a> {
             self.describe_open_work(),
             self.describe_reach()
         );
+
+        let problems = self.list_problems();
+        for (number, problem) in (1..).zip(&problems) {
+            let _ = writeln!(text, "{number}. {problem}");
+        }
+        if !problems.is_empty() {
+            text.push('\n');
+        }
 
         for (section, tests) in &self.sections {
             let _ = writeln!(text, "- {}: {}", self.heading(*section), tests.len());
@@ -299,6 +333,46 @@ impl<'a> PageWriter<'a> {
             );
         }
         text
+    }
+
+    /// One line for each thing that keeps the new version from passing. Losses come first.
+    fn list_problems(&self) -> Vec<String> {
+        let mut problems = Vec::new();
+        for (_, tests) in self
+            .sections
+            .iter()
+            .filter(|(section, _)| section.needs_attention())
+        {
+            for test in tests {
+                let loss = self.comparison.rounds(test, Side::New).find_map(find_loss);
+                let Some(failure) = loss.or_else(|| self.failure_of_new_version(test)) else {
+                    continue;
+                };
+                let account = account_of_failure(failure);
+                let line = format!(
+                    "**{}**: {}",
+                    test_title(test),
+                    escape_markdown(&account.title())
+                );
+                problems.push((loss.is_none(), line));
+            }
+        }
+        problems.sort_by_key(|(is_no_loss, _)| *is_no_loss);
+
+        let of_kubeadm = self
+            .comparison
+            .kubeadm
+            .report()
+            .map(DiffReport::list_failures);
+        let of_tests = problems.into_iter().map(|(_, line)| line);
+        of_tests.chain(of_kubeadm.unwrap_or_default()).collect()
+    }
+
+    fn failure_of_new_version(&self, test: &Test) -> Option<RoundFailure<'a>> {
+        let old_results = self.comparison.results(test, Side::Old);
+        self.comparison
+            .results(test, Side::New)
+            .regression_or_first_failure(&old_results)
     }
 
     fn heading(&self, section: Section) -> String {
@@ -378,9 +452,13 @@ impl<'a> PageWriter<'a> {
 
     /// The main part of the page, in Markdown: a section for each kind of result. Tests with a failure are explained
     /// one by one, and the others are listed in a table.
-    fn test_sections(&self) -> String {
+    fn test_sections(&self, is_included: fn(Section) -> bool) -> String {
         let mut text = String::new();
-        for (section, tests) in &self.sections {
+        for (section, tests) in self
+            .sections
+            .iter()
+            .filter(|(section, _)| is_included(**section))
+        {
             let body = match section {
                 Section::Passed => self.test_table(PASSED_NOTE, tests),
                 Section::NoResult => self.test_table(NO_RESULT_NOTE, tests),
@@ -393,7 +471,15 @@ impl<'a> PageWriter<'a> {
                     .map(|test| self.describe_problem(test))
                     .collect(),
             };
-            let _ = write!(text, "\n## {}\n\n{body}", self.heading(*section));
+            let section_text = format!("\n## {}\n\n{body}", self.heading(*section));
+            if section.needs_attention() {
+                text += &section_text;
+            } else {
+                text += &folded(
+                    &format!("{}: {}", section.label(), tests.len()),
+                    &section_text,
+                );
+            }
         }
         text
     }
@@ -424,10 +510,8 @@ impl<'a> PageWriter<'a> {
     /// Returns the Markdown list item for a test that has failed with at least one version: its results, an error of
     /// each version that has failed, and a command that repeats the failure.
     fn describe_problem(&self, test: &Test) -> String {
-        let new_results = self.comparison.results(test, Side::New);
-        let old_results = self.comparison.results(test, Side::Old);
-        let new_failure = new_results.regression_or_first_failure(&old_results);
-        let old_failure = old_results.failures().next();
+        let new_failure = self.failure_of_new_version(test);
+        let old_failure = self.comparison.results(test, Side::Old).failures().next();
 
         let mut text = format!("- **{}**\n", test_title(test));
         let _ = writeln!(text, "  - {}", self.describe_both_results(test));
@@ -474,12 +558,27 @@ fn test_title(test: &Test) -> String {
     escape_markdown(&title)
 }
 
-/// The Markdown list item with the error of a failed round and, for a known bug, the link to its issue.
+/// The round's account, unless that is about another of its failures or its ledger has none.
+fn account_of_failure(failure: RoundFailure<'_>) -> Account {
+    let RoundFailure { round, reason } = failure;
+    let has_failed_otherwise = !round.reasons.is_empty() && round.outcome == RoundOutcome::Failed;
+    let main_reason = match find_loss(round) {
+        Some(loss) => Some(loss.reason),
+        None if has_failed_otherwise => round.reasons.first(),
+        None => round.known_failures.first(),
+    };
+    match &round.account {
+        Some(account) if main_reason == Some(reason) => Account::clone(account),
+        _ => account_of_reason(reason),
+    }
+}
+
+/// The Markdown list item with the account of a failed round and, for a known bug, the link to its issue.
 fn describe_failure(version: &str, failure: RoundFailure<'_>) -> String {
-    let mut text = format!(
-        "  - Error with {version}: {}\n",
-        escape_markdown(&failure.reason.actual)
-    );
+    let mut text = format!("  - With {version}:\n");
+    for line in code_block(&account_of_failure(failure).to_text()).lines() {
+        let _ = writeln!(text, "    {line}");
+    }
     if let Some(issue) = failure.reason.known_bad_issue()
         && issue.contains('#')
     {

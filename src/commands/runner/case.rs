@@ -390,15 +390,11 @@ async fn save_diagnostics(context: &CaseContext, stop: &Stop) {
                 .warn(format!("container {} {problem}", node.name));
         }
     }
-    if let Some(components) = stop
-        .soft
-        .run_until_cancelled(Box::pin(cluster.find_unavailable_components()))
-        .await
-        && !components.is_empty()
-    {
-        context
-            .events
-            .publish(Event::ComponentsUnavailable { components });
+    let case_began = context.events.read_state(|state| state.time_origin);
+    let inspection =
+        Box::pin(cluster.inspect_unavailable_components(case_began.unwrap_or_default()));
+    if let Some(Some(event)) = stop.soft.run_until_cancelled(inspection).await {
+        context.events.publish(event);
     }
     if let Some(folder) = &context.node_logs_dir {
         export_logs(cluster, folder, &context.events, stop).await;

@@ -112,6 +112,7 @@ pub(super) fn inconclusive_verdict() -> Judgement {
         verdict: Verdict::Inconclusive,
         expected: "the machine has enough CPU time for the cluster".to_owned(),
         actual: "it was overloaded, and all failures are timeouts or follow from them".to_owned(),
+        sentence: None,
         evidence: Vec::new(),
     }
 }

@@ -1,5 +1,6 @@
 //! What is known about a case before it runs, as recorded in its first event.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -101,4 +102,28 @@ pub struct TaskPlan {
     pub timeout: Duration,
     /// Whether it runs even after a failure or a stop.
     pub force: bool,
+    #[serde(default)]
+    pub role: TaskRole,
+    #[serde(default)]
+    pub lines: TaskLines,
+}
+
+/// What the account of a failure says about a task.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TaskRole {
+    /// It may change the cluster. Records before joinder 0.6 have no other role.
+    #[default]
+    Action,
+    Installer,
+    /// It only waits or checks, or has events of its own that say what it does.
+    Passive,
+}
+
+/// Where a task is written, each as `FILE:LINE`. Records before joinder 0.6 and kinder's workflows have none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskLines {
+    pub step: Option<String>,
+    /// By their keys.
+    pub expectations: BTreeMap<String, String>,
 }

@@ -100,6 +100,14 @@ impl CheckId {
         is_kebab_case(name).then(|| Self::invariant(number, name))
     }
 
+    /// Its name as a workflow writes it, which for an invariant is without the number.
+    pub fn workflow_name(&self) -> String {
+        match self {
+            Self::Invariant { name, .. } => name.clone(),
+            _ => self.to_string(),
+        }
+    }
+
     /// The key of the expectation; `None` if this is another kind of check.
     pub fn expectation_key(&self) -> Option<ExpectationKey> {
         match self {

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use joinder_system::clock::Stamp;
 
+/// The client that reads everything back for `lostWrites` and `staleReads`.
+pub const FINAL_READER_NAME: &str = "judge";
+
 /// One call from start to end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientCall {

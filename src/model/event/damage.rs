@@ -88,6 +88,7 @@ impl Damage {
             verdict: Verdict::Fail,
             expected: "no lasting damage to etcd".to_owned(),
             actual: self.description,
+            sentence: None,
             evidence: self.evidence,
         }
     }

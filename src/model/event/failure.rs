@@ -25,7 +25,7 @@ const KUBEADM_CERTIFICATES: [&str; 9] = [
     "/etcd/healthcheck-client.crt",
 ];
 
-/// The cluster right after a kubeadm command has failed.
+/// The cluster right after a kubeadm command has failed, or after a task has failed while a component was down.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FailureFacts {
     /// `HOST:PORT` at which kubeadm has looked for an API server.
@@ -97,7 +97,7 @@ impl InstallerMistake {
     }
 }
 
-/// etcd or an API server that has a manifest, and does not work.
+/// etcd, an API server or a kubelet that kubeadm has set up, and that does not work.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UnavailableComponent {
     pub node: String,

@@ -248,6 +248,9 @@ pub enum Event {
     /// These did not work right after the first failure of a case.
     ComponentsUnavailable {
         components: Vec<UnavailableComponent>,
+        /// What the nodes knew then. Records before joinder 0.6 lack it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        facts: Option<Box<FailureFacts>>,
     },
     /// A sample of a node's etcd member that shows something new.
     #[serde(rename = "etcd")]

@@ -102,11 +102,17 @@ pub struct Judgement {
     /// What was seen, in words.
     #[serde(rename = "saw")]
     pub actual: String,
+    /// What a failed expectation has found, as a sentence about the cluster; further lines are details. Records before joinder 0.6 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sentence: Option<String>,
     /// Numbers of the events that show it.
     pub evidence: Vec<u64>,
 }
 
 impl Judgement {
+    /// Separates what a violated invariant has seen from the advice on how to accept that.
+    pub const ADVICE_INTRODUCTION: &str = ". If that is intended, ";
+
     /// Corrects the verdict on an invariant in a record of joinder 0.2.0 or older. Those versions wrote "inconclusive" also when
     /// there was nothing to judge, so that verdict is read as "not applicable".
     #[must_use]

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::explained_verdict::EvidenceLog;
-use super::{ExplainedVerdict, KubeadmFailure, STARVATION_CHECK, Starvation, TaskRecord};
-use crate::event::failure::{InstallerMistake, UnavailableComponent};
+use super::{
+    CaseHistory, ExplainedVerdict, KubeadmFailure, STARVATION_CHECK, Starvation, TaskRecord,
+};
+use crate::event::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use crate::event::{
     Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Operation, TaskPlan,
     UsedImage, Verdict,
@@ -57,6 +59,9 @@ pub struct Case {
     pub vars: Vec<(String, String)>,
 
     pub began: Stamp,
+    /// The time that its displayed times are relative to.
+    pub time_origin: Stamp,
+    pub history: CaseHistory,
     pub tasks: Vec<TaskRecord>,
     /// The cluster's name, with which its nodes' names begin, once it is created.
     pub cluster_name: Option<String>,
@@ -68,6 +73,8 @@ pub struct Case {
     pub kubeadm_failures: Vec<KubeadmFailure>,
     pub installer_mistakes: Vec<RecordedMistake>,
     pub unavailable_at_failure: Vec<UnavailableComponent>,
+    /// What the nodes knew while those components were down.
+    pub facts_at_failure: Option<Box<FailureFacts>>,
     /// How many other clusters have run next to its own; `None` if that is not known.
     pub neighbours: Option<usize>,
     pub starvation: Starvation,
@@ -118,7 +125,7 @@ pub struct RecordedMistake {
 
 impl Case {
     /// Builds the state of a case by copying what the event that starts it says; `None` if `entry` is not [`Event::CaseStarted`].
-    pub(super) fn from_start_event(entry: &EventRecord) -> Option<Self> {
+    pub(super) fn from_start_event(entry: &EventRecord, time_origin: Stamp) -> Option<Self> {
         let Event::CaseStarted {
             index,
             case_count,
@@ -172,6 +179,7 @@ impl Case {
             vars,
             is_old_record,
             began: entry.time,
+            time_origin,
             tasks: tasks.into_iter().map(TaskRecord::new).collect(),
             ..Self::default()
         })
@@ -270,8 +278,7 @@ impl Case {
             .count()
     }
 
-    /// Applies an event; displayed times are relative to `time_origin`.
-    pub(super) fn apply(&mut self, entry: &EventRecord, time_origin: Stamp) {
+    pub(super) fn apply(&mut self, entry: &EventRecord) {
         self.evidence.record(entry);
 
         match &entry.event {
@@ -302,7 +309,7 @@ impl Case {
                 task_index,
                 task_name,
                 judgement,
-            } => self.record_judgement(*task_index, task_name, judgement, time_origin),
+            } => self.record_judgement(*task_index, task_name, judgement, entry.time),
             Event::CaseFinished {
                 failed_task,
                 inconclusive,
@@ -326,8 +333,9 @@ impl Case {
                     mistake: *mistake,
                 });
             }
-            Event::ComponentsUnavailable { components } => {
+            Event::ComponentsUnavailable { components, facts } => {
                 self.unavailable_at_failure.clone_from(components);
+                self.facts_at_failure.clone_from(facts);
             }
             Event::FailureInspected { node, facts } => {
                 self.kubeadm_failures.push(KubeadmFailure {
@@ -362,9 +370,9 @@ impl Case {
         task_index: usize,
         task_name: &str,
         judgement: &Judgement,
-        time_origin: Stamp,
+        time: Stamp,
     ) {
-        let verdict = self.evidence.explain(judgement, time_origin);
+        let verdict = self.evidence.explain(judgement, time, self.time_origin);
 
         // the invariants belong to no task of the workflow, so their events carry a placeholder index and name
         let is_about_invariant =

@@ -27,6 +27,11 @@ pub(super) fn describe(event: &Event) -> Option<String> {
             error,
             ..
         } => Some(describe_kubeadm_end(node, *exit_code, error.as_deref())),
+        Event::KubeadmStarted { node, .. } => Some(format!("kubeadm began on {node}")),
+        Event::TaskFinished { name, .. } => Some(format!("task {name:?} ended")),
+        Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {
+            Some(format!("kubeadm on {node} called {}", call.method))
+        }
         Event::Noticed { node, notice, .. } => describe_notice(node, notice),
         Event::ClientCallFinished { call } => Some(describe_call(call)),
         Event::Inspected { node, .. } => Some(format!("{node} was inspected")),

@@ -12,6 +12,8 @@ use joinder_system::clock::Stamp;
 pub struct ExplainedVerdict {
     pub judgement: Judgement,
     pub evidence: Vec<EvidenceLine>,
+    /// When it was published.
+    pub time: Stamp,
     /// The time that the times of its evidence are relative to.
     time_origin: Stamp,
 }
@@ -21,6 +23,40 @@ impl ExplainedVerdict {
         self.evidence
             .iter()
             .map(|line| line.format(self.time_origin))
+    }
+
+    /// The evidence without the numbers of its events. Lines with the same text become a count with the first and the last time.
+    pub fn folded_evidence(&self) -> Vec<String> {
+        let mut times_by_text: Vec<(&str, Vec<f64>)> = Vec::new();
+        for (time, text) in self.evidence.iter().flat_map(|line| &line.description) {
+            let seconds = time.since(self.time_origin).as_secs_f64();
+            match times_by_text
+                .iter_mut()
+                .find(|(known, _)| **known == **text)
+            {
+                Some((_, times)) => times.push(seconds),
+                None => times_by_text.push((text, vec![seconds])),
+            }
+        }
+
+        let mut lines = Vec::new();
+        for (text, mut times) in times_by_text {
+            times.sort_by(f64::total_cmp);
+            lines.push(match times[..] {
+                [first, .., last] => format!(
+                    "{} times from {first:.1}s to {last:.1}s: {text}",
+                    times.len()
+                ),
+                _ => format!("at {:.1}s: {text}", times[0]),
+            });
+        }
+        lines
+    }
+
+    /// The times of the events that it cites.
+    pub fn evidence_times(&self) -> impl Iterator<Item = Stamp> {
+        let descriptions = self.evidence.iter().flat_map(|line| &line.description);
+        descriptions.map(|(time, _)| *time)
     }
 }
 
@@ -81,7 +117,12 @@ impl EvidenceLog {
     }
 
     /// Looks up the descriptions of the events that a verdict cites.
-    pub(super) fn explain(&self, judgement: &Judgement, time_origin: Stamp) -> ExplainedVerdict {
+    pub(super) fn explain(
+        &self,
+        judgement: &Judgement,
+        time: Stamp,
+        time_origin: Stamp,
+    ) -> ExplainedVerdict {
         let mut evidence: Vec<EvidenceLine> = judgement
             .evidence
             .iter()
@@ -94,6 +135,7 @@ impl EvidenceLog {
         ExplainedVerdict {
             judgement: judgement.clone(),
             evidence,
+            time,
             time_origin,
         }
     }

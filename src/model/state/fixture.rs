@@ -99,6 +99,7 @@ pub fn make_judgement(name: &str, verdict: Verdict, actual: &str, evidence: &[u6
         verdict,
         expected: expected.into(),
         actual: actual.into(),
+        sentence: None,
         evidence: evidence.to_vec(),
     }
 }
@@ -119,6 +120,7 @@ fn task_plan(index: usize, name: &str, timeout_seconds: u64) -> TaskPlan {
         description: description.to_owned(),
         timeout: Duration::from_secs(timeout_seconds),
         force: name == "delete",
+        ..TaskPlan::default()
     }
 }
 

@@ -5,6 +5,7 @@
 mod apply;
 mod bounded_queue;
 mod case;
+mod case_history;
 mod client_history;
 mod client_stats;
 mod cluster;
@@ -34,6 +35,7 @@ mod tests;
 mod time_series;
 
 pub use case::{Case, CaseStatus, RecordedMistake};
+pub use case_history::{CaseHistory, ChangeKind, ClusterChange, CommandEnd, KubeadmCommand};
 pub use client_history::most_frequent_cause;
 pub use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
 pub use client_stats::{CallSummary, ClientStats, LongestWriteGap, RepeatedFailure};

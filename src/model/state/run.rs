@@ -66,15 +66,19 @@ impl RunState {
     pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
         let run_began = *self.began.get_or_insert(entry.time);
         // Times are displayed from this moment on. If there are several cases, `apply_run_event` moves it to each start.
-        let time_origin = *self.time_origin.get_or_insert(run_began);
+        self.time_origin.get_or_insert(run_began);
         // a case only counts as just ended until the next event
         self.just_ended_case_index = None;
 
         if let Some(case) = &mut self.current_case {
-            case.apply(entry, time_origin);
+            case.apply(entry);
         }
         self.apply_run_event(entry, run_began);
-        self.cluster.apply(entry)
+        let derived_events = self.cluster.apply(entry);
+        if let Some(case) = &mut self.current_case {
+            case.history.record(entry, &self.cluster);
+        }
+        derived_events
     }
 
     /// Applies an event that begins or ends the run, a case or a cluster, and keeps notes; other events are ignored.
@@ -153,12 +157,13 @@ impl RunState {
         self.close_case(entry.time);
 
         self.time_origin = Some(time_origin);
-        self.current_case = Case::from_start_event(entry);
+        self.current_case = Case::from_start_event(entry, time_origin);
         self.cluster = ClusterState {
             time_origin: self.time_origin,
             ..ClusterState::default()
         };
         self.earlier_clusters.clear();
+        self.is_cluster_removed = false;
 
         // the first case keeps the notes from the start of the run
         let is_first_case = self.finished_cases.is_empty();

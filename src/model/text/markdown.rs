@@ -85,6 +85,18 @@ pub fn code_block(code: &str) -> String {
     format!("{fence}\n{code}\n{fence}\n")
 }
 
+/// A part of a page that the reader opens with a click. `summary` is plain text. Empty if `body` is.
+pub fn folded(summary: &str, body: &str) -> String {
+    if body.trim().is_empty() {
+        return String::new();
+    }
+    let summary = one_line(summary).replace('&', "&amp;").replace('<', "&lt;");
+    format!(
+        "\n<details><summary>{summary}</summary>\n\n{}\n\n</details>\n",
+        body.trim()
+    )
+}
+
 /// The backticks to put around `code`: at least `min_length`, and more than the code itself has in a row.
 fn backtick_fence(code: &str, min_length: usize) -> String {
     let longest_run = code.split(|c| c != '`').map(str::len).max().unwrap_or(0);

@@ -104,6 +104,15 @@ pub fn join_counts(counts: &[(usize, &str)]) -> String {
     parts.join(", ")
 }
 
+/// `1 voter`, `2 voters`, `no voter`.
+pub fn count_of(count: usize, noun: &str) -> String {
+    match count {
+        0 => format!("no {noun}"),
+        1 => format!("1 {noun}"),
+        _ => format!("{count} {noun}s"),
+    }
+}
+
 /// Surrounds a text with the terminal's escape sequences for the colour of `tone`, if colours are used.
 pub fn paint(tone: Tone, text: &str, use_colour: bool) -> String {
     match tone.ansi_code() {

@@ -1,4 +1,4 @@
-//! GitHub Actions: a group for each case, an annotation for each failure, and the job summary.
+//! GitHub Actions: a group for each case, an annotation with its account, and the job summary.
 //!
 //! The runner reads commands from both streams of a step: `::name key=value::data` at the start of a line (after any spaces),
 //! and `##[name]data` anywhere in a line (`ActionCommand.cs` of actions/runner). Standard output is for data, so commands go
@@ -6,10 +6,11 @@
 
 use std::fmt::Write;
 
-use crate::case_queries::{describe_case_counts, explain_with_samples};
+use crate::account::account_of;
+use crate::case_queries::{describe_case_counts, explain_with_samples, task_verdicts};
 use crate::task_names::numbered_name;
 use joinder_model::event::{INVARIANTS_TASK, Verdict};
-use joinder_model::state::{Case, CaseStatus, ExplainedVerdict, RunState, TaskRecord};
+use joinder_model::state::{Case, CaseStatus, ExplainedVerdict, RunState};
 use joinder_model::text::markdown::{code_block, escape_markdown};
 use joinder_model::text::style::{make_printable, one_line};
 use joinder_system::clock::human_duration;
@@ -29,6 +30,7 @@ pub(crate) fn end_group(case: &Case) -> String {
         problems.push(Problem {
             level: Level::Error,
             title: "left behind".into(),
+            location: None,
             message: format!("could not remove: {}", case.leftovers.join("; ")),
         });
     }
@@ -103,13 +105,16 @@ enum Level {
 struct Problem {
     level: Level,
     title: String,
+    /// `FILE:LINE`.
+    location: Option<String>,
     message: String,
 }
 
 impl Problem {
-    fn from_verdict(level: Level, task_name: &str, verdict: &ExplainedVerdict) -> Self {
+    fn inconclusive(task_name: &str, verdict: &ExplainedVerdict) -> Self {
         Self {
-            level,
+            level: Level::Warning,
+            location: None,
             title: format!("{task_name} / {}", verdict.judgement.name),
             message: explain_with_samples(verdict),
         }
@@ -127,62 +132,47 @@ impl Problem {
             None => self.message.clone(),
         };
 
+        let place = match self
+            .location
+            .as_ref()
+            .and_then(|location| location.rsplit_once(':'))
+        {
+            Some((file, line)) => format!(
+                "file={},line={}",
+                escape_property(file),
+                escape_property(line)
+            ),
+            None => format!("file={}", escape_property(&case.file)),
+        };
+
         format!(
-            "::{command} file={},title={}::{}\n",
-            escape_property(&case.file),
+            "::{command} {place},title={}::{}\n",
             escape_property(&self.title),
             escape_data(&message)
         )
     }
 }
 
-/// Lists a case's failed steps, and its failed and inconclusive checks. Failures that are ignored
-/// are left out.
+/// The account of a failed case, or else its inconclusive checks.
 fn collect_problems(case: &Case) -> Vec<Problem> {
-    let mut problems: Vec<Problem> = case.tasks.iter().flat_map(task_problems).collect();
-
-    for verdict in case.invariants_with(Verdict::Fail) {
-        problems.push(Problem::from_verdict(
-            Level::Error,
-            INVARIANTS_TASK,
-            verdict,
-        ));
-    }
-    for verdict in case.invariants_with(Verdict::Inconclusive) {
-        problems.push(Problem::from_verdict(
-            Level::Warning,
-            INVARIANTS_TASK,
-            verdict,
-        ));
-    }
-    problems
-}
-
-/// Lists a task's failed step, and its failed and inconclusive expectations. Failures that are
-/// ignored are left out.
-fn task_problems(task: &TaskRecord) -> Vec<Problem> {
-    let task_name = numbered_name(task.plan.index, &task.plan.name);
-    let mut problems = Vec::new();
-
-    // `failed()` is false if the error of the step is ignored.
-    if task.failed()
-        && let Some(message) = task.step_error()
-    {
-        problems.push(Problem {
+    if let Some(account) = account_of(case) {
+        return vec![Problem {
             level: Level::Error,
-            title: task_name.clone(),
-            message,
-        });
+            title: account.title(),
+            message: account.to_text(),
+            location: account.location,
+        }];
     }
 
-    for check in &task.verdicts {
-        let level = match check.judgement.verdict {
-            Verdict::Fail if task.ignores_failures() => continue,
-            Verdict::Fail => Level::Error,
-            Verdict::Inconclusive => Level::Warning,
-            _ => continue,
-        };
-        problems.push(Problem::from_verdict(level, &task_name, check));
+    let mut problems = Vec::new();
+    for (task, check) in task_verdicts(case) {
+        if check.judgement.verdict == Verdict::Inconclusive {
+            let task_name = numbered_name(task.plan.index, &task.plan.name);
+            problems.push(Problem::inconclusive(&task_name, check));
+        }
+    }
+    for check in case.invariants_with(Verdict::Inconclusive) {
+        problems.push(Problem::inconclusive(INVARIANTS_TASK, check));
     }
     problems
 }
@@ -242,12 +232,14 @@ fn render_case_details(case: &Case) -> String {
     let mut text = format!("\n#### {}\n\n", escape_markdown(case_title(case)));
 
     for problem in collect_problems(case) {
-        let _ = writeln!(
-            text,
-            "- **{}** {}",
-            escape_markdown(&problem.title),
-            escape_markdown(&problem.message)
-        );
+        match problem.level {
+            Level::Error => text += &code_block(&problem.message),
+            Level::Warning => {
+                let [title, message] =
+                    [&problem.title, &problem.message].map(|part| escape_markdown(part));
+                let _ = writeln!(text, "- **{title}** {message}");
+            }
+        }
     }
     if !case.leftovers.is_empty() {
         let _ = writeln!(

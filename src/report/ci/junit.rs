@@ -5,6 +5,7 @@
 //!
 //! - A task whose step succeeded passes, even if an expectation failed: that is a separate testcase, so each
 //!   failure counts once.
+//! - The first failure has the account of the case as its message. The others only say what has failed.
 //! - Inconclusive is an `<error>`, JUnit's term for a test that could not run properly; `<failure>` means that something was
 //!   wrong. Both make a job red.
 //! - A known failure that occurred exactly as described is `<skipped>` with the issue.
@@ -17,10 +18,12 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use super::test_result::{CANCELED, NOT_RUN, STILL_RUNNING, TestResult, timeout_message};
+use super::test_result::{CANCELED, NOT_RUN, STILL_RUNNING, TestResult};
 use super::xml_writer::{Dialect, TestSuite, Testcase};
+use crate::account::{Failure, account_of, describe_briefly, describe_failed_check, list_failures};
 use crate::case_queries::{
-    expected_and_actual, explain_with_samples, is_one_of_several_cases, was_interrupted,
+    expected_and_actual, explain_with_samples, is_ignored_failure, is_one_of_several_cases,
+    was_interrupted,
 };
 use crate::causes::explain_kubeadm_failures;
 use crate::kinder_format::{self, is_kinder_case};
@@ -28,7 +31,7 @@ use crate::task_names::{log_file_name, numbered_name};
 use joinder_model::event::{Event, INVARIANTS_TASK, Outcome, Verdict};
 use joinder_model::state::{Case, ExplainedVerdict, TaskRecord, TaskState};
 use joinder_model::text::style::one_line;
-use joinder_system::clock::{Stamp, human_duration};
+use joinder_system::clock::Stamp;
 
 pub(crate) const FILE_NAME: &str = "junit_runner.xml";
 
@@ -146,16 +149,17 @@ fn case_duration(case: &Case, now: Stamp) -> Duration {
 /// invariant, and a last one if the cleanup has left something behind.
 fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
     let mut testcases = Vec::new();
+    let messages = FailureMessages::new(case);
 
     for task in &case.tasks {
-        testcases.push(task_testcase(task, now, task_result(task, case)));
+        testcases.push(task_testcase(task, now, task_result(task, &messages)));
         for verdict in &task.verdicts {
-            testcases.push(expectation_testcase(case, task, verdict));
+            testcases.push(expectation_testcase(task, verdict, &messages));
         }
     }
 
     for verdict in &case.invariants {
-        testcases.push(invariant_testcase(case, verdict));
+        testcases.push(invariant_testcase(verdict, &messages));
     }
 
     if case.has_timed_out_by_starvation() {
@@ -203,18 +207,36 @@ fn task_testcase(task: &TaskRecord, now: Stamp, result: TestResult) -> Testcase 
     }
 }
 
-/// The JUnit result of a task. Its message begins with why kubeadm has failed during the task, if
-/// it has.
-fn task_result(task: &TaskRecord, case: &Case) -> TestResult {
-    let result = match result_before_tolerance(task, case) {
+struct FailureMessages<'a> {
+    case: &'a Case,
+    first: Option<Failure<'a>>,
+}
+
+impl<'a> FailureMessages<'a> {
+    fn new(case: &'a Case) -> Self {
+        let first = list_failures(case).first().copied();
+        Self { case, first }
+    }
+
+    fn describe(&self, failure: Failure<'a>) -> String {
+        let is_first = self.first.is_some_and(|first| first.is_same_as(&failure));
+        let account = is_first.then(|| account_of(self.case)).flatten();
+        account
+            .unwrap_or_else(|| describe_briefly(self.case, failure))
+            .to_text()
+    }
+}
+
+/// The JUnit result of a task. If it does not fail the case, its message begins with why kubeadm has failed during it.
+fn task_result<'a>(task: &'a TaskRecord, messages: &FailureMessages<'a>) -> TestResult {
+    match result_before_tolerance(task, messages) {
         TestResult::Failure(message) if task.ignores_failures() => {
             tolerated_failure_result(task, message)
+                .with_preface(&explain_kubeadm_failures(messages.case, task))
         }
-        result => result,
-    };
-
-    let kubeadm_failures = explain_kubeadm_failures(case, task);
-    result.with_preface(&kubeadm_failures)
+        failure @ TestResult::Failure(_) => failure,
+        result => result.with_preface(&explain_kubeadm_failures(messages.case, task)),
+    }
 }
 
 /// The JUnit result of a task whose step has failed with `message` without failing the case.
@@ -234,7 +256,8 @@ fn tolerated_failure_result(task: &TaskRecord, message: String) -> TestResult {
 }
 
 /// The JUnit result of a task's step, regardless of whether its failure is known or ignored.
-fn result_before_tolerance(task: &TaskRecord, case: &Case) -> TestResult {
+fn result_before_tolerance<'a>(task: &'a TaskRecord, messages: &FailureMessages<'a>) -> TestResult {
+    let case = messages.case;
     let outcome = match &task.state {
         TaskState::Waiting => return TestResult::Skipped(NOT_RUN.into()),
         TaskState::Running { .. } => return TestResult::Error(STILL_RUNNING.into()),
@@ -245,12 +268,11 @@ fn result_before_tolerance(task: &TaskRecord, case: &Case) -> TestResult {
         Outcome::Passed => TestResult::Passed,
         Outcome::Skipped { reason } => TestResult::Skipped(reason.clone()),
         Outcome::Stopped => TestResult::Failure(stop_reason(case)),
-        Outcome::Failed { reason } => failure_with_output(task, reason),
-        Outcome::NotStarted { reason } => {
-            failure_with_output(task, &format!("could not start: {reason}"))
+        _ if task.ignores_failures() => {
+            failure_with_output(task, &task.step_error().unwrap_or_default())
         }
-        Outcome::TimedOut { timeout } => {
-            failure_with_output(task, &timeout_message(&human_duration(*timeout)))
+        Outcome::Failed { .. } | Outcome::NotStarted { .. } | Outcome::TimedOut { .. } => {
+            failure_with_output(task, &messages.describe(Failure::of_step(case, task)))
         }
     }
 }
@@ -258,7 +280,10 @@ fn result_before_tolerance(task: &TaskRecord, case: &Case) -> TestResult {
 /// Why a task of this case was stopped: by a violated invariant if there is one, else by the user.
 fn stop_reason(case: &Case) -> String {
     match case.invariants_with(Verdict::Fail).next() {
-        Some(broken) => format!("stopped: {} does not hold", broken.judgement.name),
+        Some(broken) => {
+            let headline = describe_failed_check(&broken.judgement).headline;
+            format!("stopped, because {}", case.strip_cluster_name(&headline))
+        }
         None => CANCELED.into(),
     }
 }
@@ -274,25 +299,37 @@ fn failure_with_output(task: &TaskRecord, reason: &str) -> TestResult {
 }
 
 /// The testcase for one of a task's expectations, such as `task-02-join / members`.
-fn expectation_testcase(case: &Case, task: &TaskRecord, verdict: &ExplainedVerdict) -> Testcase {
+fn expectation_testcase<'a>(
+    task: &'a TaskRecord,
+    verdict: &'a ExplainedVerdict,
+    messages: &FailureMessages<'a>,
+) -> Testcase {
     let task_name = numbered_name(task.plan.index, &task.plan.name);
-    let result = match verdict_result(verdict) {
-        TestResult::Failure(message) if task.ignores_failures() => ignored_failure(&message),
-        result => result,
+    let result = if is_ignored_failure(task, verdict) {
+        ignored_failure(&explain_with_samples(verdict))
+    } else {
+        verdict_result(verdict, || {
+            messages.describe(Failure::of_expectation(task, verdict))
+        })
     };
 
     Testcase {
-        name: format!("{task_name} / {}", check_name(case, verdict)),
+        name: format!("{task_name} / {}", check_name(messages.case, verdict)),
         duration: Duration::ZERO,
         result,
     }
 }
 
-fn invariant_testcase(case: &Case, verdict: &ExplainedVerdict) -> Testcase {
+fn invariant_testcase<'a>(
+    verdict: &'a ExplainedVerdict,
+    messages: &FailureMessages<'a>,
+) -> Testcase {
     Testcase {
-        name: format!("{INVARIANTS_TASK} / {}", check_name(case, verdict)),
+        name: format!("{INVARIANTS_TASK} / {}", check_name(messages.case, verdict)),
         duration: Duration::ZERO,
-        result: verdict_result(verdict),
+        result: verdict_result(verdict, || {
+            messages.describe(Failure::of_invariant(messages.case, verdict))
+        }),
     }
 }
 
@@ -301,7 +338,10 @@ fn check_name(case: &Case, verdict: &ExplainedVerdict) -> String {
 }
 
 /// The JUnit result for the verdict on an expectation or invariant.
-fn verdict_result(check: &ExplainedVerdict) -> TestResult {
+fn verdict_result(
+    check: &ExplainedVerdict,
+    describe_failure: impl FnOnce() -> String,
+) -> TestResult {
     let judgement = &check.judgement;
     match judgement.verdict {
         Verdict::Pass => TestResult::Passed,
@@ -312,7 +352,7 @@ fn verdict_result(check: &ExplainedVerdict) -> TestResult {
         Verdict::Inconclusive => {
             TestResult::Error(format!("inconclusive: {}", explain_with_samples(check)))
         }
-        Verdict::Fail => TestResult::Failure(explain_with_samples(check)),
+        Verdict::Fail => TestResult::Failure(describe_failure()),
     }
 }
 

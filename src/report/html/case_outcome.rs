@@ -3,16 +3,12 @@
 use serde::Serialize;
 
 use super::badge::{Badge, StatusClass};
-use super::findings::has_failed_subtask;
-use crate::case_queries::{
-    invariant_names, is_ignored_failure, join_task_names, task_verdicts, was_interrupted,
-};
+use crate::case_queries::{invariant_names, is_ignored_failure, join_task_names, task_verdicts};
 use crate::overload::describe_overload;
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
 use joinder_model::event::Verdict;
 use joinder_model::state::{Case, CaseStatus, TaskRecord};
-
-const MAX_NAMED_FAILURES: usize = 3;
+use joinder_model::text::Account;
 
 #[derive(Serialize)]
 pub(super) struct CaseOutcome {
@@ -24,7 +20,7 @@ pub(super) struct CaseOutcome {
 impl CaseOutcome {
     /// The badge and the sentence that sum up a case's result. The sentence also names the tasks that have
     /// failed as expected, and counts the ignored expectations. No case passes if its record has `damage`.
-    pub(super) fn new(case: &Case, damage: Option<&str>) -> Self {
+    pub(super) fn new(case: &Case, account: Option<&Account>, damage: Option<&str>) -> Self {
         let badge = match case.status() {
             CaseStatus::Failed => Badge::new(StatusClass::Fail, "Failed"),
             CaseStatus::Stopped => Badge::new(StatusClass::Inconclusive, "Stopped"),
@@ -37,10 +33,13 @@ impl CaseOutcome {
         };
 
         let mut parts = Vec::from_iter(damage.map(str::to_owned));
+        parts.push(match account {
+            Some(account) if case.status() == CaseStatus::Failed => format!("{}.", account.title()),
+            _ => describe_result(case),
+        });
         parts.extend(
             describe_overload(case).map(|lines| format!("Overloaded: {}.", lines.join("; "))),
         );
-        parts.push(describe_result(case));
         let expected = join_task_names(case, has_failed_as_expected);
         if !expected.is_empty() {
             parts.push(format!("Failed as expected: {expected}."));
@@ -64,7 +63,7 @@ impl CaseOutcome {
 fn describe_result(case: &Case) -> String {
     let total = count_applicable_expectations(case);
     match case.status() {
-        CaseStatus::Failed => describe_failure(case),
+        CaseStatus::Failed => "The record does not show what has failed.".into(),
         CaseStatus::Stopped => {
             let unfinished = join_task_names(case, TaskRecord::is_unfinished);
             format!("Stopped before the end of: {unfinished}. The rest of the run is unknown.")
@@ -87,50 +86,6 @@ fn describe_result(case: &Case) -> String {
     }
 }
 
-/// Sums up a failed case: which steps failed, then which expectations, then which invariants.
-fn describe_failure(case: &Case) -> String {
-    let steps = describe_steps(case);
-
-    let total = count_applicable_expectations(case);
-    let failed = case.count_verdicts(Verdict::Fail) - count_ignored_failures(case);
-    let expectations = if total == 0 {
-        String::new()
-    } else if failed == 0 {
-        "; no expectation failed".to_owned()
-    } else {
-        let names = name_failed_expectations(case);
-        format!("; {failed} of {total} expectations failed: {names}")
-    };
-
-    let broken = invariant_names(case, Verdict::Fail).join(", ");
-    if broken.is_empty() {
-        format!("{steps}{expectations}.")
-    } else {
-        format!("{steps}{expectations}. Broken invariants: {broken}.")
-    }
-}
-
-/// Names the tasks whose steps have failed. If no step has failed, names the tasks that were stopped.
-fn describe_steps(case: &Case) -> String {
-    let failed = join_task_names(case, |task| fails_by_own_step(case, task));
-    if !failed.is_empty() {
-        return format!("What failed: {failed}");
-    }
-
-    let interrupted = join_task_names(case, was_interrupted);
-    if !interrupted.is_empty() {
-        return format!("Stopped before it finished: {interrupted}");
-    }
-
-    "All steps succeeded".to_owned()
-}
-
-/// Whether the task fails the case because of its own step, rather than because of an expectation
-/// or, for a group, one of its tasks.
-fn fails_by_own_step(case: &Case, task: &TaskRecord) -> bool {
-    task.failed() && task.step_error().is_some() && !has_failed_subtask(case, task)
-}
-
 /// Sums up a case in which nothing has failed, but some checks are inconclusive. Invariants are
 /// only named if no expectation is inconclusive.
 fn describe_inconclusive(case: &Case) -> String {
@@ -147,23 +102,6 @@ fn describe_inconclusive(case: &Case) -> String {
     format!(
         "Nothing failed, but {inconclusive_expectations} of {total} expectations are inconclusive."
     )
-}
-
-/// Names the first few failed expectations as `TASK / CHECK`, and counts the others. Ignored failures are left out.
-fn name_failed_expectations(case: &Case) -> String {
-    let mut names = Vec::new();
-    for (task, check) in task_verdicts(case) {
-        if check.judgement.verdict == Verdict::Fail && !task.ignores_failures() {
-            names.push(format!("{} / {}", task.plan.name, check.judgement.name));
-        }
-    }
-
-    if names.len() > MAX_NAMED_FAILURES {
-        let unnamed = names.len() - MAX_NAMED_FAILURES;
-        names.truncate(MAX_NAMED_FAILURES);
-        names.push(format!("{unnamed} more"));
-    }
-    names.join(", ")
 }
 
 fn count_ignored_failures(case: &Case) -> usize {
@@ -203,14 +141,19 @@ mod tests {
         }
         fixture.finish_case(1, failed_task);
 
-        CaseOutcome::new(&final_state(&fixture).finished_cases[0], None).sentence
+        CaseOutcome::new(
+            &final_state(&fixture).finished_cases[0],
+            crate::account::account_of(&final_state(&fixture).finished_cases[0]).as_ref(),
+            None,
+        )
+        .sentence
     }
 
     #[test]
     fn ignored_failures_are_counted_separately() {
         assert_eq!(
             sentence_for(&["ignoring", "join"]),
-            "All steps succeeded; 1 of 2 expectations failed: join / members. 1 failed but ignored."
+            "join: etcd does not have the expected members. 1 failed but ignored."
         );
         assert_eq!(
             sentence_for(&["ignoring"]),

@@ -12,7 +12,8 @@ use super::plots::{Plot, plots};
 use super::templates::render_template;
 use super::time_axis::Scale;
 use super::timeline::{Timeline, task_bands};
-use crate::case_queries::{has_step_passed, is_one_of_several_cases, is_problem, task_timeout};
+use crate::account::account_of;
+use crate::case_queries::{has_step_passed, is_one_of_several_cases, task_timeout};
 use crate::causes::explain_failure_causes;
 use crate::node_times::NodeTimes;
 use crate::tolerated_failure::has_failed_as_expected;
@@ -21,6 +22,7 @@ use joinder_model::event::{FAST_MODE_SUMMARY, Outcome, Verdict};
 use joinder_model::state::{
     Case, ClusterState, Note, ProxiedCallStats, RunState, TaskRecord, TaskState,
 };
+use joinder_model::text::Account;
 use joinder_model::text::style::join_counts;
 use joinder_system::clock::{Stamp, human_duration};
 
@@ -55,6 +57,7 @@ pub(super) struct PageView<'a> {
     #[serde(rename = "up")]
     index_link: Option<&'static str>,
     outcome: CaseOutcome,
+    account: Option<Account>,
     summary: &'a str,
     #[serde(rename = "short")]
     highlights: Vec<String>,
@@ -71,8 +74,6 @@ pub(super) struct PageView<'a> {
     invariants: Vec<Finding>,
     #[serde(rename = "invariants_sum")]
     invariant_counts: String,
-    /// No invariant has a problem, so their table is folded.
-    invariants_held: bool,
 
     timeline: Timeline,
     /// Left edges and widths.
@@ -104,11 +105,12 @@ impl<'a> PageView<'a> {
         scale: Scale,
         damage: Option<&str>,
     ) -> Self {
+        let account = account_of(case);
         Self {
             // The header.
             title: &case.name,
             index_link: is_one_of_several_cases(case).then_some("../index.html"),
-            outcome: CaseOutcome::new(case, damage),
+            outcome: CaseOutcome::new(case, account.as_ref(), damage),
             summary: &case.summary,
             highlights: highlights(&run.cluster, case, scale),
             facts: header_facts(run, case),
@@ -121,10 +123,9 @@ impl<'a> PageView<'a> {
             passed: findings::passed_expectations(case, scale),
             invariants: findings::invariants(case, scale),
             invariant_counts: describe_invariant_counts(case),
-            invariants_held: !has_problem_with_invariant(case),
 
             // The charts.
-            timeline: Timeline::new(run, case, scale),
+            timeline: Timeline::new(run, case, account.as_ref(), scale),
             task_bands: task_bands(case, scale),
             axis_length: format!("{:.1}s", scale.length_in_seconds()),
             plots: plots(&run.cluster, case, scale),
@@ -138,6 +139,8 @@ impl<'a> PageView<'a> {
             warnings: note_rows(run.notes.iter().filter(|note| note.is_warning), scale),
             notes: note_rows(run.notes.iter().filter(|note| !note.is_warning), scale),
             omitted_notes: run.dropped_notes,
+
+            account,
         }
     }
 
@@ -223,12 +226,6 @@ fn describe_exit_code(run: &RunState, case: &Case) -> String {
         Some(end) if case.case_count == 1 => end.exit_code.to_string(),
         _ => String::new(),
     }
-}
-
-fn has_problem_with_invariant(case: &Case) -> bool {
-    case.invariants
-        .iter()
-        .any(|check| is_problem(check.judgement.verdict))
 }
 
 /// How many invariants have each verdict, such as `12 held, 1 broken, 1 not applicable`.

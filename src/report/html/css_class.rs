@@ -34,8 +34,7 @@ pub(super) const CALL_RESULT_UNKNOWN: &str = "w-unknown";
 
 /// A new member waits for etcd's publish timeout.
 pub(super) const PUBLISH_TIMEOUT: &str = "late";
-/// A Raft term without a leader looks like a failed call.
-pub(super) const NO_LEADER: &str = CALL_FAILED;
+pub(super) const NO_LEADER: &str = "no-leader";
 
 /// The classes of a Raft term whose leader has the colour with this number.
 pub(super) fn for_leader(colour: usize) -> String {

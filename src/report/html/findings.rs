@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::badge::{Badge, StatusClass};
 use super::time_axis::Scale;
-use crate::case_queries::{task_verdicts, tasks_in_group, was_running_at};
+use crate::case_queries::{has_failed_subtask, task_verdicts, was_running_at};
 use crate::tolerated_failure::ToleratedFailure;
 use joinder_model::event::{INVARIANTS_TASK, Verdict};
 use joinder_model::state::{
@@ -59,7 +59,7 @@ enum Severity {
     Tolerated,
 }
 
-/// Failed steps, and expectations that did not pass. The worst come first.
+/// Failed steps, and checks that did not pass. The worst come first.
 #[derive(Default, Serialize)]
 pub(super) struct Failures {
     pub(super) problems: Vec<Finding>,
@@ -72,6 +72,17 @@ pub(super) fn failures(run: &RunState, case: &Case, scale: Scale) -> Failures {
     for task in &case.tasks {
         problems.extend(step_problem(run, case, task, scale));
         problems.extend(expectation_problems(task, scale));
+    }
+
+    for (verdict, severity) in [
+        (Verdict::Fail, Severity::Failed),
+        (Verdict::Inconclusive, Severity::Inconclusive),
+    ] {
+        for check in case.invariants_with(verdict) {
+            let finding =
+                Finding::for_check(Badge::for_verdict(verdict), INVARIANTS_TASK, check, scale);
+            problems.push(Problem { severity, finding });
+        }
     }
 
     problems.sort_by_key(|problem| problem.severity);
@@ -130,18 +141,10 @@ pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<Finding> {
         .collect()
 }
 
-/// The verdicts on all invariants, the worst first.
+/// The verdicts on the invariants that are not among the problems.
 pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
-    const WORST_FIRST: [Verdict; 5] = [
-        Verdict::Fail,
-        Verdict::Inconclusive,
-        Verdict::KnownFailure,
-        Verdict::Pass,
-        Verdict::NotApplicable,
-    ];
-
     let mut findings = Vec::new();
-    for verdict in WORST_FIRST {
+    for verdict in [Verdict::KnownFailure, Verdict::Pass, Verdict::NotApplicable] {
         let badge = match verdict {
             Verdict::NotApplicable => Badge::new(StatusClass::Known, "NOT APPLICABLE"),
             _ => Badge::for_verdict(verdict),
@@ -152,10 +155,6 @@ pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
         }
     }
     findings
-}
-
-pub(super) fn has_failed_subtask(case: &Case, group: &TaskRecord) -> bool {
-    tasks_in_group(case, group).any(|task| task.step_error().is_some())
 }
 
 /// How bad the verdict on one of a task's expectations is; `None` if it has passed or does not

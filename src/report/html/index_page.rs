@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::CASE_PAGE_FILE;
 use super::case_outcome::CaseOutcome;
 use super::templates::render_template;
+use crate::account::account_of;
 use joinder_model::event::Verdict;
 use joinder_model::state::{Case, RunState};
 use joinder_system::clock::human_duration;
@@ -68,7 +69,7 @@ impl<'a> CaseRow<'a> {
             name: &case.name,
             // `./` makes any folder name a relative link
             link: format!("./{}/{CASE_PAGE_FILE}", case.folder),
-            outcome: CaseOutcome::new(case, damage),
+            outcome: CaseOutcome::new(case, account_of(case).as_ref(), damage),
             passed: case.count_verdicts(Verdict::Pass),
             failed: case.count_verdicts(Verdict::Fail),
             inconclusive: case.count_verdicts(Verdict::Inconclusive),

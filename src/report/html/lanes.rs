@@ -48,6 +48,8 @@ pub(super) struct Bar {
     text_zoom: Option<u32>,
     /// The tooltip.
     title: String,
+    #[serde(skip)]
+    has_duration: bool,
 }
 
 /// A moment on a lane.
@@ -111,9 +113,11 @@ impl Lanes {
         self.next_y + AXIS_HEIGHT
     }
 
+    /// A bar without a duration cannot be seen, and does not count.
     pub(super) fn has_bar_of_class(&self, class: &str) -> bool {
         self.bars
             .iter()
+            .filter(|bar| bar.has_duration)
             .flat_map(|bar| bar.class.split(' '))
             .any(|bar_class| bar_class == class)
     }
@@ -174,6 +178,7 @@ impl Lanes {
             text: text.to_owned(),
             text_zoom: scale.zoom_to_fit(text, range),
             title,
+            has_duration: !range.duration().is_zero(),
         });
     }
 

@@ -5,6 +5,7 @@ use std::io;
 use serde::Serialize;
 
 use super::templates::render_template;
+use joinder_model::text::Account;
 
 #[derive(Serialize)]
 pub struct SearchPage {
@@ -21,6 +22,8 @@ pub struct PageFinding {
     pub title: String,
     pub novelty: String,
     pub class: &'static str,
+    /// Of the run that shows it.
+    pub account: Option<Account>,
     pub details: Vec<String>,
     pub unretried_calls: Vec<UnretriedCall>,
     pub workflow: String,

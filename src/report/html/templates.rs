@@ -49,16 +49,12 @@ fn template_environment() -> Result<Environment<'static>, minijinja::Error> {
     });
 
     environment.add_filter("split_at_code", split_at_code);
-    environment.add_filter("first_line", first_line);
+    environment.add_filter("seconds", |seconds: f64| format!("{seconds:.1}s"));
 
     for (name, source) in TEMPLATES {
         environment.add_template(name, source)?;
     }
     Ok(environment)
-}
-
-fn first_line(text: &str) -> String {
-    text.lines().next().unwrap_or_default().to_owned()
 }
 
 /// Splits a text at its backticks, so that every second piece is code. A text with an unpaired backtick stays whole.

@@ -242,11 +242,16 @@ fn items_mut(list: &mut Value) -> &mut [Value] {
 }
 
 #[test]
-fn a_step_that_a_broken_invariant_ended_is_reported_as_stopped() {
+fn the_sentence_of_a_broken_invariant_says_what_broke() {
     let run = final_state(&RunFixture::with_broken_invariant());
-    let sentence = CaseOutcome::new(run.cases().next().expect("a case"), None).sentence;
+    let sentence = CaseOutcome::new(
+        run.cases().next().expect("a case"),
+        crate::account::account_of(run.cases().next().expect("a case")).as_ref(),
+        None,
+    )
+    .sentence;
     assert!(
-        sentence.starts_with("Stopped before it finished: join"),
+        sentence.starts_with("join: etcd's voters have different member lists"),
         "{sentence}"
     );
 }
@@ -304,9 +309,9 @@ fn the_page_names_what_was_not_recorded() {
 /// Appends `suffix` to every string in the JSON of events, except to those that must keep a fixed
 /// form to be parsed.
 fn append_to_texts(value: &mut Value, suffix: &str) {
-    const TYPED_KEYS: [&str; 12] = [
+    const TYPED_KEYS: [&str; 13] = [
         "type", "wall", "id", "leader", "verdict", "is", "moment", "work", "op", "span", "address",
-        "folder",
+        "folder", "role",
     ];
 
     match value {

@@ -1,7 +1,8 @@
-//! The lanes of a case on one time axis: tasks, leader, learner slot, clients, and for each node its kubeadm phases, member and
-//! spans.
+//! The lanes of a case on one time axis: tasks, leader, learner slot, for each node its kubeadm phases, member and spans, and the
+//! clients.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -18,12 +19,14 @@ use crate::periods::{
 };
 use crate::terminal::event_text::fault_change_line;
 use joinder_model::event::{
-    FaultStatus, Judgement, KubeadmCall, MemberId, MemberMilestone, Operation, SpanKind,
+    FINAL_READER_NAME, FaultStatus, Judgement, KubeadmCall, MemberId, MemberMilestone, Operation,
+    SpanKind, Verdict,
 };
 use joinder_model::state::{
     Case, ClientStats, ClusterState, ExplainedVerdict, JoinSpan, KubeadmRun, MemberHistory,
     NodeState, RepeatedFailure, RunState, TaskRecord,
 };
+use joinder_model::text::Account;
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::time_range::TimeRange;
 
@@ -41,9 +44,10 @@ const PUBLISH_TIMEOUT_EXPLANATION: &str = "publish timeout: a new etcd member se
     and its metrics work, but clients wait, and kube-apiserver on the same node cannot start.";
 
 /// CSS classes of bars, and what they mean.
-const LEGEND: [(&str, &str); 22] = [
+const LEGEND: [(&str, &str); 23] = [
     (css_class::FAULT_WAITING, "fault waiting for its trigger"),
     (css_class::FAULT_ACTIVE, "fault active"),
+    (css_class::NO_LEADER, "no leader"),
     (css_class::NODE_START, "create and boot"),
     (css_class::PHASE_PREFLIGHT, "preflight"),
     (
@@ -78,6 +82,9 @@ pub(super) struct Timeline {
     height: u32,
     #[serde(flatten)]
     lanes: Lanes,
+    /// The positions and texts of the account's events.
+    events: Vec<(String, String)>,
+    events_y: u32,
     marks: Vec<EvidenceMark>,
     marks_y: u32,
     #[serde(rename = "scales")]
@@ -94,13 +101,23 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
-    /// Lays out the timeline of a case as horizontal lanes below each other: the tasks, the evidence for
-    /// its verdicts, and the lanes of each cluster.
-    pub(super) fn new(run: &RunState, case: &Case, scale: Scale) -> Self {
+    /// Lays out the timeline of a case as horizontal lanes below each other: the tasks, the events of its
+    /// account, the evidence for its problems, and the lanes of each cluster.
+    pub(super) fn new(
+        run: &RunState,
+        case: &Case,
+        account: Option<&Account>,
+        scale: Scale,
+    ) -> Self {
         let mut lanes = Lanes::new(scale);
         draw_tasks(&mut lanes, case, scale);
 
-        // Leave an empty lane at the height `marks_y`, into which the HTML template draws the marks.
+        // Leave empty lanes, into which the HTML template draws the marks.
+        let events = place_account_events(case, account, scale);
+        let events_y = lanes.next_y();
+        if !events.is_empty() {
+            lanes.start_lane("before the failure", LabelStyle::Heading, LOW_LANE_HEIGHT);
+        }
         let marks = evidence_marks(case, scale);
         let marks_y = lanes.next_y();
         if !marks.is_empty() {
@@ -116,6 +133,8 @@ impl Timeline {
             legend: legend_for(&lanes),
             explanations: explanations_for(&lanes),
             lanes,
+            events,
+            events_y,
             marks,
             marks_y,
             ticks_by_zoom: ZOOM_LEVELS.map(|zoom| (zoom, scale.ticks(zoom))),
@@ -128,6 +147,22 @@ impl Timeline {
             ),
         }
     }
+}
+
+fn place_account_events(
+    case: &Case,
+    account: Option<&Account>,
+    scale: Scale,
+) -> Vec<(String, String)> {
+    let events = account.into_iter().flat_map(|account| &account.events);
+    events
+        .map(|event| {
+            let time = case
+                .time_origin
+                .after(Duration::from_secs_f64(event.seconds));
+            (scale.x_percent(time), event.text.clone())
+        })
+        .collect()
 }
 
 /// The entries of the legend whose colours occur in these lanes.
@@ -283,10 +318,13 @@ struct CitedSample<'a> {
     judgement: &'a Judgement,
 }
 
-/// The samples of the cluster's state that the case's verdicts are based on, earliest first. A
+/// The samples of the cluster's state that the case's problems are based on, earliest first. A
 /// sample that several verdicts cite is listed once, with the first of them.
 fn cited_samples(case: &Case) -> Vec<CitedSample<'_>> {
-    let mut samples: Vec<CitedSample<'_>> = all_verdicts(case).flat_map(samples_cited_by).collect();
+    let mut samples: Vec<CitedSample<'_>> = all_verdicts(case)
+        .filter(|check| check.judgement.verdict > Verdict::Pass)
+        .flat_map(samples_cited_by)
+        .collect();
     samples.sort_by_key(|sample| (sample.time, sample.seq));
     samples.dedup_by_key(|sample| (sample.time, sample.seq));
     samples
@@ -351,12 +389,10 @@ impl<'a> ClusterPainter<'a> {
         self.draw_faults();
         self.draw_leaders();
         self.draw_learner_slot();
-        for (name, client) in &self.cluster.clients {
-            self.draw_client(name, client);
-        }
         for (name, node) in self.cluster.sorted_nodes() {
             self.draw_node(name, node);
         }
+        self.draw_clients();
     }
 
     /// Draws a lane for each fault, with one bar while it waits for its trigger, and another while
@@ -527,6 +563,22 @@ impl<'a> ClusterPainter<'a> {
             .filter_map(|member| milestone_time(member, MemberMilestone::Announced))
             .filter(|time| *time >= start)
             .min()
+    }
+
+    /// A client that only makes the final read has nothing to show.
+    fn draw_clients(&mut self) {
+        let mut clients = Vec::from_iter(&self.cluster.clients);
+        clients.retain(|(name, _)| *name != FINAL_READER_NAME);
+        if clients.is_empty() {
+            return;
+        }
+
+        self.lanes.add_space(SPACE_ABOVE_NODE);
+        self.lanes
+            .start_lane("clients", LabelStyle::Node, LOW_LANE_HEIGHT);
+        for (name, client) in clients {
+            self.draw_client(name, client);
+        }
     }
 
     /// Draws the lane of one of joinder's test clients, which reads or writes all the time: a bar up to

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use super::output_mode::View;
+use crate::account::describe_failed_check;
 use crate::case_queries::{is_problem, join_task_names};
 use crate::optional_text::{prefix_unless_empty, suffix_unless_empty};
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected};
 use joinder_model::event::upstream::kubeadm::{describe_phase, failed_phase};
 use joinder_model::event::{
-    Event, EventRecord, FAST_MODE_SUMMARY, FaultStatus, Judgement, MemberId, MemberMilestone,
-    Operation, Outcome,
+    Event, EventRecord, Evidence, FAST_MODE_SUMMARY, FaultStatus, Judgement, MemberId,
+    MemberMilestone, NodeReadiness, Operation, Outcome, Verdict,
 };
 use joinder_model::state::{Case, CaseStatus, TaskRecord, TaskState};
 use joinder_model::text::style::{
@@ -66,10 +67,12 @@ fn is_urgent(judgement: &Judgement, task: Option<&TaskRecord>) -> bool {
     is_problem(judgement.verdict) && !is_task_running
 }
 
-/// The lines for those verdicts of an ended task that need attention.
+/// The lines for those verdicts of an ended task that need attention. After a step that has failed the case, they only follow from that.
 pub(super) fn problem_lines(task: &TaskRecord, view: View) -> impl Iterator<Item = StyledLine> {
+    let has_step_failed = task.failed() && task.step_error().is_some();
     task.verdicts
         .iter()
+        .filter(move |_| !has_step_failed)
         .map(|check| &check.judgement)
         .filter(|judgement| is_problem(judgement.verdict))
         .filter(move |judgement| {
@@ -136,6 +139,14 @@ fn cluster_change_line(event: &Event) -> Option<StyledLine> {
             phase,
             ..
         } => Some(kubeadm_failure_line(node, error, phase.as_deref())),
+        Event::Evidence {
+            evidence:
+                Evidence::Nodes {
+                    nodes: Ok(nodes),
+                    elapsed,
+                },
+            ..
+        } => Some(readiness_line(nodes, *elapsed)),
         Event::MemberMilestone {
             id,
             name,
@@ -153,11 +164,21 @@ fn cluster_change_line(event: &Event) -> Option<StyledLine> {
     }
 }
 
+fn readiness_line(nodes: &NodeReadiness, elapsed: Duration) -> StyledLine {
+    let ready = nodes.ready.len();
+    let total = ready + nodes.not_ready.len();
+    StyledLine::plain(format!(
+        "  {ready} of {total} nodes Ready after {}",
+        human_duration(elapsed)
+    ))
+}
+
+/// The error itself is in the summary.
 fn kubeadm_failure_line(node: &str, error: &str, recorded_phase: Option<&str>) -> StyledLine {
     // Prefer the phase that kubeadm's error names: in old records, the recorded phase is only the
     // last one that kubeadm announced.
     let in_phase = describe_phase(failed_phase(error).or(recorded_phase));
-    StyledLine::bad(format!("  {node}: kubeadm failed {in_phase}: {error}"))
+    StyledLine::bad(format!("  {node}: kubeadm failed {in_phase}"))
 }
 
 /// The line for an etcd member that has changed its state. Its `name` is empty until it has started.
@@ -279,9 +300,12 @@ fn describe_operation(operation: Operation, subject: &str, duration: Duration) -
         Operation::CreateNodes => Some(format!("  nodes of {subject} up in {duration}")),
         Operation::Init => Some(format!("  {subject}: init in {duration}")),
         Operation::Join => Some(format!("  {subject}: kubeadm join in {duration}")),
-        Operation::WaitForReady => Some(format!("  all nodes of {subject} Ready after {duration}")),
         Operation::Backup => Some(format!("  etcd's data saved in {duration}")),
-        Operation::CreateNode | Operation::Boot | Operation::AllJoins | Operation::Delete => None,
+        Operation::CreateNode
+        | Operation::Boot
+        | Operation::AllJoins
+        | Operation::WaitForReady
+        | Operation::Delete => None,
     }
 }
 
@@ -320,6 +344,10 @@ fn task_end_line(
             "✘ {name}: done in {duration}, but an expectation failed"
         )),
         Outcome::Passed => StyledLine::good(format!("✔ {name} {duration}")),
+        // The summary has the reason.
+        Outcome::Failed { .. } if fails_case => {
+            StyledLine::bad(format!("✘ {name} failed after {duration}"))
+        }
         Outcome::Failed { reason } => {
             let reason = reason.replace('\n', LINE_BREAK);
             StyledLine::new(
@@ -346,17 +374,28 @@ fn task_end_line(
 /// The line for the verdict on one expectation or invariant. Except in the verbose view, a long
 /// line is cut off.
 fn verdict_line(judgement: &Judgement, view: View) -> StyledLine {
-    let mut text = format!(
-        "  {} {}: wanted {}; saw {}",
-        verdict_label(judgement.verdict),
-        judgement.name,
-        judgement.expected,
-        judgement.actual
-    );
-    // the summary and the report page contain the full text
-    if view != View::Verbose {
-        text = truncate_to_width(&text, MAX_VERDICT_WIDTH);
-    }
+    let Judgement {
+        name,
+        verdict,
+        expected,
+        actual,
+        ..
+    } = judgement;
+    let label = verdict_label(*verdict);
+
+    let text = if view == View::Verbose {
+        format!("  {label} {name}: wanted {expected}; saw {actual}")
+    } else {
+        let finding = match verdict {
+            Verdict::Fail => describe_failed_check(judgement).headline,
+            _ => actual.clone(),
+        };
+        // the summary and the report page contain the full text
+        truncate_to_width(
+            &format!("  {label} {}: {finding}", name.workflow_name()),
+            MAX_VERDICT_WIDTH,
+        )
+    };
     StyledLine::new(Tone::for_verdict(judgement.verdict), text)
 }
 

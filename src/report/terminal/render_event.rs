@@ -2,7 +2,7 @@
 
 use super::event_text::{case_end_line, event_line, problem_lines};
 use super::output_mode::{LogReader, OutputMode, View};
-use crate::case_queries::{find_task, is_one_of_several_cases};
+use crate::case_queries::{find_task, is_one_of_several_cases, was_running_at};
 use crate::ci::github;
 use crate::ci::gitlab::Section;
 use crate::tolerated_failure::has_failed_as_expected;
@@ -10,6 +10,8 @@ use joinder_model::event::{Event, EventRecord};
 use joinder_model::state::{Case, RunState, TaskRecord};
 use joinder_model::text::style::{StyledLine, make_printable, paint};
 use joinder_system::clock::Stamp;
+
+const MAX_SHORT_ERROR_BYTES: usize = 120;
 
 /// The text to print for an event, which must already be applied to `run`. Besides the event's own
 /// line, it can have the result of a case that has just ended, commands for a CI system, and the
@@ -39,12 +41,32 @@ pub(crate) fn render_event(entry: &EventRecord, run: &RunState, mode: OutputMode
         text += &render_line(&time_column, &line, mode);
     }
     if let Some(task) = ended_task
-        && task.step_error().is_some()
+        && let Some(error) = task.step_error()
         && !has_failed_as_expected(task)
+        && !has_own_kubeadm_failed(task, run)
     {
-        text += &render_last_output(task, time_column.len(), mode);
+        let indent = " ".repeat(time_column.len());
+        // The account has no room for all of a long error.
+        if task.failed() && error.len() > MAX_SHORT_ERROR_BYTES {
+            for line in error.lines() {
+                text += &render_line(&indent, &StyledLine::bad(format!("  {line}")), mode);
+            }
+        }
+        text += &render_last_output(task, &indent, mode);
     }
     text
+}
+
+/// Whether the task's output ends with the error of a kubeadm that its step has run. The summary quotes that.
+fn has_own_kubeadm_failed(task: &TaskRecord, run: &RunState) -> bool {
+    let mut commands = run
+        .current_case
+        .iter()
+        .flat_map(|case| &case.history.commands);
+    commands.any(|command| {
+        let has_error = command.failure().is_some_and(|end| end.error.is_some());
+        has_error && command.pid.is_none() && was_running_at(task, command.began)
+    })
 }
 
 /// The text at the end of a case: the commands that close its section in a CI log, then a line with
@@ -57,13 +79,12 @@ pub(super) fn render_case_end(case: &Case, now: Stamp, run: &RunState, mode: Out
     text
 }
 
-/// The last lines that a task has printed, quoted with `|` and indented by `indent_width` spaces.
-fn render_last_output(task: &TaskRecord, indent_width: usize, mode: OutputMode) -> String {
-    let indent = " ".repeat(indent_width);
+/// The last lines that a task has printed, quoted with `|`.
+fn render_last_output(task: &TaskRecord, indent: &str, mode: OutputMode) -> String {
     let mut text = String::new();
     for output in &task.last_lines {
         let line = StyledLine::faint(format!("    | {}", output.replace('\n', " ")));
-        text += &render_line(&indent, &line, mode);
+        text += &render_line(indent, &line, mode);
     }
     text
 }
@@ -264,7 +285,7 @@ mod tests {
                     "{commands:#?}"
                 );
             }
-            assert_eq!(commands.len(), 4, "{commands:#?}");
+            assert_eq!(commands.len(), 3, "{commands:#?}");
             assert!(text.chars().all(|c| c == '\n' || !c.is_control()));
         }
     }
@@ -284,7 +305,7 @@ mod tests {
             mode(View::Plain, LogReader::Person),
         );
         assert!(
-            text.contains("FAIL I2 same-list") && !text.contains("I1 one-cluster"),
+            text.contains("FAIL same-list: etcd's voters") && !text.contains("one-cluster"),
             "{text}"
         );
     }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::event_text::case_end_line;
 use super::output_mode::View;
+use crate::account::account_of;
 use crate::artifacts::ArtifactsError;
 use crate::case_queries::{
     describe_case_counts, expected_and_actual, invariant_names, is_ignored_failure,
@@ -23,6 +24,7 @@ use joinder_model::state::{
     Case, CaseStatus, ClusterState, ExplainedVerdict, LongestWriteGap, RunEnd, RunState,
     TaskRecord, TaskState,
 };
+use joinder_model::text::Account;
 use joinder_model::text::style::{
     StyledLine, Tone, display_width, fit_to_width, join_counts, make_printable, paint_lines,
     surround_nonempty, truncate_to_width, verdict_label,
@@ -198,18 +200,20 @@ impl Summary<'_> {
         }
     }
 
-    /// Adds what has failed in a case, below its name. A case without any failure gets no line.
+    /// Adds what has failed in a case, below its name. Unless the view is verbose, a case without any failure gets no line.
     fn add_case_briefly(&mut self, case: &Case) {
         let has_passed = case.status() == CaseStatus::Passed;
-        if has_passed && !case.tasks.iter().any(has_tolerated_failure) {
+        if has_passed && !self.is_verbose && !case.tasks.iter().any(has_tolerated_failure) {
             return;
         }
 
         self.lines.push(case_end_line(case));
+        if self.is_verbose {
+            self.add_checks_without_problem(case);
+        }
         self.add_tolerated_failures(case);
-        self.add_problems(case);
         if !has_passed {
-            self.add_causes(case);
+            self.add_problems(case);
         }
         self.add_repeat_command(case);
     }
@@ -217,8 +221,11 @@ impl Summary<'_> {
     /// The most important comes last, where the reader looks first. Causes are also given for expected failures.
     fn add_case_in_full(&mut self, case: &Case) {
         self.add_write_gaps(&self.run.cluster);
-        for line in describe_failed_calls(&self.run.cluster, self.is_verbose) {
-            self.add_line(Tone::Plain, "calls", &line);
+        // In a broken cluster, calls fail for reasons that only distract.
+        if self.is_verbose || case.status() != CaseStatus::Failed {
+            for line in describe_failed_calls(&self.run.cluster, self.is_verbose) {
+                self.add_line(Tone::Plain, "calls", &line);
+            }
         }
         if let Some(waits) = describe_mirror_pod_waits(&self.run.cluster, case) {
             self.add_line(
@@ -237,7 +244,6 @@ impl Summary<'_> {
         self.add_list("known", &invariant_names(case, Verdict::KnownFailure));
         self.add_tolerated_failures(case);
         self.add_problems(case);
-        self.add_causes(case);
     }
 
     fn add_repeat_command(&mut self, case: &Case) {
@@ -309,8 +315,37 @@ impl Summary<'_> {
         }
     }
 
-    /// Adds a case's inconclusive checks, its failed steps, and its failed checks.
+    /// A failed case gets its account. The verbose view has all problems and causes before it.
     fn add_problems(&mut self, case: &Case) {
+        let account = account_of(case);
+        if self.is_verbose || account.is_none() {
+            self.list_problems(case);
+            self.add_causes(case);
+        }
+        if let Some(account) = account {
+            self.add_account(&account);
+        }
+    }
+
+    fn add_account(&mut self, account: &Account) {
+        if !self.has_several_cases {
+            self.end_paragraph();
+        }
+        for line in account.lines() {
+            let tone = match line.label {
+                Account::HEADLINE_LABEL => Tone::Bad,
+                "cause" => Tone::Warning,
+                _ => Tone::Plain,
+            };
+            self.add_line(tone, line.label, &line.text);
+        }
+        if !self.has_several_cases {
+            self.end_paragraph();
+        }
+    }
+
+    /// Adds a case's inconclusive checks, its failed steps, and its failed checks.
+    fn list_problems(&mut self, case: &Case) {
         self.add_invariants(case, Verdict::Inconclusive);
         self.add_expectations(case, Verdict::Inconclusive);
 
@@ -319,28 +354,6 @@ impl Summary<'_> {
         }
         self.add_invariants(case, Verdict::Fail);
         self.add_expectations(case, Verdict::Fail);
-        self.add_unavailable_components(case);
-    }
-
-    fn add_unavailable_components(&mut self, case: &Case) {
-        let components: Vec<String> = case
-            .unavailable_at_failure
-            .iter()
-            .map(|component| {
-                format!(
-                    "{} on {}",
-                    component.program.as_str(),
-                    case.short_node_name(&component.node)
-                )
-            })
-            .collect();
-        if !components.is_empty() {
-            self.add_line(
-                Tone::Warning,
-                "down",
-                &format!("at that time: {}", components.join(", ")),
-            );
-        }
     }
 
     /// Adds a line if the task's step failed, or a signal interrupted it.
@@ -402,7 +415,12 @@ impl Summary<'_> {
     }
 
     fn add_evidence(&mut self, check: &ExplainedVerdict) {
-        for sample in check.evidence_lines() {
+        let samples = if self.is_verbose {
+            check.evidence_lines().collect()
+        } else {
+            check.folded_evidence()
+        };
+        for sample in samples {
             self.add_line(Tone::Faint, "", &sample);
         }
     }
@@ -564,9 +582,14 @@ fn describe_task_counts(run: &RunState) -> String {
 }
 
 fn describe_verdict_counts(run: &RunState) -> String {
+    let cases = run.finished_cases.iter();
+    let violations = cases.flat_map(|case| case.invariants_with(Verdict::Fail));
     join_counts(&[
         (count_verdicts(run, Verdict::Pass), "passed"),
-        (count_verdicts(run, Verdict::Fail), "failed"),
+        (
+            count_verdicts(run, Verdict::Fail) + violations.count(),
+            "failed",
+        ),
         (count_verdicts(run, Verdict::Inconclusive), "inconclusive"),
         (count_verdicts(run, Verdict::KnownFailure), "known"),
     ])

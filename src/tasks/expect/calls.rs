@@ -10,6 +10,7 @@ use crate::fault::CallSelector;
 use joinder_model::event::{CallName, Server};
 use joinder_model::event::{CheckId, ExpectationKey, Judgement, KubeadmCall};
 use joinder_model::state::RecordedCall;
+use joinder_model::text::style::count_of;
 use joinder_model::workflow::Bounds;
 
 /// A verdict names at most this many events.
@@ -180,7 +181,17 @@ impl CallCount {
                 self.method,
                 describe_answers(&calls_of_method)
             );
-            Conclusion::pass_if(self.count.contains(actual_count), actual)
+            let answer = self
+                .answer
+                .as_ref()
+                .map(|answer| format!(" with the response {answer:?}"));
+            let sentence = format!(
+                "kubeadm made {} of {}{}",
+                count_of(actual_count, "call"),
+                self.method,
+                answer.unwrap_or_default()
+            );
+            Conclusion::pass_if(self.count.contains(actual_count), actual).with_sentence(sentence)
         };
         conclusion.with_evidence(matching_events.into_iter().take(MAX_EVIDENCE).collect())
     }

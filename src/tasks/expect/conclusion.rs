@@ -9,6 +9,8 @@ pub(super) struct Conclusion {
     pub(super) verdict: Verdict,
     /// What was observed, as the user reads it.
     pub(super) actual: String,
+    /// What was found, in a sentence about the cluster. It only counts for a failure.
+    pub(super) sentence: Option<String>,
     /// The numbers of the events that show it.
     pub(super) evidence: Vec<u64>,
 }
@@ -18,6 +20,7 @@ impl Conclusion {
         Self {
             verdict,
             actual: actual.into(),
+            sentence: None,
             evidence: Vec::new(),
         }
     }
@@ -47,11 +50,13 @@ impl Conclusion {
     /// joined by `separator`, and all their evidence. Without any, the result is inconclusive.
     pub(super) fn merge_with_worst_verdict(parts: Vec<Self>, separator: &str) -> Self {
         let worst_verdict = parts.iter().map(|part| part.verdict).max();
+        let first_failure = parts.iter().find(|part| part.verdict == Verdict::Fail);
         let texts: Vec<&str> = parts.iter().map(|part| part.actual.as_str()).collect();
 
         Self {
             verdict: worst_verdict.unwrap_or(Verdict::Inconclusive),
             actual: texts.join(separator),
+            sentence: first_failure.and_then(|part| part.sentence.clone()),
             evidence: parts.into_iter().flat_map(|part| part.evidence).collect(),
         }
     }
@@ -60,10 +65,20 @@ impl Conclusion {
         Self { evidence, ..self }
     }
 
+    pub(super) fn with_sentence(self, sentence: impl Into<String>) -> Self {
+        Self {
+            sentence: Some(sentence.into()),
+            ..self
+        }
+    }
+
     /// Puts what the text is about in front of it: `joined` becomes `cp-2: joined`.
     pub(super) fn with_subject(self, subject: &str) -> Self {
         Self {
             actual: format!("{subject}: {}", self.actual),
+            sentence: self
+                .sentence
+                .map(|sentence| format!("on {subject}, {sentence}")),
             ..self
         }
     }
@@ -93,6 +108,7 @@ impl Conclusion {
             verdict: self.verdict,
             expected,
             actual: self.actual,
+            sentence: self.sentence.filter(|_| self.verdict == Verdict::Fail),
             evidence: self.evidence,
         }
     }

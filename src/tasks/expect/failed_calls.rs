@@ -7,6 +7,7 @@ use serde::Deserialize;
 use super::{CheckContext, Conclusion, Expectation, JudgeContext, TimeScope};
 use joinder_model::event::{CheckId, ExpectationKey, Judgement};
 use joinder_model::state::most_frequent_cause;
+use joinder_model::text::style::count_of;
 use joinder_model::workflow::{Bounds, When};
 
 /// How many reads and writes of joinder's own clients have failed or timed out.
@@ -82,10 +83,23 @@ impl FailedCalls {
             call.is_through_api_server == limit.is_through_api_server && range.contains(call.ended)
         });
         let count = failures.clone().count();
-        let actual = match most_frequent_cause(failures) {
+        let cause = most_frequent_cause(failures);
+        let actual = match cause {
             Some(cause) => format!("{count}, most often: {cause}"),
             None => "none".to_owned(),
         };
+        let server = if limit.is_through_api_server {
+            "the API server"
+        } else {
+            "etcd"
+        };
+        let sentence = format!(
+            "{} to {server} failed\n{}",
+            count_of(count, "call"),
+            cause
+                .map(|cause| format!("most often: {cause}"))
+                .unwrap_or_default()
+        );
 
         let is_too_many = limit
             .bounds
@@ -96,7 +110,7 @@ impl FailedCalls {
             Some(signs) if is_too_many => {
                 Conclusion::inconclusive(actual).mention_busy_machine(Some(&signs))
             }
-            _ => Conclusion::pass_if(limit.bounds.contains(count), actual),
+            _ => Conclusion::pass_if(limit.bounds.contains(count), actual).with_sentence(sentence),
         }
     }
 }

@@ -241,7 +241,8 @@ fn judge_expected_failure(
 /// Passes if the first of a node's failed join commands has an error that contains `expected_text`.
 fn judge_expected_error(runs: &[&KubeadmRun], expected_text: &str) -> Conclusion {
     let Some(failed_run) = first_failed(runs) else {
-        return Conclusion::fail("joined");
+        return Conclusion::fail("joined")
+            .with_sentence("kubeadm join succeeded, although it was expected to fail");
     };
 
     let error = failed_run.failure().unwrap_or_default();

@@ -11,6 +11,7 @@ use super::{
 };
 use joinder_model::event::{ExpectationKey, Judgement, MemberId, Verdict};
 use joinder_model::state::{ClusterState, MemberHistory};
+use joinder_model::text::style::count_of;
 use joinder_model::workflow::{Bounds, When};
 use joinder_system::clock::Stamp;
 
@@ -133,7 +134,12 @@ impl Leader {
             actual.push_str("; currently no answering member knows a leader");
         }
 
-        Conclusion::new(verdict, actual).with_evidence(event_by_leadership.into_values().collect())
+        Conclusion::new(verdict, actual)
+            .with_sentence(format!(
+                "etcd had {}\nits leaders: {leaders}",
+                count_of(change_count, "election")
+            ))
+            .with_evidence(event_by_leadership.into_values().collect())
     }
 
     /// Returns each pair of leader and term that etcd's voters have reported in the time that this

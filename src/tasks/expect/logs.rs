@@ -205,7 +205,12 @@ impl LogPatterns {
             } else {
                 matches.judge_forbidden()
             };
-            conclusions.push(Conclusion::new(verdict, matches.describe(component, text)));
+            let sentence = match &matches.matching_nodes[..] {
+                [] => format!("no log of {component} contains {text:?}"),
+                nodes => format!("{component} on {} has logged {text:?}", nodes.join(", ")),
+            };
+            let actual = matches.describe(component, text);
+            conclusions.push(Conclusion::new(verdict, actual).with_sentence(sentence));
         }
         conclusions
     }

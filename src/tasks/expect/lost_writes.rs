@@ -96,7 +96,7 @@ impl LostWrites {
             actual = format!("{actual}; {}", inconclusive_reasons.join(", "));
         }
 
-        Conclusion::new(verdict, actual).with_evidence(tally.events_of_first_lost_writes())
+        Conclusion::new(verdict, actual).with_evidence(tally.cited_events())
     }
 }
 
@@ -128,7 +128,7 @@ pub(super) fn find_writes_lost_in_task(context: &JudgeContext<'_>) -> Option<Dam
         since: context.window.start,
         node: None,
         description: tally.describe(),
-        evidence: tally.events_of_first_lost_writes(),
+        evidence: tally.cited_events(),
     })
 }
 
@@ -215,9 +215,14 @@ impl WriteTally {
         }
     }
 
-    fn events_of_first_lost_writes(&self) -> Vec<u64> {
-        let first_writes = self.lost.iter().take(MAX_EVIDENCE);
-        first_writes.map(|write| write.event_number).collect()
+    /// The earliest of the lost writes, and the last one.
+    fn cited_events(&self) -> Vec<u64> {
+        let mut events: Vec<u64> = self.lost.iter().map(|write| write.event_number).collect();
+        events.sort_unstable();
+        if events.len() > MAX_EVIDENCE {
+            events.drain(MAX_EVIDENCE - 1..events.len() - 1);
+        }
+        events
     }
 
     /// Says how many acknowledged writes are lost, and names the first few.

@@ -12,6 +12,7 @@ use joinder_cluster::{EmptySelection, check_selector};
 use joinder_model::event::{
     Evidence, ExpectationKey, Judgement, Member, NotCollected, Verdict, describe_members,
 };
+use joinder_model::text::style::count_of;
 use joinder_model::workflow::{Bounds, DurationSpec, Selector, When};
 
 /// What etcd's member list contains.
@@ -78,6 +79,11 @@ impl Members {
             is_as_expected,
             format!("voters {voters}, learners {learners}, started {started}: {list}"),
         )
+        .with_sentence(format!(
+            "etcd has {} and {}\n{list}",
+            count_of(voters, "voter"),
+            count_of(learners, "learner")
+        ))
     }
 
     /// Whether a query for the member list has returned a list that is as expected.

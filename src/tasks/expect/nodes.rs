@@ -11,6 +11,7 @@ use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, 
 use joinder_model::event::{
     Collected, Evidence, ExpectationKey, Judgement, NodeReadiness, NotCollected, Operation,
 };
+use joinder_model::text::style::{count_of, surround_nonempty};
 use joinder_model::workflow::{Bounds, DurationSpec, When};
 use joinder_system::clock::human_duration;
 
@@ -61,11 +62,22 @@ impl NodesReady {
             Conclusion::pass(format!("{count} Ready after {}", human_duration(waited)))
         } else if nodes.not_ready.is_empty() {
             Conclusion::fail(format!("{count} Ready, and no other node is registered"))
+                .with_sentence(format!(
+                    "the cluster has {}\n{}",
+                    count_of(count, "Node"),
+                    surround_nonempty("registered and Ready: ", &nodes.ready.join(", "), "")
+                ))
         } else {
-            Conclusion::fail(format!(
-                "{count} Ready; not Ready: {}",
-                nodes.not_ready.join(", ")
-            ))
+            let not_ready = nodes.not_ready.join(", ");
+            let total = count + nodes.not_ready.len();
+            let verb = if nodes.not_ready.len() == 1 {
+                "is"
+            } else {
+                "are"
+            };
+            Conclusion::fail(format!("{count} Ready; not Ready: {not_ready}")).with_sentence(
+                format!("{not_ready} {verb} not Ready, which leaves {count} of {total} Nodes"),
+            )
         }
     }
 }

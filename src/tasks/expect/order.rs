@@ -192,7 +192,13 @@ impl Expectation for ExpectedOrder {
         }
 
         let verdict = judge_sequence(&observations);
-        let conclusion = Conclusion::new(verdict, descriptions.join(", ")).with_evidence(evidence);
+        let mut conclusion =
+            Conclusion::new(verdict, descriptions.join(", ")).with_evidence(evidence);
+        let mut pairs = observations.windows(2);
+        if let Some(index) = pairs.position(|pair| judge_sequence(pair) == Verdict::Fail) {
+            let (first, second) = (&self.moments()[index], &self.moments()[index + 1]);
+            conclusion = conclusion.with_sentence(format!("`{first}` happened after `{second}`"));
+        }
         vec![conclusion.into_judgement(ExpectationKey::Order, self.describe())]
     }
 }

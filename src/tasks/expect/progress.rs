@@ -84,14 +84,21 @@ impl Progress {
         match result {
             Ok(()) => {
                 let actual = format!("available after {}", human_duration(waited));
+                let sentence = format!("a new Deployment was only {actual}");
                 self.judge_time(context, waited, actual)
+                    .with_sentence(sentence)
             }
             Err(error) => {
                 let actual = format!("not available after {}: {error}", human_duration(waited));
                 // A Deployment that never became available is judged as too slow, even if the wait was cut short. So
                 // it fails, unless the machine was busy.
                 let too_long = waited.max(self.just_over_timeout(context));
+                let sentence = format!(
+                    "a new Deployment was not available after {}\n{error}",
+                    human_duration(waited)
+                );
                 self.judge_time(context, too_long, actual)
+                    .with_sentence(sentence)
             }
         }
     }

@@ -89,8 +89,13 @@ impl Promotion {
         context: &JudgeContext<'_>,
         busy_signs: Option<&Noise>,
     ) -> Conclusion {
+        let subject = match &learner.node {
+            Some(node) => format!("the etcd member of {node}"),
+            None => "an etcd member".to_owned(),
+        };
         let Some(start) = learner.observation_of(self.measured_from.milestone()) else {
-            return Conclusion::fail("it never started");
+            return Conclusion::fail("it never started")
+                .with_sentence(format!("{subject} never started"));
         };
         let Some(promoted) = learner.observation_of(MemberMilestone::Promoted) else {
             let waited = human_duration(context.window.end.since(start.time));
@@ -98,10 +103,19 @@ impl Promotion {
                 "still a learner {waited} after it {}",
                 self.measured_from.past_tense()
             );
-            return Conclusion::fail(actual).with_evidence(vec![start.seq]);
+            let sentence = format!("{subject} is {actual}");
+            return Conclusion::fail(actual)
+                .with_sentence(sentence)
+                .with_evidence(vec![start.seq]);
         };
 
+        let sentence = format!(
+            "{subject} became a voter {} after it {}",
+            human_duration(promoted.time.since(start.time)),
+            self.measured_from.past_tense()
+        );
         self.judge_time_between(start, promoted, context, busy_signs)
+            .with_sentence(sentence)
     }
 
     /// Compares the time from a learner's `start` until it was `promoted` with the bounds. The member list is

@@ -133,7 +133,13 @@ impl Expectation for Resources {
             for (measure, bounds) in component_bounds.by_measure() {
                 let subject = format!("{component} {}", key_of(measure));
                 let name = CheckId::expectation_of(ExpectationKey::Resources, subject);
-                let conclusion = bounds.judge(component, measure, context);
+                let mut conclusion = bounds.judge(component, measure, context);
+                if let Some(amount) = &mut conclusion.sentence {
+                    *amount = format!(
+                        "the {} of {component} is {amount}",
+                        describe_measure(measure)
+                    );
+                }
                 judgements.push(conclusion.into_judgement(name, bounds.describe()));
             }
         }
@@ -220,6 +226,18 @@ fn entry_if_given<T: Unit>(
 ) -> Option<(Measure, &dyn MeasureBounds)> {
     let bounds: &dyn MeasureBounds = bounds?;
     Some((measure, bounds))
+}
+
+fn describe_measure(measure: Measure) -> &'static str {
+    match measure {
+        Measure::Rss => "resident memory",
+        Measure::WorkingSet => "working set",
+        Measure::PeakMemory => "peak memory",
+        Measure::Cpu => "CPU time",
+        Measure::PeerBytes => "traffic to peers",
+        Measure::DbSize => "database size",
+        Measure::FsyncP99 => "99th percentile of fsync",
+    }
 }
 
 /// The key of a measure in workflows.

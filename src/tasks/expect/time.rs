@@ -16,6 +16,7 @@ use super::{
 use joinder_model::event::{CheckId, ExpectationKey, Judgement, SpanKind};
 use joinder_model::state::{KubeadmRun, Noise};
 use joinder_model::workflow::{Bounds, DurationSpec, When};
+use joinder_system::clock::human_duration;
 use joinder_system::time_range::DurationRange;
 
 /// How long the task, its joins and their parts take.
@@ -183,6 +184,7 @@ impl TimeJudge<'_> {
     fn judge_step(&self, bounds: Bounds<DurationSpec>) -> Conclusion {
         let took = self.context.step_ended.since(self.context.window.start);
         self.compare_with_bounds("it", took, bounds)
+            .with_sentence(format!("the step took {}", human_duration(took)))
             .mention_busy_machine(self.busy_signs.as_ref())
     }
 
@@ -222,7 +224,13 @@ impl TimeJudge<'_> {
             return Conclusion::inconclusive(format!("{node}: {missing_line}"));
         }
 
+        let sentence = format!(
+            "the {} of {node} took {}",
+            kind.as_str(),
+            human_duration(sum.took)
+        );
         self.compare_with_bounds(node, sum.took, bounds)
+            .with_sentence(sentence)
             .with_evidence(sum.event_numbers)
     }
 

@@ -524,6 +524,7 @@ impl ArmedFaults {
             verdict: Verdict::Inconclusive,
             expected: format!("{} faults end", self.fault_count),
             actual: format!("{ended_count} ended in time on {nodes}"),
+            sentence: None,
             evidence: Vec::new(),
         }
     }

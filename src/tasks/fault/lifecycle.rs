@@ -388,6 +388,7 @@ impl Lifecycle {
             verdict: final_verdict,
             expected: self.fault.describe(),
             actual,
+            sentence: None,
             evidence: Vec::new(),
         });
     }

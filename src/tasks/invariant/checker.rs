@@ -166,6 +166,7 @@ impl InvariantVerdict {
             verdict,
             expected: invariant.info().requirement.into(),
             actual,
+            sentence: None,
             evidence: shorten_evidence(evidence),
         };
         Self {

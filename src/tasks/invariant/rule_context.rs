@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Invariant, RuleResult, Violation};
+use joinder_model::event::Judgement;
 use joinder_model::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
 use joinder_model::event::{Event, Operation};
 use joinder_model::state::{ClusterState, KubeadmRun};
@@ -171,10 +172,14 @@ impl Violation {
         }
 
         let name = context.invariant.as_str();
-        let advice =
-            format!("If that is intended, add `invariants: {{off: [{name}]}}` to the workflow");
+        let advice = format!("add `invariants: {{off: [{name}]}}` to the workflow");
         Self {
-            actual: format!("{}. {advice}", self.actual),
+            actual: [
+                self.actual.as_str(),
+                Judgement::ADVICE_INTRODUCTION,
+                &advice,
+            ]
+            .concat(),
             ..self
         }
     }

@@ -10,6 +10,7 @@ use super::cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
 };
 use super::join_flags::check_join_flags;
+use super::task_lines::find_task_lines;
 use super::{
     Language, Plan, Step, Task, UnsupportedPlan, client_load, cluster_checks, faults,
     ignored_settings, installers, known_bad, task_checker, upgrades,
@@ -159,6 +160,12 @@ pub(super) fn plan_case(
     line_warnings.extend(findings.format_warnings(inputs.sources));
 
     let plan = Plan {
+        task_lines: find_task_lines(
+            &workflow.tasks,
+            &KeyPath::default(),
+            &findings,
+            inputs.sources,
+        ),
         workflow: standalone,
         language: Language::V2,
         file: inputs.file.display().to_string(),

@@ -16,6 +16,7 @@ mod options;
 mod suggest;
 mod task;
 mod task_checker;
+mod task_lines;
 mod types;
 mod unused_values;
 mod upgrades;

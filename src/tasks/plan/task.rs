@@ -12,6 +12,7 @@ use crate::step::{
     all_steps,
 };
 use joinder_cluster::Topology;
+use joinder_model::event::TaskRole;
 use joinder_model::workflow::{DurationSpec, Findings, KeyPath, When};
 
 /// One task: a name, exactly one step, and what is expected after it.
@@ -359,3 +360,20 @@ macro_rules! steps {
     };
 }
 all_steps!(steps);
+
+impl Step {
+    pub(super) fn role(&self) -> TaskRole {
+        match self {
+            Self::Install(_) => TaskRole::Installer,
+            Self::Wait(_)
+            | Self::Expect
+            | Self::Export(_)
+            | Self::Create(_)
+            | Self::Init(_)
+            | Self::Group(_)
+            | Self::Fault(_)
+            | Self::Heal(_) => TaskRole::Passive,
+            _ => TaskRole::Action,
+        }
+    }
+}

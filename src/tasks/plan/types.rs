@@ -1,6 +1,6 @@
 //! A plan: one case, ready to run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::{Step, Task};
@@ -11,7 +11,7 @@ use joinder_cluster::Topology;
 use joinder_cluster::config_file::ConfigReport;
 use joinder_cluster::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use joinder_cluster::kubeadm::version_rules::VersionError;
-use joinder_model::event::TaskPlan;
+use joinder_model::event::{TaskLines, TaskPlan};
 use joinder_model::workflow::{ClusterSpec, Load, Selector, SelectorTerm, Timeouts};
 
 /// The language of a workflow; it also decides by which rules the workflow runs.
@@ -78,6 +78,8 @@ pub struct Plan {
     pub invariants: Invariants,
     /// Its tasks in order.
     pub tasks: Vec<Task>,
+    /// By the index of the task.
+    pub task_lines: BTreeMap<usize, TaskLines>,
     /// The case as a standalone workflow; null for kinder's workflows and for cases without a file.
     pub workflow: serde_json::Value,
     /// Warnings about single lines of its files. Each begins with `FILE:LINE`.
@@ -222,6 +224,12 @@ impl Plan {
             description: task.description.clone(),
             timeout: task.timeout.duration(),
             force: task.force,
+            role: task.step.role(),
+            lines: self
+                .task_lines
+                .get(&task.index)
+                .cloned()
+                .unwrap_or_default(),
         }
     }
 

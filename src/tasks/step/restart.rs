@@ -161,7 +161,7 @@ impl Restart {
 
         let elapsed = human_duration(Stamp::now().since(began));
         context.events.note(format!(
-            "{what_was_restarted} is running again after {elapsed}"
+            "{what_was_restarted} has started again after {elapsed}"
         ));
         Ok(())
     }

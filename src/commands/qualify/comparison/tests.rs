@@ -448,7 +448,7 @@ fn the_errors_of_both_versions_are_shown() {
     let page = page_of_rounds(&[(BUG_ONE, NEW, Fails), (BUG_ONE, OLD, OtherKnownBug)]);
 
     assert_contains(&page, "no space");
-    assert_contains(&page, "v1.36.3: a panic");
+    assert_contains(&page, "With v1.36.3:\n    ```\n    FAIL     join: a panic");
     assert_contains(&page, "/test_infra/issues/2>");
 }
 

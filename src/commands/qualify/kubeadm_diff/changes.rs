@@ -27,7 +27,7 @@ pub(super) struct Change {
     pub(super) diff: String,
     /// Without secrets.
     #[serde(default)]
-    edits: Vec<LocatedEdit>,
+    pub(super) edits: Vec<LocatedEdit>,
     /// The scenario under which the page lists it. Changes that appear together have the same one. Absent in the results of joinder 0.4.
     #[serde(default)]
     pub(super) example: Option<Example>,
@@ -41,12 +41,12 @@ pub(super) struct Change {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct LocatedEdit {
+pub(super) struct LocatedEdit {
     #[serde(flatten)]
-    edit: Edit,
+    pub(super) edit: Edit,
     /// Files are without their node. Empty in the results of joinder 0.4.
     #[serde(default)]
-    subjects: BTreeSet<Subject>,
+    pub(super) subjects: BTreeSet<Subject>,
 }
 
 impl Change {

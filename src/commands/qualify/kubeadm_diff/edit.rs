@@ -20,7 +20,7 @@ pub(super) struct Edit {
     /// Empty for the subject as a whole.
     pub(super) field: String,
     pub(super) removed: Vec<String>,
-    added: Vec<String>,
+    pub(super) added: Vec<String>,
 }
 
 /// If the outcomes differ, that is the only edit: all others follow from it.
@@ -180,7 +180,7 @@ impl Edit {
     }
 
     /// The words that only the old values have, and those that only the new ones have.
-    fn replaced_words(&self) -> [BTreeSet<&str>; 2] {
+    pub(super) fn replaced_words(&self) -> [BTreeSet<&str>; 2] {
         let [old, new] = [&self.removed, &self.added].map(|values| {
             let words = values
                 .iter()

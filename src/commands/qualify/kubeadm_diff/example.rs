@@ -70,6 +70,10 @@ pub(super) struct Example {
 }
 
 impl Example {
+    pub(super) fn command_without_flags(&self) -> &str {
+        self.command.split(" -").next().unwrap_or_default()
+    }
+
     /// A line for a diff.
     pub(super) fn to_comment(&self) -> String {
         match &self.id {

@@ -5,6 +5,7 @@
 //! `cluster_steps.rs` adds observations from real clusters.
 
 mod accepted;
+mod change_table;
 mod changed_lines;
 mod changes;
 mod cluster_steps;

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
-use joinder_model::text::markdown::{code_block, code_span};
+use joinder_model::text::markdown::{code_block, code_span, escape_markdown, folded};
 use serde::{Deserialize, Serialize};
 
 use super::accepted::AcceptedChanges;
+use super::change_table::{describe_change, tabulate_changes};
 use super::changes::{Change, find_changes};
 use super::coverage::Reach;
 use super::example::Example;
@@ -16,6 +17,7 @@ use super::problems::{Affected, Problem, find_problems};
 use super::store;
 use crate::runner::Conclusion;
 
+const MAX_CHANGES_AT_TOP: usize = 5;
 const LOST_FILE: &str = "a file kubeadm-* next to the ledger is missing or damaged";
 
 /// Which changes fail unless they are accepted.
@@ -176,7 +178,7 @@ impl DiffReport {
     }
 
     /// A scenario without a result makes the comparison inconclusive, and does not revoke the acceptance of its changes.
-    fn count_unaccepted_changes(&self) -> usize {
+    fn unaccepted_changes(&self) -> impl Iterator<Item = &Change> {
         self.open_changes()
             .filter(|change| self.gate.scope.includes(change))
             .filter(|change| {
@@ -185,7 +187,40 @@ impl DiffReport {
                     .accepted
                     .may_accept(change, self.count_undecided())
             })
-            .count()
+    }
+
+    fn count_unaccepted_changes(&self) -> usize {
+        self.unaccepted_changes().count()
+    }
+
+    /// A line of Markdown for each new problem, and for the first changes that fail the run.
+    pub(crate) fn list_failures(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for problem in self.problems_of(Affected::New) {
+            let description = problem.description.lines().next().unwrap_or_default();
+            let command = problem
+                .example
+                .as_ref()
+                .map_or("kubeadm", Example::command_without_flags);
+            lines.push(format!(
+                "**{}**: {}",
+                escape_markdown(command),
+                escape_markdown(description)
+            ));
+        }
+
+        let mut changes: Vec<&Change> = self.unaccepted_changes().collect();
+        changes.sort_by_key(|change| (!change.exposes_private_key(), !change.is_new_failure()));
+        for change in changes.iter().take(MAX_CHANGES_AT_TOP) {
+            lines.push(format!("**Not accepted**: {}", describe_change(change)));
+        }
+        if changes.len() > MAX_CHANGES_AT_TOP {
+            lines.push(format!(
+                "**Not accepted**: {} more changes",
+                changes.len() - MAX_CHANGES_AT_TOP
+            ));
+        }
+        lines
     }
 
     fn count_undecided(&self) -> usize {
@@ -234,7 +269,11 @@ impl DiffReport {
             ),
             section(
                 "Changes of kubeadm",
-                &self.list_changes(self.open_changes()),
+                &(tabulate_changes(self.open_changes())
+                    + &folded(
+                        "Their diffs and scenarios",
+                        &self.list_changes(self.open_changes()),
+                    )),
             ),
             section("Scenarios without a result", &undecided),
             section(
@@ -249,7 +288,7 @@ impl DiffReport {
         .concat()
     }
 
-    /// The other sections.
+    /// The other sections, folded.
     pub(crate) fn background(&self) -> String {
         let accepted = self
             .changes
@@ -257,16 +296,16 @@ impl DiffReport {
             .filter(|change| self.is_accepted(change));
         let untried: Vec<String> = self.untried.iter().map(|name| code_span(name)).collect();
         [
-            section("Accepted changes of kubeadm", &self.list_changes(accepted)),
-            section(
+            folded("Accepted changes of kubeadm", &self.list_changes(accepted)),
+            folded(
                 "Fixed problems of kubeadm",
                 &self.list_problems(Affected::Old),
             ),
-            section(
+            folded(
                 "Problems of both builds of kubeadm",
                 &self.list_problems(Affected::Both),
             ),
-            section(
+            folded(
                 "Commands and flags that were not tried",
                 &untried.join(", "),
             ),

@@ -115,7 +115,9 @@ fn report_of(args: &str, old: Record, new: Record) -> DiffReport {
 #[track_caller]
 fn assert_finds(report: &DiffReport, text: &str) {
     let findings = report.findings();
-    assert_eq!(findings.matches(text).count(), 1, "{text} in {findings}");
+    let diffs = findings.lines().filter(|line| !line.starts_with("| "));
+    let diffs = diffs.collect::<Vec<_>>().join("\n") + "\n";
+    assert_eq!(diffs.matches(text).count(), 1, "{text} in {findings}");
 }
 
 #[test]

@@ -131,7 +131,7 @@ impl<'a> KubeadmArgs<'a> {
         self.single_phase().is_none() && self.skipped_phases().all(is_optional)
     }
 
-    pub(crate) fn founds_etcd_cluster(&self) -> bool {
+    pub fn founds_etcd_cluster(&self) -> bool {
         self.setup() == Some(Operation::Init) && matches!(self.single_phase(), None | Some("etcd"))
     }
 

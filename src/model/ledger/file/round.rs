@@ -12,6 +12,7 @@ use crate::event::{CheckId, INVARIANTS_TASK, Judgement, Operation, UsedImage, Ve
 use crate::ledger::statistics::RoundOutcome;
 use crate::ledger::workflow_name::{path_name, short_name};
 use crate::state::{Case, Measure, RunState};
+use crate::text::Account;
 use crate::text::style::shorten_middle;
 use joinder_system::owner::machine_name;
 use joinder_system::secret::MASK;
@@ -73,6 +74,9 @@ pub struct LedgerEntry {
     /// Failures that the workflow names as known for these versions. They do not make the round fail.
     #[serde(rename = "known", default)]
     pub known_failures: Vec<Reason>,
+    /// Of its failure, or else of its known failure. Ledgers before joinder 0.6 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account: Option<Box<Account>>,
     #[serde(rename = "ms")]
     pub millis: RoundTimes,
     /// By component. Ledgers of joinder 0.4 lack it.
@@ -193,6 +197,7 @@ impl LedgerEntry {
             outcome,
             reasons: explain_outcome(case, outcome),
             known_failures: collect_reasons(case, Verdict::KnownFailure),
+            account: None,
 
             // How long it took, and how busy the machine was.
             millis: RoundTimes::from_case(run, case),

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use super::{LedgerEntry, RunPart};
 use crate::state::{Case, RunState};
+use crate::text::Account;
 use joinder_system::append_log::AppendLog;
 use joinder_system::file::check_replaceable;
 use joinder_system::input;
@@ -73,10 +74,16 @@ impl LedgerWriter {
     }
 
     /// Appends a case that has ended, unless a signal stopped it.
-    pub fn append(&mut self, run: &RunState, case: &Case) -> io::Result<()> {
-        let Some(round) = LedgerEntry::from_case(run, case, self.part.clone()) else {
+    pub fn append(
+        &mut self,
+        run: &RunState,
+        case: &Case,
+        account: Option<Account>,
+    ) -> io::Result<()> {
+        let Some(mut round) = LedgerEntry::from_case(run, case, self.part.clone()) else {
             return Ok(());
         };
+        round.account = account.map(Box::new);
         self.log.append(&serde_json::to_string(&round)?)
     }
 }

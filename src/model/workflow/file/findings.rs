@@ -51,6 +51,11 @@ impl<'a> Findings<'a> {
             .collect()
     }
 
+    /// `FILE:LINE` of the value at a path.
+    pub fn format_line(&self, path: &KeyPath, sources: &Sources) -> String {
+        sources.format_line(self.root.position_of(path))
+    }
+
     /// Reports the errors of another file, which the value at a path names.
     pub fn report_named_file(&mut self, path: &KeyPath, errors: &impl Display) {
         self.problems.push(Problem {

@@ -230,7 +230,8 @@ impl<T: Unit> Amount<T> {
         for (node, &value) in &measurements.values {
             let amount = T::from_measurement(value);
             let holds = measurements.meets_bounds(node, amount, self.absolute_bounds());
-            conclusions.push(Conclusion::pass_if(holds, format!("{node} {amount}")));
+            let conclusion = Conclusion::pass_if(holds, format!("{node} {amount}"));
+            conclusions.push(conclusion.with_sentence(format!("{amount} on {node}")));
         }
         conclusions
     }
@@ -250,7 +251,10 @@ impl<T: Unit> Amount<T> {
             let amount_before_task = T::from_measurement(value_before_task);
             // For example: `cp-1 150%, 100MiB before and 150MiB then`.
             let actual = format!("{node} {percent}, {amount_before_task} before and {amount} then");
-            conclusions.push(Conclusion::pass_if(holds, actual));
+            let sentence = format!(
+                "{amount} on {node}, {percent} of the {amount_before_task} before the task"
+            );
+            conclusions.push(Conclusion::pass_if(holds, actual).with_sentence(sentence));
         }
         conclusions
     }

@@ -191,6 +191,7 @@ impl<'a> GapJudge<'a> {
         // Nothing was timed, so it does not matter whether the machine was busy.
         let verdict = judge_duration(self.state, &bounds, no_gap, Machine::Quiet);
         Conclusion::new(verdict, "there always was a quorum")
+            .with_sentence("etcd never lost its quorum")
     }
 
     /// Whether none of these writes overlaps with the time range, although the range is so long
@@ -231,7 +232,18 @@ impl<'a> GapJudge<'a> {
         } else {
             longest_possible
         };
+        let server = if kind == GapKind::ThroughApiServer {
+            "the API server"
+        } else {
+            "etcd"
+        };
+        let sentence = format!(
+            "{server} acknowledged no write for {}, until {}",
+            human_duration(shown_gap.min_duration),
+            self.state.format_time(shown_gap.range.end)
+        );
         Conclusion::new(verdict, self.describe_gap(kind, shown_gap))
+            .with_sentence(sentence)
             .with_evidence(shown_gap.evidence.clone())
     }
 

@@ -1,0 +1,278 @@
+//! What kubeadm, the workflow and etcd's members have done in a case. It outlives the state of the cluster, so that a failure can
+//! be explained at the end of a run.
+
+use std::collections::BTreeSet;
+
+use super::ClusterState;
+use crate::event::upstream::kubeadm::failed_phase;
+use crate::event::upstream::kubeadm_args::KubeadmArgs;
+use crate::event::{Event, EventRecord, FaultStatus, MemberId, MemberMilestone, NodeChange};
+use joinder_system::clock::Stamp;
+
+/// Of each list, the older half is dropped at this length.
+const MAX_ENTRIES: usize = 2_000;
+
+#[derive(Clone, Debug, Default)]
+pub struct CaseHistory {
+    /// In the order in which they began. Commands that change nothing, such as `kubeadm version`, are left out unless a step has run them.
+    pub commands: Vec<KubeadmCommand>,
+    /// In the order in which they were recorded.
+    pub changes: Vec<ClusterChange>,
+    responding_nodes: BTreeSet<String>,
+    last_leader: Option<MemberId>,
+}
+
+#[derive(Clone, Debug)]
+pub struct KubeadmCommand {
+    pub node: String,
+    /// Set if joinder has not started it itself.
+    pub pid: Option<u32>,
+    pub argv: Vec<String>,
+    pub began: Stamp,
+    /// The number of the event that shows its start.
+    pub seq: u64,
+    /// How many voters etcd had when it began, if the node had one of them.
+    pub voter_count: Option<usize>,
+    pub end: Option<CommandEnd>,
+}
+
+#[derive(Clone, Debug)]
+pub struct CommandEnd {
+    pub time: Stamp,
+    pub seq: u64,
+    /// `None` if it was killed.
+    pub exit_code: Option<i32>,
+    pub phase: Option<String>,
+    pub error: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ClusterChange {
+    pub time: Stamp,
+    pub seq: u64,
+    pub node: Option<String>,
+    pub kind: ChangeKind,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChangeKind {
+    FaultInjected {
+        id: String,
+        description: String,
+    },
+    FaultHealed {
+        id: String,
+    },
+    Member {
+        id: MemberId,
+        milestone: MemberMilestone,
+    },
+    /// Another member than the last leader has become the leader.
+    NewLeader,
+    EtcdStoppedResponding,
+    EtcdRespondsAgain,
+    EtcdStoppedByStep,
+    EtcdStartedByStep,
+    NodeRemoved,
+    BackupRestored,
+}
+
+impl KubeadmCommand {
+    pub fn args(&self) -> KubeadmArgs<'_> {
+        KubeadmArgs::parse(&self.argv)
+    }
+
+    /// Its end, unless it has succeeded or still runs.
+    pub fn failure(&self) -> Option<&CommandEnd> {
+        self.end.as_ref().filter(|end| end.exit_code != Some(0))
+    }
+
+    pub fn has_succeeded(&self) -> bool {
+        self.end.is_some() && self.failure().is_none()
+    }
+}
+
+impl CaseHistory {
+    /// `cluster` must already include the event.
+    pub(super) fn record(&mut self, entry: &EventRecord, cluster: &ClusterState) {
+        match &entry.event {
+            Event::KubeadmStarted { node, pid, argv } => {
+                let voters = cluster.voter_nodes();
+                self.add_command(KubeadmCommand {
+                    node: node.clone(),
+                    pid: *pid,
+                    argv: argv.clone(),
+                    began: entry.time,
+                    seq: entry.seq,
+                    voter_count: voters.contains(node).then_some(voters.len()),
+                    end: None,
+                });
+            }
+            Event::KubeadmFinished {
+                node,
+                pid,
+                exit_code,
+                phase,
+                error,
+                ..
+            } => {
+                // In old records, `phase` is only the last one that kubeadm has announced.
+                let phase = error.as_deref().and_then(failed_phase).or(phase.as_deref());
+                let end = CommandEnd {
+                    time: entry.time,
+                    seq: entry.seq,
+                    exit_code: *exit_code,
+                    phase: phase.map(str::to_owned),
+                    error: error.clone(),
+                };
+                self.end_command(node, *pid, end);
+            }
+            Event::FaultChanged {
+                id,
+                node,
+                description,
+                status,
+                ..
+            } => {
+                self.record_fault(entry, id, node, description, status);
+            }
+            Event::MemberMilestone {
+                id,
+                milestone,
+                observed_at,
+                ..
+            } => {
+                let kind = ChangeKind::Member {
+                    id: *id,
+                    milestone: *milestone,
+                };
+                self.add_change(*observed_at, entry.seq, node_of(*id, cluster), kind);
+            }
+            Event::EtcdSampled { node, sample } => {
+                self.record_response(sample.observed_at, entry.seq, node, sample.status.is_some());
+                self.record_leader(entry.seq, cluster);
+            }
+            Event::NodeChanged {
+                node,
+                change: NodeChange::EtcdStopped { began },
+            } => {
+                self.add_change(*began, entry.seq, Some(node), ChangeKind::EtcdStoppedByStep);
+            }
+            Event::NodeChanged {
+                node,
+                change: NodeChange::EtcdStarted,
+            } => {
+                self.add_change(
+                    entry.time,
+                    entry.seq,
+                    Some(node),
+                    ChangeKind::EtcdStartedByStep,
+                );
+            }
+            Event::NodeChanged {
+                node,
+                change: NodeChange::Removed,
+            } => {
+                self.add_change(entry.time, entry.seq, Some(node), ChangeKind::NodeRemoved);
+            }
+            Event::Restored {} => {
+                self.add_change(entry.time, entry.seq, None, ChangeKind::BackupRestored);
+            }
+            _ => {}
+        }
+        if entry.event.begins_cluster() {
+            self.last_leader = None;
+        }
+    }
+
+    fn add_command(&mut self, command: KubeadmCommand) {
+        if command.pid.is_none() || command.args().changes_cluster() {
+            push_and_thin_out(&mut self.commands, command);
+        }
+    }
+
+    fn end_command(&mut self, node: &str, pid: Option<u32>, end: CommandEnd) {
+        let mut commands = self.commands.iter_mut();
+        let command = commands.rfind(|command| command.node == node && command.pid == pid);
+        if let Some(command) = command {
+            command.end.get_or_insert(end);
+        }
+    }
+
+    fn record_fault(
+        &mut self,
+        entry: &EventRecord,
+        id: &str,
+        node: &str,
+        description: &str,
+        status: &FaultStatus,
+    ) {
+        let id = id.to_owned();
+        let (time, kind) = match status {
+            FaultStatus::Triggered { began, .. } => {
+                let description = description.to_owned();
+                (*began, ChangeKind::FaultInjected { id, description })
+            }
+            FaultStatus::Healed => (entry.time, ChangeKind::FaultHealed { id }),
+            _ => return,
+        };
+        let node = Some(node).filter(|node| !node.is_empty());
+        self.add_change(time, entry.seq, node, kind);
+    }
+
+    fn record_response(&mut self, time: Stamp, seq: u64, node: &str, responds: bool) {
+        if responds == self.responding_nodes.contains(node) {
+            return;
+        }
+
+        let kind = if responds {
+            self.responding_nodes.insert(node.to_owned());
+            ChangeKind::EtcdRespondsAgain
+        } else {
+            self.responding_nodes.remove(node);
+            ChangeKind::EtcdStoppedResponding
+        };
+        self.add_change(time, seq, Some(node), kind);
+    }
+
+    fn record_leader(&mut self, seq: u64, cluster: &ClusterState) {
+        if let Some(term) = cluster.terms.last()
+            && let Some(leader) = term.leader
+            && self
+                .last_leader
+                .replace(leader)
+                .is_some_and(|last| last != leader)
+        {
+            self.add_change(
+                term.start,
+                seq,
+                node_of(leader, cluster),
+                ChangeKind::NewLeader,
+            );
+        }
+    }
+
+    fn add_change(&mut self, time: Stamp, seq: u64, node: Option<&str>, kind: ChangeKind) {
+        let node = node.map(str::to_owned);
+        push_and_thin_out(
+            &mut self.changes,
+            ClusterChange {
+                time,
+                seq,
+                node,
+                kind,
+            },
+        );
+    }
+}
+
+fn node_of(member: MemberId, cluster: &ClusterState) -> Option<&str> {
+    cluster.members.get(&member)?.node.as_deref()
+}
+
+fn push_and_thin_out<T>(entries: &mut Vec<T>, entry: T) {
+    if entries.len() == MAX_ENTRIES {
+        entries.drain(..MAX_ENTRIES / 2);
+    }
+    entries.push(entry);
+}

@@ -1,0 +1,231 @@
+//! The account of a failed case: what broke, and what came before it. All formats show these rows.
+
+use std::fmt::Write as _;
+
+use serde::{Deserialize, Serialize};
+
+use super::style::{display_width, make_printable, truncate_to_width};
+
+/// With a label of up to 12 columns and a space, a line has 100.
+const TEXT_WIDTH: usize = 87;
+/// That of [`Account::to_text`].
+const LABEL_WIDTH: usize = 9;
+/// A longer text is cut off.
+const MAX_LINES_OF_TEXT: usize = 2;
+/// Tells a command from prose.
+const COMMAND_INDENT: &str = "   ";
+
+/// `docs/guides/read-the-report.md` describes its keys. Only `headline` is never empty.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Account {
+    pub task: String,
+    /// What broke, and where.
+    pub headline: String,
+    pub details: Vec<String>,
+    /// The nodes that the failure is about.
+    pub nodes: Vec<String>,
+    /// The earliest first.
+    pub events: Vec<AccountEvent>,
+    /// kubeadm's own words.
+    pub error: Vec<String>,
+    /// The end of what the task's command has printed.
+    pub output: Vec<String>,
+    pub down: Vec<String>,
+    pub cause: Vec<String>,
+    pub evidence: Vec<String>,
+    /// The names of the other failures.
+    pub also: Vec<String>,
+    /// What the workflow or an invariant asks for.
+    pub check: String,
+    /// `FILE:LINE` of the check.
+    pub location: Option<String>,
+    /// Sentences, and indented commands.
+    pub next: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AccountEvent {
+    pub seconds: f64,
+    /// Its number in `events.jsonl`; `None` for a task.
+    pub seq: Option<u64>,
+    pub text: String,
+}
+
+/// A line for a terminal. Only the first line of a row has its label.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AccountLine {
+    pub label: &'static str,
+    pub text: String,
+    /// A command to copy, or kubeadm's error. These are never wrapped or cut.
+    pub is_verbatim: bool,
+}
+
+impl Account {
+    pub const HEADLINE_LABEL: &str = "FAIL";
+
+    /// The task and the headline.
+    pub fn title(&self) -> String {
+        if self.task.is_empty() {
+            self.headline.clone()
+        } else {
+            format!("{}: {}", self.task, self.headline)
+        }
+    }
+
+    pub fn lines(&self) -> Vec<AccountLine> {
+        let mut layout = Layout::default();
+        layout.add_wrapped(Self::HEADLINE_LABEL, &[self.title()]);
+        layout.add_wrapped("", &self.details);
+        layout.add_cut("", self.events.iter().map(AccountEvent::to_line));
+        layout.add_row("error", self.error.iter().cloned(), true);
+        layout.add_cut("output", self.output.iter().cloned());
+        layout.add_cut("down", join_unless_empty(&self.down));
+        layout.add_wrapped("cause", &self.cause);
+        layout.add_wrapped("evidence", &self.evidence);
+        layout.add_cut("also", join_unless_empty(&self.also));
+        layout.add_check(&self.check, self.location.as_deref());
+        layout.add_next(&self.next);
+        layout.lines
+    }
+
+    /// The number of its lines, apart from commands and kubeadm's error.
+    pub fn height(&self) -> usize {
+        self.lines().iter().filter(|line| !line.is_verbatim).count()
+    }
+
+    /// Its lines in two columns, without a line feed after the last.
+    pub fn to_text(&self) -> String {
+        let mut text = String::new();
+        for line in self.lines() {
+            let _ = writeln!(text, "{:LABEL_WIDTH$}{}", line.label, line.text);
+        }
+        text.trim_end().to_owned()
+    }
+}
+
+impl AccountEvent {
+    fn to_line(&self) -> String {
+        format!("{:5.1}s  {}", self.seconds, self.text)
+    }
+}
+
+#[derive(Default)]
+struct Layout {
+    lines: Vec<AccountLine>,
+}
+
+impl Layout {
+    fn add_row(
+        &mut self,
+        label: &'static str,
+        texts: impl IntoIterator<Item = String>,
+        is_verbatim: bool,
+    ) {
+        let labels = std::iter::once(label).chain(std::iter::repeat(""));
+        for (label, text) in labels.zip(texts) {
+            let text = make_printable(&text);
+            self.lines.push(AccountLine {
+                label,
+                text,
+                is_verbatim,
+            });
+        }
+    }
+
+    fn add_cut(&mut self, label: &'static str, texts: impl IntoIterator<Item = String>) {
+        self.add_row(label, texts.into_iter().map(|text| cut(&text)), false);
+    }
+
+    fn add_wrapped(&mut self, label: &'static str, texts: &[String]) {
+        self.add_row(
+            label,
+            texts.iter().flat_map(|text| wrap(text, MAX_LINES_OF_TEXT)),
+            false,
+        );
+    }
+
+    /// The location stays whole, so that an editor can open it.
+    fn add_check(&mut self, check: &str, location: Option<&str>) {
+        let Some(location) = location else {
+            return self.add_row("check", wrap(check, MAX_LINES_OF_TEXT), false);
+        };
+        let both = format!("{}   {location}", cut(check));
+        if display_width(&both) <= TEXT_WIDTH {
+            self.add_row("check", [both], false);
+        } else {
+            self.add_row("check", [cut(check), location.to_owned()], false);
+        }
+    }
+
+    /// Nothing is cut, because the end of a step may be its condition.
+    fn add_next(&mut self, steps: &[String]) {
+        let mut label = "next";
+        for step in steps {
+            if step.starts_with(COMMAND_INDENT) {
+                self.add_row(label, [step.clone()], true);
+            } else {
+                self.add_row(label, wrap(step, usize::MAX), false);
+            }
+            label = "";
+        }
+    }
+}
+
+fn join_unless_empty(items: &[String]) -> Option<String> {
+    (!items.is_empty()).then(|| items.join(", "))
+}
+
+fn cut(text: &str) -> String {
+    truncate_to_width(
+        &make_printable(&text.replace(['\n', '\t'], " ")),
+        TEXT_WIDTH,
+    )
+}
+
+/// Breaks a text between its words. What does not fit into `max_lines` is cut off.
+fn wrap(text: &str, max_lines: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in make_printable(text).split_whitespace() {
+        let is_last_line = lines.len() == max_lines;
+        match lines.last_mut() {
+            Some(line) if is_last_line && display_width(line) > TEXT_WIDTH => break,
+            Some(line)
+                if is_last_line || display_width(line) + 1 + display_width(word) <= TEXT_WIDTH =>
+            {
+                line.extend([" ", word]);
+            }
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines.iter().map(|line| cut(line)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_commands_and_kubeadms_error_are_wider_than_the_screen() {
+        let long = "many short words ".repeat(30);
+        let account = Account {
+            headline: long.clone(),
+            details: vec!["x".repeat(300)],
+            error: vec![long.clone()],
+            check: long.clone(),
+            next: vec![long.clone(), format!("{COMMAND_INDENT}{long}")],
+            ..Account::default()
+        };
+
+        let lines = account.lines();
+
+        let wide = lines
+            .iter()
+            .filter(|line| display_width(&line.text) > TEXT_WIDTH);
+        assert_eq!(
+            wide.map(|line| line.is_verbatim).collect::<Vec<_>>(),
+            [true, true]
+        );
+        assert_eq!(account.height(), 2 + 1 + 2 + 6);
+    }
+}

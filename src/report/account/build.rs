@@ -1,0 +1,313 @@
+//! Puts the account together, and makes it fit on a screen.
+
+use super::cause::{ASK_EXPLAIN, add_cause};
+use super::events::EventSelector;
+use super::failures::{Failure, list_failures, list_known_failures};
+use super::node_names::find_nodes;
+use super::sentence::{
+    Sentence, commands_in_headline, describe_failed_check, describe_failed_step,
+};
+use crate::case_queries::{all_verdicts, task_timeout};
+use crate::task_names::log_file_name;
+use joinder_model::event::failure::Program;
+use joinder_model::event::{CheckId, DamageKind, ExpectationKey, Verdict};
+use joinder_model::state::{Case, CaseStatus, ExplainedVerdict, KubeadmCommand, TaskRecord};
+use joinder_model::text::Account;
+use joinder_system::clock::human_duration;
+
+const MAX_HEIGHT: usize = 15;
+const MAX_DETAILS: usize = 2;
+const MAX_OUTPUT_LINES: usize = 3;
+/// To make room, the repair goes before one of these events does.
+const MIN_EVENTS: usize = 3;
+
+/// `None` if nothing has failed the case.
+pub(crate) fn account_of(case: &Case) -> Option<Account> {
+    if case.status() == CaseStatus::Stopped {
+        return None;
+    }
+    build(case, &list_failures(case))
+}
+
+pub(crate) fn account_of_known_failure(case: &Case) -> Option<Account> {
+    build(case, &list_known_failures(case))
+}
+
+/// What has failed and what was asked for, without events or causes.
+pub(crate) fn describe_briefly(case: &Case, failure: Failure<'_>) -> Account {
+    let Sentence {
+        headline,
+        details,
+        nodes,
+        advice,
+    } = describe(case, failure);
+    let (check, location) = describe_requirement(failure);
+    Account {
+        task: failure
+            .task
+            .map(|task| task.plan.name.clone())
+            .unwrap_or_default(),
+        headline: case.strip_cluster_name(&headline),
+        details: details
+            .iter()
+            .take(MAX_DETAILS)
+            .map(|detail| case.strip_cluster_name(detail))
+            .collect(),
+        nodes,
+        check: case.strip_cluster_name(&check),
+        location,
+        next: advice.into_iter().collect(),
+        ..Account::default()
+    }
+}
+
+fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
+    let (&first, mut others) = failures.split_first()?;
+    let mut account = describe_briefly(case, first);
+
+    if let Some((&loss, rest)) = others.split_first()
+        && first.damage() == Some(DamageKind::SecondCluster)
+        && loss.damage() == Some(DamageKind::LostWrites)
+    {
+        account.headline = format!(
+            "{}, and {}",
+            account.headline,
+            describe(case, loss).headline
+        );
+        if loss
+            .check
+            .is_some_and(|check| check.judgement.name.expectation_key().is_some())
+        {
+            (account.check, account.location) = describe_requirement(loss);
+        }
+        others = rest;
+    }
+    if first.damage().is_none() {
+        name_place_by_unavailable_component(&mut account, case);
+    }
+    account.also = name_other_problems(case, first, others);
+
+    let commands = match (first.task, first.check) {
+        (Some(task), None) => commands_in_headline(case, task),
+        _ => Vec::new(),
+    };
+    // Lost data concerns the whole cluster.
+    let is_about_all = first.damage().is_some_and(DamageKind::is_loss_of_data);
+    let nodes = if is_about_all {
+        &[]
+    } else {
+        &account.nodes[..]
+    };
+    let selector = EventSelector {
+        case,
+        failure: first,
+        nodes,
+        commands_in_headline: &commands,
+    };
+    account.events = selector.select();
+
+    let command = commands
+        .first()
+        .copied()
+        .or_else(|| find_related_command(case, first, nodes));
+    if let (Some(task), None, None) = (first.task, first.check, command) {
+        add_output(&mut account, case, task);
+    }
+    add_cause(&mut account, case, first, command);
+
+    shorten(&mut account);
+    account
+        .events
+        .sort_by(|left, right| left.seconds.total_cmp(&right.seconds));
+    Some(account)
+}
+
+/// A headline that names no node, such as that of a timeout, gets the component that is down. The others depend on etcd.
+fn name_place_by_unavailable_component(account: &mut Account, case: &Case) {
+    let components = case.unavailable_at_failure.iter();
+    if let Some(down) = components.min_by_key(|component| component.program != Program::Etcd)
+        && find_nodes(&account.headline).is_empty()
+    {
+        let node = case.short_node_name(&down.node).to_owned();
+        account.headline = format!(
+            "{}, and {} on {node} is down",
+            account.headline,
+            down.program.as_str()
+        );
+        if !account.nodes.contains(&node) {
+            account.nodes.push(node);
+        }
+    }
+}
+
+fn describe(case: &Case, failure: Failure<'_>) -> Sentence {
+    match (failure.check, failure.task) {
+        (Some(check), _) if failure.damage() == Some(DamageKind::LostWrites) => Sentence {
+            details: describe_lost_writes(case, check).into_iter().collect(),
+            nodes: Vec::new(),
+            ..describe_failed_check(&check.judgement)
+        },
+        (Some(check), _) => describe_failed_check(&check.judgement),
+        (None, Some(task)) => describe_failed_step(case, task),
+        (None, None) => Sentence::default(),
+    }
+}
+
+fn describe_lost_writes(case: &Case, check: &ExplainedVerdict) -> Option<String> {
+    let [first, last] = [check.evidence_times().min()?, check.evidence_times().max()?]
+        .map(|time| time.since(case.time_origin).as_secs_f64());
+    Some(format!(
+        "among them are writes from {first:.1}s to {last:.1}s"
+    ))
+}
+
+/// What was asked for, and where that is written.
+fn describe_requirement(failure: Failure<'_>) -> (String, Option<String>) {
+    // A step that was to fail in a certain way has only failed the case because it failed in another.
+    let check = failure.check.or_else(|| {
+        failure
+            .task?
+            .verdicts
+            .iter()
+            .find(|check| is_unmet_wish_to_fail(check))
+    });
+    let lines = failure.task.map(|task| &task.plan.lines);
+
+    match (check, failure.task) {
+        (Some(ExplainedVerdict { judgement, .. }), _) => {
+            let key = judgement.name.expectation_key();
+            let location = key.and_then(|key| lines?.expectations.get(key.as_str()).cloned());
+            (
+                format!("{}: {}", judgement.name.workflow_name(), judgement.expected),
+                location,
+            )
+        }
+        (None, Some(task)) => {
+            let timeout =
+                task_timeout(task).map(|timeout| format!(", within {}", human_duration(timeout)));
+            (
+                task.plan.summary.clone() + &timeout.unwrap_or_default(),
+                task.plan.lines.step.clone(),
+            )
+        }
+        (None, None) => (String::new(), None),
+    }
+}
+
+fn is_unmet_wish_to_fail(check: &ExplainedVerdict) -> bool {
+    let name = &check.judgement.name;
+    check.judgement.verdict == Verdict::Fail
+        && (name.is_expectation(ExpectationKey::Joins) || matches!(name, CheckId::KnownBad { .. }))
+}
+
+/// Names the `others`, and counts the checks without a verdict.
+fn name_other_problems(case: &Case, first: Failure<'_>, others: &[Failure<'_>]) -> Vec<String> {
+    let shown_check = first
+        .task
+        .filter(|_| first.check.is_none())
+        .and_then(|task| {
+            task.verdicts
+                .iter()
+                .find(|check| is_unmet_wish_to_fail(check))
+        });
+
+    let mut names = Vec::new();
+    for failure in others {
+        let name = match (failure.check, failure.task) {
+            (Some(check), _) if shown_check.is_some_and(|shown| std::ptr::eq(shown, check)) => {
+                continue;
+            }
+            (Some(check), _) => case.strip_cluster_name(&check.judgement.name.workflow_name()),
+            (None, Some(task)) => format!("the step of {:?}", task.plan.name),
+            (None, None) => continue,
+        };
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    if let Some(last) = names.last_mut() {
+        last.push_str(" failed");
+    }
+
+    match all_verdicts(case)
+        .filter(|check| check.judgement.verdict == Verdict::Inconclusive)
+        .count()
+    {
+        0 => {}
+        1 => names.push("1 check is inconclusive".to_owned()),
+        count => names.push(format!("{count} checks are inconclusive")),
+    }
+    names
+}
+
+/// The last kubeadm that has ended with an error on one of these nodes during the failure's task, unless a later one there has succeeded.
+fn find_related_command<'a>(
+    case: &'a Case,
+    failure: Failure<'_>,
+    nodes: &[String],
+) -> Option<&'a KubeadmCommand> {
+    let mut overcome_nodes = Vec::new();
+    for command in case.history.commands.iter().rev() {
+        let Some(end) = command
+            .end
+            .as_ref()
+            .filter(|end| end.time <= failure.last_relevant_time())
+        else {
+            continue;
+        };
+        if command.began < failure.task_start() || failure.check.is_none() {
+            return None;
+        }
+
+        let is_on_node = nodes.is_empty()
+            || find_nodes(&command.node)
+                .iter()
+                .any(|node| nodes.contains(node));
+        if command.has_succeeded() {
+            overcome_nodes.push(&command.node);
+        } else if end.exit_code.is_some() && is_on_node && !overcome_nodes.contains(&&command.node)
+        {
+            return Some(command);
+        }
+    }
+    None
+}
+
+fn add_output(account: &mut Account, case: &Case, task: &TaskRecord) {
+    let lines = task
+        .last_lines
+        .iter()
+        .rev()
+        .filter(|line| !line.trim().is_empty());
+    account.output = lines
+        .take(MAX_OUTPUT_LINES)
+        .map(|line| case.strip_cluster_name(line))
+        .collect();
+    account.output.reverse();
+
+    if task.last_lines.len() > MAX_OUTPUT_LINES {
+        let log = log_file_name(task.plan.index, &task.plan.name);
+        account.next.push(format!("the whole output is in {log}"));
+    }
+}
+
+/// Gives up the least important rows until the account fits. Its events must still be in the order of their importance.
+fn shorten(account: &mut Account) {
+    while account.height() > MAX_HEIGHT {
+        if account.evidence.len() > 1 {
+            account.evidence.pop();
+        } else if account.output.len() > 1 {
+            account.output.remove(0);
+        } else if account.events.len() > MIN_EVENTS {
+            account.events.pop();
+        } else if account.next.len() > 1 {
+            account.next = vec![ASK_EXPLAIN.to_owned()];
+        } else if account.details.len() > 1 {
+            account.details.pop();
+        } else if account.cause.len() > 1 {
+            account.cause.pop();
+        } else if account.evidence.pop().is_none() && account.events.pop().is_none() {
+            return;
+        }
+    }
+}

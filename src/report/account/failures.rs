@@ -1,0 +1,173 @@
+//! The failures of a case, with the one that explains the others first.
+
+use crate::case_queries::{has_failed_subtask, was_running_at};
+use crate::tolerated_failure::has_hit_known_bug;
+use joinder_model::event::{DamageKind, Outcome, Verdict};
+use joinder_model::state::{Case, ExplainedVerdict, KubeadmCommand, TaskRecord, TaskState};
+use joinder_system::clock::Stamp;
+
+/// A step or a check that has failed.
+#[derive(Clone, Copy)]
+pub(crate) struct Failure<'a> {
+    /// For an invariant, the last task that began before its violation.
+    pub(crate) task: Option<&'a TaskRecord>,
+    /// `None` for the step of the task.
+    pub(crate) check: Option<&'a ExplainedVerdict>,
+    pub(super) time: Stamp,
+}
+
+impl<'a> Failure<'a> {
+    pub(crate) fn of_step(case: &Case, task: &'a TaskRecord) -> Self {
+        let failed_commands = find_failed_commands(case, task);
+        let kubeadm_ends = failed_commands
+            .iter()
+            .filter_map(|command| command.failure());
+        // Expectations are judged after the step, and before the task ends.
+        let time = kubeadm_ends
+            .map(|end| end.time)
+            .chain(task.verdicts.iter().map(|check| check.time))
+            .chain(task.run_time.and_then(|run_time| run_time.end))
+            .min();
+        Self {
+            task: Some(task),
+            check: None,
+            time: time.unwrap_or(case.began),
+        }
+    }
+
+    pub(crate) fn of_expectation(task: &'a TaskRecord, check: &'a ExplainedVerdict) -> Self {
+        Self {
+            task: Some(task),
+            check: Some(check),
+            time: check.time,
+        }
+    }
+
+    /// Some verdicts are only published at the end of the case, so its evidence tells when it failed.
+    pub(crate) fn of_invariant(case: &'a Case, check: &'a ExplainedVerdict) -> Self {
+        let time = check.evidence_times().max().unwrap_or(check.time);
+        let task = case
+            .tasks
+            .iter()
+            .rfind(|task| task.run_time.is_some_and(|run_time| run_time.start <= time));
+        Self {
+            task,
+            check: Some(check),
+            time,
+        }
+    }
+
+    pub(crate) fn is_same_as(&self, other: &Self) -> bool {
+        self.check.map(std::ptr::from_ref) == other.check.map(std::ptr::from_ref)
+            && self.task.map(std::ptr::from_ref) == other.task.map(std::ptr::from_ref)
+    }
+
+    pub(crate) fn damage(&self) -> Option<DamageKind> {
+        DamageKind::shown_by(&self.check?.judgement.name)
+    }
+
+    pub(super) fn task_start(&self) -> Stamp {
+        let run_time = self.task.and_then(|task| task.run_time);
+        run_time.map_or(self.time, |run_time| run_time.start)
+    }
+
+    /// Up to this time, events can have led to it. Damage to a member often begins with a join, and is certain once that has failed.
+    pub(super) fn last_relevant_time(&self) -> Stamp {
+        let task_end = self.task.and_then(|task| task.run_time?.end);
+        match (self.check, task_end) {
+            (Some(check), Some(end)) if self.damage().is_some() => {
+                end.max(self.time).min(check.time)
+            }
+            _ => self.time,
+        }
+    }
+
+    /// Damage comes first, and a second cluster before the data that it has cost.
+    fn rank(&self) -> impl Ord + use<> {
+        let damage = self.damage();
+        (
+            damage != Some(DamageKind::SecondCluster),
+            damage.is_none(),
+            damage,
+            self.time,
+        )
+    }
+}
+
+/// All that makes the case fail.
+pub(crate) fn list_failures(case: &Case) -> Vec<Failure<'_>> {
+    let mut failures = Vec::new();
+    for task in case.tasks.iter().filter(|task| !task.ignores_failures()) {
+        failures.extend(failures_of_task(case, task));
+    }
+    let violations = case.invariants_with(Verdict::Fail);
+    failures.extend(violations.map(|check| Failure::of_invariant(case, check)));
+
+    failures.sort_by_key(Failure::rank);
+    failures
+}
+
+/// The failures that known bugs excuse.
+pub(super) fn list_known_failures(case: &Case) -> Vec<Failure<'_>> {
+    let tasks = case.tasks.iter().filter(|task| has_hit_known_bug(task));
+    let mut failures: Vec<_> = tasks
+        .flat_map(|task| failures_of_task(case, task))
+        .collect();
+    failures.sort_by_key(Failure::rank);
+    failures
+}
+
+fn failures_of_task<'a>(case: &Case, task: &'a TaskRecord) -> Vec<Failure<'a>> {
+    let mut failures = Vec::new();
+    // A group fails because of its tasks, which are listed themselves.
+    if task.step_error().is_some() && !has_failed_subtask(case, task) {
+        failures.push(Failure::of_step(case, task));
+    }
+    for check in &task.verdicts {
+        if check.judgement.verdict == Verdict::Fail {
+            failures.push(Failure::of_expectation(task, check));
+        }
+    }
+    failures
+}
+
+pub(super) fn has_timed_out(task: &TaskRecord) -> bool {
+    matches!(
+        task.state,
+        TaskState::Ended {
+            outcome: Outcome::TimedOut { .. },
+            ..
+        }
+    )
+}
+
+/// The kubeadm commands because of which the task's step has failed, the first to fail first.
+pub(super) fn find_failed_commands<'a>(
+    case: &'a Case,
+    task: &TaskRecord,
+) -> Vec<&'a KubeadmCommand> {
+    let error = task.step_error().unwrap_or_default();
+    let mut last_attempts: Vec<&KubeadmCommand> = Vec::new();
+    for command in &case.history.commands {
+        if was_running_at(task, command.began) {
+            last_attempts.retain(|earlier| !is_repeated_by(earlier, command));
+            last_attempts.push(command);
+        }
+    }
+
+    // The step may have got over a failure, and in a group, a command may be that of another task.
+    last_attempts.retain(|command| {
+        !command.has_succeeded() && (has_timed_out(task) || error.contains(&command.node))
+    });
+    last_attempts.sort_by_key(|command| {
+        (
+            command.end.is_none(),
+            command.end.as_ref().map(|end| end.seq),
+        )
+    });
+    last_attempts
+}
+
+fn is_repeated_by(earlier: &KubeadmCommand, later: &KubeadmCommand) -> bool {
+    earlier.node == later.node && earlier.args().subcommand() == later.args().subcommand()
+}

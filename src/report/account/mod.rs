@@ -1,0 +1,16 @@
+//! Builds the one account of a failed case that every format shows.
+//!
+//! `failures` chooses the first failure, `sentence` words it, `events` finds what came before it, and `cause` adds what the diagnosis proves.
+
+mod build;
+mod cause;
+mod events;
+mod failures;
+mod node_names;
+mod old_ledger;
+mod sentence;
+
+pub(crate) use build::{account_of, account_of_known_failure, describe_briefly};
+pub(crate) use failures::{Failure, list_failures};
+pub use old_ledger::account_of_reason;
+pub(crate) use sentence::describe_failed_check;
