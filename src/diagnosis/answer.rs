@@ -7,10 +7,23 @@ use super::row::Row;
 /// An answer from text with one cause gives up evidence to fit into this many rows.
 const MAX_HEIGHT: usize = 15;
 /// Further candidates are only counted.
-const MAX_LISTED_CANDIDATES: usize = 12;
+const MAX_LISTED_CANDIDATES: usize = 5;
 
 impl Diagnosis {
     pub fn rows(&self) -> Vec<Row> {
+        let mut rows = self.rows_with(MAX_LISTED_CANDIDATES);
+        if matches!(self.basis, Basis::Text) && self.causes().len() == 1 {
+            shorten_evidence(&mut rows);
+        }
+        rows
+    }
+
+    /// With all candidates and all evidence.
+    pub fn verbose_rows(&self) -> Vec<Row> {
+        self.rows_with(usize::MAX)
+    }
+
+    fn rows_with(&self, max_candidates: usize) -> Vec<Row> {
         let mut rows = Vec::new();
         if let Basis::ForeignLog(setup) = self.basis {
             rows.push(Row::new(
@@ -18,7 +31,8 @@ impl Diagnosis {
                 [format!("{}: kubeadm's procedures do not apply", setup.name)],
             ));
         }
-        rows.extend(self.describe_finding());
+        rows.extend(self.describe_finding(max_candidates));
+        rows.push(Row::new("warning", self.warning.clone()));
         if self.causes().is_empty() && self.clean_up.iter().any(|step| !step.commands.is_empty()) {
             rows.push(Row::new(
                 "first",
@@ -32,17 +46,13 @@ impl Diagnosis {
         rows.extend(self.describe_next_step());
         rows.extend(self.list_further_commands());
         rows.retain(|row| !row.lines.is_empty());
-
-        if matches!(self.basis, Basis::Text) && self.causes().len() == 1 {
-            shorten_evidence(&mut rows);
-        }
         rows
     }
 
-    fn describe_finding(&self) -> Vec<Row> {
+    fn describe_finding(&self, max_candidates: usize) -> Vec<Row> {
         match &self.finding {
             Finding::Proven { causes } => causes.iter().flat_map(ProvenCause::rows).collect(),
-            Finding::Undecided(undecided) => undecided.rows(),
+            Finding::Undecided(undecided) => undecided.rows(max_candidates),
             Finding::UnknownError { evidence, .. } if evidence.is_empty() => {
                 vec![Row::new("unknown", ["a join has not finished, and the node does not show why; add kubeadm's output".to_owned()])]
             }
@@ -76,6 +86,10 @@ impl Diagnosis {
                     )],
                 )]
             }
+            Finding::NoFailure { part_of, harmless, .. } if !part_of.is_empty() && harmless.is_empty() => vec![
+                Row::new("undecided", ["this is only a part of a message; give the whole line, or all of the output".to_owned()]),
+                Row::new("part of", part_of.clone()),
+            ],
             Finding::NoFailure {
                 succeeded,
                 harmless,
@@ -170,7 +184,7 @@ impl UnfinishedCommand {
             "if it hangs, wait some minutes for its error. With `--v=5` it logs what it retries".to_owned(),
         ];
         if self.has_added_member {
-            lines.push("it has added an etcd member, so do not just reset the node".to_owned());
+            lines.push("the added member stays in etcd. Do not just reset the node: that can cost the quorum".to_owned());
         }
         lines.extend(self.learners.iter().cloned());
         lines
@@ -189,9 +203,9 @@ impl ProvenCause {
 }
 
 impl Undecided {
-    fn candidate_lines(&self) -> Vec<String> {
+    fn candidate_lines(&self, max: usize) -> Vec<String> {
         let mut candidates = Vec::new();
-        for candidate in self.candidates.iter().take(MAX_LISTED_CANDIDATES) {
+        for candidate in self.candidates.iter().take(max) {
             candidates.push(match &candidate.hint {
                 Some(hint) => format!("- {} (hint: {hint})", candidate.title),
                 None => format!("- {}", candidate.title),
@@ -200,26 +214,25 @@ impl Undecided {
 
         let unlisted = self.candidates.len() - candidates.len();
         if unlisted > 0 {
-            candidates.push(format!(
-                "- {unlisted} more, which `joinder explain -o json` lists"
-            ));
+            candidates.push(format!("- {unlisted} more, which `-v` lists"));
         }
         candidates
     }
 
-    fn rows(&self) -> Vec<Row> {
-        let next = vec![Row::ending_with_command(
+    fn rows(&self, max_candidates: usize) -> Vec<Row> {
+        let symptom = vec![Row::new(
+            "undecided",
+            [format!("{}; the input does not show why", self.symptom)],
+        )];
+        let check = vec![Row::ending_with_command(
             "next",
             [format!("{}:", self.check), self.command.clone()],
         )];
-        let finding = vec![
-            Row::new(
-                "undecided",
-                [format!("{}; the input does not show why", self.symptom)],
-            ),
+        let prerequisites = list_prerequisites(&check);
+        let background = vec![
             Row::new("evidence", self.evidence.clone()),
-            Row::new("may be", self.candidate_lines()),
+            Row::new("may be", self.candidate_lines(max_candidates)),
         ];
-        [finding, list_prerequisites(&next), next].concat()
+        [symptom, check, prerequisites, background].concat()
     }
 }

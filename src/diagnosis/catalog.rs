@@ -29,6 +29,8 @@ pub(super) struct Catalog {
     pub(super) progress: Patterns,
     /// This names the learner of the attempt.
     pub(super) unstarted_member: Patterns,
+    /// These have the addresses for the check of a symptom.
+    pub(super) addresses: Patterns,
     /// If one entry has several that disagree, the first one counts.
     pub(super) milestones: Vec<Milestone>,
     crashes: Vec<Crash>,
@@ -78,6 +80,9 @@ pub(super) struct KnownPattern {
 #[serde(deny_unknown_fields)]
 pub(super) struct Symptom {
     pub(super) id: String,
+    /// A more general symptom.
+    #[serde(rename = "sameCausesAs")]
+    same_causes_as: Option<String>,
     #[serde(rename = "says")]
     pub(super) meaning: String,
     #[serde(default, rename = "kubeadm")]
@@ -85,6 +90,8 @@ pub(super) struct Symptom {
     /// What the logs show of it, if kubeadm's output is missing.
     #[serde(default, rename = "logs")]
     pub(super) log_patterns: Patterns,
+    /// Two values that must not be equal if a message has both.
+    pub(super) differ: Option<[String; 2]>,
     /// What shows it on a node that joinder inspects.
     pub(super) fact: Option<FactKind>,
     /// The commands in whose output it has this meaning. Default: all.
@@ -157,6 +164,8 @@ pub(super) struct Cause {
     pub(super) commands: Vec<Command>,
     #[serde(default)]
     pub(super) ruled_out_by: Vec<FactKind>,
+    /// What never becomes healthy with it.
+    pub(super) stops: Option<StoppedComponent>,
     /// What to correct. None of these steps destroys anything.
     pub(super) repair: Vec<Instruction>,
     /// The same in full, if that is too long for an answer from text.
@@ -176,8 +185,20 @@ impl Cause {
         }
     }
 
+    /// A sign's own repair replaces that of its cause.
+    pub(super) fn repair_for<'a>(&'a self, sign: &'a Sign, is_detailed: bool) -> &'a [Instruction] {
+        if !sign.repair.is_empty() {
+            &sign.repair
+        } else if is_detailed {
+            self.detailed_repair()
+        } else {
+            &self.repair
+        }
+    }
+
     pub(super) fn can_lead_to(&self, symptom: &Symptom) -> bool {
-        self.ends_in.contains(&symptom.id)
+        self.ends_in
+            .contains(symptom.same_causes_as.as_ref().unwrap_or(&symptom.id))
     }
 
     /// Returns whether the cause never ends in a symptom that it shares with other causes, such as a timeout.
@@ -199,6 +220,15 @@ pub(super) enum Removal {
     AbandonedLearner,
     OldKubeadmFiles,
     OldEtcdData,
+    OwnNode,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum StoppedComponent {
+    /// And with it the API server.
+    Kubelet,
+    ApiServer,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -269,6 +299,8 @@ pub(super) struct Sign {
     /// The cause in a sentence. Default: its title.
     #[serde(rename = "says")]
     pub(super) description: Option<String>,
+    /// For a sign with which the repair of its cause would not help.
+    pub(super) repair: Vec<Instruction>,
 }
 
 impl Sign {
@@ -322,6 +354,23 @@ impl Catalog {
         catalog
     }
 
+    /// Whether the pattern only qualifies other messages. A configuration can have such text too, for example an address.
+    pub(super) fn is_only_context(&self, pattern_text: &str) -> bool {
+        let is_in = |patterns: &Patterns| {
+            patterns
+                .expanded
+                .iter()
+                .any(|pattern| pattern.text == pattern_text)
+        };
+        let signs = || self.causes.iter().flat_map(|cause| &cause.signs);
+
+        let is_context = is_in(&self.addresses) || signs().any(|sign| is_in(&sign.ruled_out_by));
+        is_context
+            && !signs()
+                .flat_map(Sign::required_messages)
+                .any(|(_, patterns)| is_in(patterns))
+    }
+
     /// Returns each pattern of the catalog once for each of its meanings, sorted by those.
     pub(super) fn all_patterns(&'static self) -> Vec<KnownPattern> {
         let mut lists = vec![
@@ -359,7 +408,7 @@ impl Catalog {
 
     /// Returns every list of patterns that a diagnosis can ask for.
     fn clue_lists(&self) -> Vec<&Patterns> {
-        let mut lists = vec![&self.unstarted_member];
+        let mut lists = vec![&self.unstarted_member, &self.addresses];
         lists.extend(self.foreign_setups.iter().map(|setup| &setup.messages));
         for harmless in &self.harmless {
             lists.push(&harmless.message);

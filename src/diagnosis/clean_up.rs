@@ -1,13 +1,13 @@
-//! The one planner of steps that destroy something. Only the snapshot of a node can show that they are safe.
+//! The one planner of steps that destroy something, for the situations in `situation.rs`.
 //!
 //! `workflows/repairs` execute the printed commands.
 
-use thiserror::Error;
-
 use super::catalog::Removal;
 use super::instruction::Instruction;
-use super::join_state::{JoinState, may_be_on_node};
-use joinder_model::event::failure::{Listener, Program};
+use super::join_state::may_be_on_node;
+use super::situation::{Grounds, Refusal, Situation};
+use joinder_model::event::Member;
+use joinder_model::event::failure::{ConnectionResult, Listener};
 use joinder_model::event::node_snapshot::{Installation, NodeSnapshot, ProbedMember, Setup};
 use joinder_model::event::upstream::etcd::quorum;
 use joinder_system::shell::quoted;
@@ -15,39 +15,25 @@ use joinder_system::shell::quoted;
 pub(super) const DEFAULT_PKI_DIR: &str = "/etc/kubernetes/pki";
 const KUBECTL: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf";
 
-/// Why a node is not to be reset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub(super) enum Refusal {
-    #[error("it has the only voter of etcd")]
-    OnlyVoter,
-    #[error("it has joined the cluster")]
-    HasJoined,
-    #[error("kubeadm still runs on it")]
-    KubeadmRuns,
-    #[error("nothing on it shows an unfinished join")]
-    NoUnfinishedJoin,
-    #[error("etcd's member list could not be read")]
-    MembersUnread,
-    #[error("not all of its facts could be read")]
-    FactsUnread,
-    #[error("it is not clear which member of etcd is its own")]
-    OwnMemberUnclear,
-    #[error("too few other members of etcd are healthy")]
-    QuorumAtRisk,
-    #[error("an etcd that kubeadm does not manage may need its files or pods")]
-    ForeignEtcd,
-}
-
-/// Returns the steps after which the node can join again. `removals` are what the proven causes have found in its way.
-pub(super) fn plan_clean_up(
-    snapshot: &NodeSnapshot,
-    removals: &[Removal],
-) -> Result<Vec<Instruction>, Refusal> {
-    let planner = Planner::new(snapshot);
-    planner.check_join_is_unfinished()?;
-    if snapshot.installation.is_none() && !snapshot.unread.is_empty() {
-        return Err(Refusal::FactsUnread);
+/// Returns the steps after which the node can join again.
+pub(super) fn plan_clean_up(grounds: Grounds<'_>) -> Result<Vec<Instruction>, Refusal> {
+    let situation = grounds.find_situation()?;
+    let Grounds {
+        snapshot,
+        others,
+        removals,
+        ..
+    } = grounds;
+    if let Situation::OldDataBeforeJoin(data_dir) = situation {
+        return Ok(vec![move_old_data(snapshot, data_dir)]);
     }
+
+    let installation = snapshot.installation.as_ref().ok_or(Refusal::FactsUnread)?;
+    let planner = Planner {
+        snapshot,
+        installation,
+        others,
+    };
     planner.check_etcd_is_spared()?;
 
     // The members go first: workflows/bugs/reset-takes-quorum.yaml shows why.
@@ -59,59 +45,29 @@ pub(super) fn plan_clean_up(
     }
     steps.extend(planner.delete_node_object());
     steps.push(planner.reset(!steps.is_empty()));
+    if situation == Situation::StoppedByOwnName && !planner.is_name_shared() {
+        steps.push(planner.delete_node_object_once_not_ready());
+    }
     Ok(steps)
 }
 
-/// Returns the step that puts aside the data that has failed a preflight check, unless some etcd may still need it.
-pub(super) fn plan_move_of_old_data(
-    snapshot: &NodeSnapshot,
-    data_dir: &str,
-) -> Result<Instruction, Refusal> {
-    if snapshot
-        .facts
-        .components
-        .get(&Program::Etcd)
-        .is_some_and(|etcd| etcd.state.is_err())
-    {
-        return Err(Refusal::FactsUnread);
-    }
-    let has_service = snapshot
-        .installation
-        .as_ref()
-        .is_none_or(|installation| installation.has_etcd_service);
-    if has_service || snapshot.has_process(Program::Etcd) {
-        return Err(Refusal::ForeignEtcd);
-    }
+fn move_old_data(snapshot: &NodeSnapshot, data_dir: &str) -> Instruction {
     let text = format!(
         "no etcd on {} uses {data_dir}. If it has a directory `member`, put that aside:",
         snapshot.node
     );
-    Ok(Instruction::new(text).with_command(format!(
+    Instruction::new(text).with_command(format!(
         "mv {data_dir}/member \"$(mktemp -d {data_dir}-old-XXXX)\""
-    )))
+    ))
 }
 
 struct Planner<'a> {
     snapshot: &'a NodeSnapshot,
-    installation: Installation,
+    installation: &'a Installation,
+    others: &'a [NodeSnapshot],
 }
 
 impl<'a> Planner<'a> {
-    fn new(snapshot: &'a NodeSnapshot) -> Self {
-        // The files of joinder 0.4 lack it. Only a learner proves an unfinished join. The commands then rely on kubeadm's defaults.
-        let installation = snapshot
-            .installation
-            .clone()
-            .unwrap_or_else(|| Installation {
-                pki_dir: DEFAULT_PKI_DIR.to_owned(),
-                ..Installation::default()
-            });
-        Self {
-            snapshot,
-            installation,
-        }
-    }
-
     fn voters(&self) -> impl Iterator<Item = &'a ProbedMember> {
         self.snapshot
             .members()
@@ -130,22 +86,45 @@ impl<'a> Planner<'a> {
             .is_some_and(|member| !member.is_learner)
     }
 
-    fn check_join_is_unfinished(&self) -> Result<(), Refusal> {
-        if self.has_voter() && self.voters().count() == 1 {
-            return Err(Refusal::OnlyVoter);
-        }
-        match JoinState::of(self.snapshot) {
-            JoinState::Unfinished => Ok(()),
-            JoinState::Running => Err(Refusal::KubeadmRuns),
-            JoinState::Completed => Err(Refusal::HasJoined),
-            JoinState::NotBegun | JoinState::Unknown => Err(Refusal::NoUnfinishedJoin),
-        }
+    /// How the other nodes have found a member.
+    fn other_probes_of(&self, member: &Member) -> impl Iterator<Item = &'a ProbedMember> {
+        let id = member.id;
+        let probes = self.others.iter().flat_map(NodeSnapshot::members);
+        probes.filter(move |probed| probed.member.id == id)
+    }
+
+    fn is_healthy_for_all(&self, probed: &ProbedMember) -> bool {
+        probed.is_healthy()
+            && self
+                .other_probes_of(&probed.member)
+                .all(ProbedMember::is_healthy)
+    }
+
+    /// Whether nothing listens for the member as far as any node knows, and no inspected node has it.
+    fn is_gone_for_all(&self, probed: &ProbedMember) -> bool {
+        let is_silent = |probed: &ProbedMember| {
+            probed.status.is_err()
+                && ![probed.client_port, probed.peer_port].contains(&ConnectionResult::Open)
+        };
+        is_silent(probed)
+            && self.other_probes_of(&probed.member).all(is_silent)
+            && !self.others.iter().any(|other| other.is_own(&probed.member))
+    }
+
+    fn has_quorum(&self, voters: impl Iterator<Item = &'a ProbedMember>) -> bool {
+        let voters: Vec<&ProbedMember> = voters.collect();
+        voters
+            .iter()
+            .filter(|voter| self.is_healthy_for_all(voter))
+            .count()
+            >= quorum(voters.len())
     }
 
     fn check_etcd_is_spared(&self) -> Result<(), Refusal> {
         let Self {
             snapshot,
             installation,
+            ..
         } = self;
         let is_stacked = snapshot.has_api_server && !installation.uses_external_etcd;
         if installation.has_dependent_etcd || (self.has_voter() && !is_stacked) {
@@ -168,7 +147,7 @@ impl<'a> Planner<'a> {
         {
             return Err(Refusal::OwnMemberUnclear);
         }
-        if !has_quorum(self.voters()) || !has_quorum(self.other_voters()) {
+        if !self.has_quorum(self.voters()) || !self.has_quorum(self.other_voters()) {
             return Err(Refusal::QuorumAtRisk);
         }
         Ok(())
@@ -188,14 +167,13 @@ impl<'a> Planner<'a> {
                 "remove the {role} of {} from etcd",
                 self.snapshot.node
             ))
+        } else if !self.is_gone_for_all(probed) {
+            None
         } else if member.is_learner && removals.contains(&Removal::AbandonedLearner) {
             Some(format!(
                 "unless kubeadm still runs on the machine of {url}, remove its learner"
             ))
-        } else if !member.is_learner
-            && probed.status.is_err()
-            && removals.contains(&Removal::DeadVoter)
-        {
+        } else if !member.is_learner && removals.contains(&Removal::DeadVoter) {
             Some(format!(
                 "only if the machine or the data of {url} is gone for good, remove its voter"
             ))
@@ -210,9 +188,11 @@ impl<'a> Planner<'a> {
         probed: &ProbedMember,
         introduction: &str,
     ) -> Result<Instruction, Refusal> {
-        let helper = self.other_voters().find(|voter| voter.is_healthy());
+        let helper = self
+            .other_voters()
+            .find(|voter| self.is_healthy_for_all(voter));
         let helper = &helper
-            .filter(|_| has_quorum(self.voters()))
+            .filter(|_| self.has_quorum(self.voters()))
             .ok_or(Refusal::QuorumAtRisk)?
             .member
             .name;
@@ -241,9 +221,8 @@ impl<'a> Planner<'a> {
     fn delete_node_object(&self) -> Option<Instruction> {
         let name = &self.installation.node_name;
         let may_be_registered = self.installation.has_been_admitted || self.has_voter();
-        let is_name_shared = self.other_voters().any(|voter| voter.member.name == *name);
 
-        (may_be_registered && !is_name_shared).then(|| {
+        (may_be_registered && !self.is_name_shared()).then(|| {
             Instruction::new(format!("delete its Node. On {}:", self.place_for_kubectl()))
                 .with_command(format!(
                     "{KUBECTL} delete node --ignore-not-found -- {}",
@@ -252,13 +231,27 @@ impl<'a> Planner<'a> {
         })
     }
 
+    fn is_name_shared(&self) -> bool {
+        let name = &self.installation.node_name;
+        let mut other_installations = self.others.iter().flat_map(|other| &other.installation);
+        self.other_voters().any(|voter| voter.member.name == *name)
+            || other_installations.any(|other| other.node_name == *name)
+    }
+
+    /// The Node of another machine with the same name stays Ready, so the first command tells whose it is.
+    fn delete_node_object_once_not_ready(&self) -> Instruction {
+        let node = quoted(&format!("node/{}", self.installation.node_name));
+        Instruction::new("delete the Node if it is this machine's old one, which stops being Ready within a minute. On a working control-plane node:")
+            .with_command(format!("{KUBECTL} wait {node} --for=condition=Ready=Unknown --timeout=2m && {KUBECTL} delete {node}"))
+    }
+
     fn reset(&self, follows_other_steps: bool) -> Instruction {
         let Installation {
             cri_socket,
             pki_dir,
             etcd_data_dir,
             ..
-        } = &self.installation;
+        } = self.installation;
         let mut command = vec!["kubeadm reset".to_owned()];
         command.extend(
             cri_socket
@@ -269,7 +262,7 @@ impl<'a> Planner<'a> {
             command.push(format!("--cert-dir {}", quoted(pki_dir)));
         }
 
-        let mut emptied = vec![pki_dir.as_str()];
+        let mut emptied = vec!["/etc/kubernetes/manifests", "/var/lib/kubelet", pki_dir];
         if self.snapshot.etcd.is_some() {
             emptied.push(etcd_data_dir.as_deref().unwrap_or("etcd's data directory"));
         } else {
@@ -283,9 +276,9 @@ impl<'a> Planner<'a> {
             ""
         };
         let mut step = Instruction::new(format!(
-            "{condition}reset {}. This empties {} on it:",
+            "{condition}reset {}. On it, this empties {}:",
             self.snapshot.node,
-            emptied.join(" and ")
+            emptied.join(", ")
         ));
         if self.snapshot.has_api_server {
             // With it, a reset can remove the member of another node (workflows/bugs/reset-removes-replacement.yaml).
@@ -293,9 +286,4 @@ impl<'a> Planner<'a> {
         }
         step.with_command(command.join(" "))
     }
-}
-
-fn has_quorum<'a>(voters: impl Iterator<Item = &'a ProbedMember>) -> bool {
-    let voters: Vec<&ProbedMember> = voters.collect();
-    voters.iter().filter(|voter| voter.is_healthy()).count() >= quorum(voters.len())
 }

@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use super::catalog::{CATALOG, Removal, Retry};
-use super::clean_up::{Refusal, plan_clean_up};
+use super::clean_up::plan_clean_up;
 use super::instruction::{Instruction, to_numbered_lines};
 use super::row::Row;
+use super::situation::{Grounds, Refusal};
 use super::snapshot_tests::{DOWN, Ports, UP, snapshot_with_peers};
 use super::template::PlaceholderValues;
 use joinder_model::event::NotCollected;
 use joinder_model::event::node_snapshot::{Installation, NodeSnapshot, Setup};
 
 /// A join has just promoted its member, and its kubelet has no certificate yet.
-fn half_joined_voter(peers: &[Ports]) -> NodeSnapshot {
+pub(super) fn half_joined_voter(peers: &[Ports]) -> NodeSnapshot {
     let mut snapshot = snapshot_with_peers(peers);
     snapshot.setup = Setup::WithoutCredentials;
     snapshot.installation = Some(Installation {
@@ -30,8 +31,18 @@ fn installation(snapshot: &mut NodeSnapshot) -> &mut Installation {
     snapshot.installation.as_mut().unwrap()
 }
 
+fn plan(snapshot: &NodeSnapshot, removals: &[Removal]) -> Result<Vec<Instruction>, Refusal> {
+    plan_clean_up(Grounds {
+        snapshot,
+        others: &[],
+        attempt: None,
+        removals,
+        data_dir: None,
+    })
+}
+
 fn print_plan(snapshot: &NodeSnapshot, removals: &[Removal]) -> String {
-    to_numbered_lines(&plan_clean_up(snapshot, removals).unwrap()).join("\n")
+    to_numbered_lines(&plan(snapshot, removals).unwrap()).join("\n")
 }
 
 #[test]
@@ -52,7 +63,7 @@ fn a_voter_is_only_removed_if_etcd_has_a_quorum_before_and_afterwards() {
 
                 let is_safe = up > down + usize::from(!is_own_up);
                 assert_eq!(
-                    plan_clean_up(&snapshot, &[]).is_ok(),
+                    plan(&snapshot, &[]).is_ok(),
                     is_safe,
                     "{up} {down} {is_own_up}"
                 );
@@ -64,7 +75,11 @@ fn a_voter_is_only_removed_if_etcd_has_a_quorum_before_and_afterwards() {
 #[test]
 fn one_doubtful_fact_is_enough_to_refuse() {
     type Change = fn(&mut NodeSnapshot);
-    let changes: [(Change, Refusal); 12] = [
+    let changes: [(Change, Refusal); 13] = [
+        (
+            |node| node.age = Some(Duration::from_mins(61)),
+            Refusal::FactsOutdated,
+        ),
         (
             |node| {
                 node.etcd.as_mut().unwrap().members[0].member.is_learner = true;
@@ -113,10 +128,7 @@ fn one_doubtful_fact_is_enough_to_refuse() {
         let mut snapshot = half_joined_voter(&[UP, UP]);
         change(&mut snapshot);
 
-        assert_eq!(
-            plan_clean_up(&snapshot, &[Removal::DeadVoter]),
-            Err(refusal)
-        );
+        assert_eq!(plan(&snapshot, &[Removal::DeadVoter]), Err(refusal));
     }
 }
 
@@ -135,8 +147,11 @@ fn a_worker_gets_only_a_reset_that_spares_etcd() {
 #[test]
 fn no_cause_has_a_destructive_command_of_its_own() {
     for cause in &CATALOG.causes {
-        let steps =
-            to_numbered_lines(&[&cause.repair, cause.detailed_repair()].concat()).join("\n");
+        let mut steps = [&cause.repair, cause.detailed_repair()].concat();
+        for sign in &cause.signs {
+            steps.extend_from_slice(cause.repair_for(sign, true));
+        }
+        let steps = to_numbered_lines(&steps).join("\n");
         for command in [
             "kubeadm reset",
             "member remove",

@@ -3,6 +3,7 @@
 use std::io::{self, BufRead};
 
 use super::attempt::{Outcome, Phase};
+use super::catalog::CATALOG;
 use super::error_quote::ErrorQuote;
 use super::etcdctl::EtcdctlOutput;
 use super::fact::Fact;
@@ -18,6 +19,8 @@ use joinder_system::repeated_lines::FoldedLine;
 /// Evidence from the logs of a run names the program and the node instead of a line.
 const NO_LINE_NUMBER: usize = 0;
 
+const MAX_SHORT_TEXT_BYTES: usize = 200;
+
 /// The input of a diagnosis. Its size does not depend on the length of the logs.
 #[derive(Clone, Debug, Default)]
 pub struct Clues {
@@ -32,6 +35,11 @@ pub struct Clues {
     pub(super) failed_node: Option<String>,
     /// The inspected node that the repair is for.
     pub(super) snapshot: Option<NodeSnapshot>,
+    pub(super) other_snapshots: Vec<NodeSnapshot>,
+    /// Whether the failed attempt is not in the input, but follows from the snapshot.
+    pub(super) is_attempt_inferred: bool,
+    /// The last text that was read, if it is one short line.
+    pub(super) short_text: Option<String>,
 }
 
 impl Clues {
@@ -87,6 +95,10 @@ impl Clues {
         let mut nodes = NodeTracker::default();
 
         read_lines(text, |line, line_number| {
+            if !line.trim().is_empty() {
+                self.short_text = (line_number == 1 && line.len() <= MAX_SHORT_TEXT_BYTES)
+                    .then(|| line.to_owned());
+            }
             let line = nodes.attribute(line);
             self.etcdctl.read_line(line.text);
             entry_joiner.push(&line, line_number, |entry| search.read_entry(entry));
@@ -120,7 +132,10 @@ impl Clues {
     /// Whether there is output of a cluster: a message that the catalog knows, a fatal line, or a member list.
     pub fn has_output(&self) -> bool {
         let has_known_message = self.sections.iter().any(|section| {
-            !section.matches.is_empty()
+            section
+                .matches
+                .keys()
+                .any(|key| !CATALOG.is_only_context(key.pattern_text))
                 || !section.crashes.is_empty()
                 || section.attempt.outcome.is_some()
         });

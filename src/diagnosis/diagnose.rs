@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::attempt::Command;
-use super::catalog::{CATALOG, Cause, ForeignSetup, Reproduction, Sign, Symptom};
+use super::catalog::{CATALOG, Cause, ForeignSetup, Reproduction, Sign, StoppedComponent, Symptom};
 use super::clues::Clues;
 use super::diagnosis::{
     Basis, Candidate, Diagnosis, Finding, ProvenCause, Undecided, UnfinishedCommand,
@@ -15,13 +15,12 @@ use super::fact::FactKind;
 use super::incident::Incident;
 use super::instruction::Instruction;
 use super::member_facts::fact_about;
+use super::message_part::describe_messages_containing;
 use super::pattern::Patterns;
 use super::repair::{RepairWriter, values_of_snapshot};
 use super::section::Message;
 use super::template::PlaceholderValues;
 use joinder_model::event::failure::Program;
-
-const TWO_VOTERS_WARNING: &str = "etcd has two voters, so a reset alone can cost the quorum";
 
 /// A symptom that the input shows.
 struct SeenSymptom {
@@ -156,13 +155,20 @@ fn diagnose_incident(incident: &Incident<'_>) -> Diagnosis {
         Finding::NoFailure {
             succeeded: incident.has_kubeadm_succeeded(),
             harmless: explain_harmless_messages(incident),
+            part_of: incident
+                .short_text()
+                .map(describe_messages_containing)
+                .unwrap_or_default(),
             unfinished: find_unfinished_command(incident),
             run_failure: None,
         }
     };
 
+    let has_failure = !matches!(finding, Finding::NoFailure { .. });
     Diagnosis {
         node: incident.node.clone(),
+        // A clean-up says what becomes of the member.
+        warning: warn_of_added_member(incident).filter(|_| has_failure && clean_up.is_empty()),
         finding,
         basis: match proofs
             .first()
@@ -219,6 +225,7 @@ fn find_symptoms_of_kubeadm(incident: &Incident<'_>) -> Vec<SeenSymptom> {
     for symptom in &CATALOG.symptoms {
         if incident.may_be_one_of(&symptom.commands)
             && let Some(message) = incident.find_kubeadm_message(&symptom.kubeadm_patterns)
+            && !has_equal_values(&message, symptom.differ.as_ref())
         {
             let origin = if message.is_from_retry() {
                 SymptomOrigin::Retries
@@ -234,6 +241,13 @@ fn find_symptoms_of_kubeadm(incident: &Incident<'_>) -> Vec<SeenSymptom> {
         symptoms.retain(SeenSymptom::is_in_final_error);
     }
     symptoms
+}
+
+fn has_equal_values(message: &Message<'_>, names: Option<&[String; 2]>) -> bool {
+    let values = message.values();
+    names.is_some_and(|[first, second]| {
+        values.get(first).is_some() && values.get(first) == values.get(second)
+    })
 }
 
 fn find_symptoms_in_logs(incident: &Incident<'_>) -> Vec<SeenSymptom> {
@@ -457,12 +471,12 @@ fn describe_cause(
     let foreign_origin = find_foreign_origin(first_proof, repairs.incident);
     let correction = match foreign_origin {
         Some(setup) => vec![Instruction::new(&setup.advice)],
-        None => repairs.correction(cause, &placeholders),
+        None => repairs.correction(cause, first_proof.sign, &placeholders),
     };
     let repair = if foreign_origin.is_some() || repairs.incident.snapshot().is_some() {
         [&correction, clean_up].concat()
     } else {
-        repairs.general_procedure(cause, &placeholders)
+        repairs.general_procedure(cause, first_proof.sign, &placeholders)
     };
 
     ProvenCause {
@@ -497,9 +511,13 @@ fn leave_undecided(
     placeholders: &PlaceholderValues,
 ) -> Undecided {
     let symptom = seen.symptom;
+    let mut placeholders = placeholders.clone();
+    for message in incident.find_kubeadm_messages(&CATALOG.addresses) {
+        placeholders.add_missing(message.values());
+    }
 
     let mut candidates: Vec<Candidate> = possible_causes(incident)
-        .filter(|cause| cause.can_lead_to(symptom))
+        .filter(|cause| cause.can_lead_to(symptom) && !has_seen_healthy(incident, cause.stops))
         .map(|cause| Candidate {
             id: &cause.id,
             title: &cause.title,
@@ -530,12 +548,19 @@ fn leave_undecided(
         evidence: [
             evidence_with_exited_components(evidence, incident),
             describe_learners(incident),
-            Vec::from_iter(warn_of_two_voters(incident)),
         ]
         .concat(),
         candidates,
         check: placeholders.fill(check),
         command: placeholders.fill(command),
+    }
+}
+
+fn has_seen_healthy(incident: &Incident<'_>, component: Option<StoppedComponent>) -> bool {
+    match component {
+        Some(StoppedComponent::Kubelet) if incident.has_fact(FactKind::KubeletWasHealthy) => true,
+        Some(_) => incident.has_fact(FactKind::ApiServerWasHealthy),
+        None => false,
     }
 }
 
@@ -556,11 +581,29 @@ fn evidence_with_exited_components(error: Vec<String>, incident: &Incident<'_>) 
 }
 
 /// A reset is what people try next, and `workflows/bugs/reset-after-failed-join.yaml` shows what it can cost.
-fn warn_of_two_voters(incident: &Incident<'_>) -> Option<String> {
-    let members = incident.members().iter();
-    let voter_count = members.filter(|member| !member.is_learner).count();
-    let is_quorum_at_risk = voter_count == 2 && incident.may_be_one_of(&[Command::Join]);
-    is_quorum_at_risk.then(|| TWO_VOTERS_WARNING.to_owned())
+fn warn_of_added_member(incident: &Incident<'_>) -> Option<String> {
+    let voters = incident
+        .members()
+        .iter()
+        .filter(|member| !member.is_learner);
+    let situation = match incident.find_fact(FactKind::OwnMember) {
+        _ if incident.has_fact(FactKind::LearnerOfWorkingNode) => return None,
+        Some(own) if own.values.get("own_learner").is_some() => {
+            "its learner stays in etcd, and blocks other joins"
+        }
+        Some(_) => "its member stays in etcd",
+        None if incident.has_fact(FactKind::MemberAdded) => "the added member stays in etcd",
+        None if voters.count() == 2
+            && incident.may_be_one_of(&[Command::Join])
+            && incident.attempt.has_failed() =>
+        {
+            "etcd has two voters"
+        }
+        None => return None,
+    };
+    Some(format!(
+        "{situation}. Do not just reset the node: that can cost the quorum"
+    ))
 }
 
 /// A learner is in the way of the next join, whatever has left it.

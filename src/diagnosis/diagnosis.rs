@@ -12,6 +12,9 @@ pub struct Diagnosis {
     pub node: Option<String>,
     #[serde(flatten)]
     pub finding: Finding,
+    /// What the failed join has left in etcd.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
     #[serde(skip)]
     pub(super) basis: Basis,
     /// Only from the snapshot of a node.
@@ -58,6 +61,9 @@ pub enum Finding {
         succeeded: bool,
         /// Messages that only look like errors, each with the reason.
         harmless: Vec<String>,
+        /// The known messages that contain the input, each with its meaning.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        part_of: Vec<String>,
         #[serde(skip)]
         unfinished: Option<UnfinishedCommand>,
         /// The task or invariant for which a run has failed, although no kubeadm command has.
@@ -125,9 +131,11 @@ impl Diagnosis {
             finding: Finding::NoFailure {
                 succeeded,
                 harmless: Vec::new(),
+                part_of: Vec::new(),
                 unfinished: None,
                 run_failure,
             },
+            warning: None,
             basis: Basis::Run,
             clean_up: Vec::new(),
         }

@@ -14,6 +14,8 @@ pub enum FactKind {
     UsedBefore,
     JoinedBefore,
     MemberAdded,
+    KubeletWasHealthy,
+    ApiServerWasHealthy,
 
     // From etcd's members.
     /// A learner of another node, on which no kubeadm is known to run.
@@ -24,6 +26,8 @@ pub enum FactKind {
     OwnMember,
     /// That member has started, and is still a learner.
     OwnLearnerStarted,
+    /// A learner that has caught up, on a node that the cluster has admitted.
+    LearnerOfWorkingNode,
     UnstartedVoter,
     /// A voter that does not answer, while others do.
     VoterDown,
@@ -59,6 +63,7 @@ pub enum FactKind {
     LostAddress,
     CertificateNotYetValid,
     CertificateExpired,
+    CaExpired,
     EtcdCaDiffers,
     /// etcd's data folder had a member's data before kubeadm began.
     OldEtcdData,
@@ -79,7 +84,9 @@ pub enum FactKind {
     NodeNotServing,
     EndpointDown,
 
-    // From watching an installer.
+    // From watching a run.
+    /// The node had joined and was reset, and its Node was not seen to be deleted.
+    NodeOutlivedReset,
     ResetTookQuorum,
     FailedJoinIgnored,
 
@@ -89,6 +96,8 @@ pub enum FactKind {
     /// A flag of all etcd members has the name or the address of one.
     EtcdFlagOfOneNode,
     ApiServerFlagOfOneNode,
+    /// The same for the kubelet, the scheduler or the controller manager.
+    SettingOfOneNode,
     RemovedApiServerFlag,
     AnonymousAuthOff,
     SeveralLearnersAllowed,

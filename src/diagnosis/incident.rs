@@ -123,6 +123,22 @@ impl<'a> Incident<'a> {
         self.clues.snapshot.as_ref()
     }
 
+    pub(super) fn other_snapshots(&self) -> &'a [NodeSnapshot] {
+        &self.clues.other_snapshots
+    }
+
+    /// `None` if the attempt is only inferred from the state of a node.
+    pub(super) fn pasted_attempt(&self) -> Option<&Attempt> {
+        (!self.clues.is_attempt_inferred).then_some(&self.attempt)
+    }
+
+    pub(super) fn short_text(&self) -> Option<&'a str> {
+        self.clues
+            .short_text
+            .as_deref()
+            .filter(|_| self.clues.sections.len() <= 1)
+    }
+
     /// Whether joinder has seen the failure on the node itself. A label in a text only shows where that was printed.
     pub(super) fn is_node_proven(&self) -> bool {
         self.node.is_some() && self.node == self.clues.failed_node
@@ -222,6 +238,22 @@ impl<'a> Incident<'a> {
 
     pub(super) fn find_kubeadm_message(&self, patterns: &'static Patterns) -> Option<Message<'_>> {
         self.find_unresolved_message(Some(Program::Kubeadm), patterns, &NO_PATTERNS)
+    }
+
+    /// Those of kubeadm's final error come first.
+    pub(super) fn find_kubeadm_messages(&self, patterns: &'static Patterns) -> Vec<Message<'_>> {
+        let mut messages = Vec::new();
+        for (section, relevance) in &self.sections {
+            let matches = patterns
+                .expanded
+                .iter()
+                .flat_map(|pattern| section.messages(pattern));
+            messages.extend(
+                matches.filter(|message| counts_as(Some(Program::Kubeadm), message, *relevance)),
+            );
+        }
+        messages.sort_by_key(Message::is_from_retry);
+        messages
     }
 
     /// Finds a message of `program` (`None`: of any program) that matches one of `patterns`, and that is not followed

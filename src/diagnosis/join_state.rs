@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use joinder_model::event::failure::{Listener, Program};
-use joinder_model::event::node_snapshot::{Installation, NodeSnapshot, ProbedMember, Setup};
+use joinder_model::event::node_snapshot::{NodeSnapshot, ProbedMember, Setup};
 
 /// Files that are older may be those of a node that has worked, and has lost the others since.
 const MAX_AGE_OF_FAILED_JOIN: Duration = Duration::from_hours(7 * 24);
+
+/// etcd promotes a learner that has this much of the leader's log.
+const CAUGHT_UP_PERCENT: u64 = 90;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum JoinState {
@@ -24,11 +27,15 @@ impl JoinState {
         if snapshot.facts.runs_kubeadm {
             return Self::Running;
         }
-        if snapshot
-            .own_member()
-            .is_some_and(|member| member.is_learner)
-        {
-            return Self::Unfinished;
+        if let Some(learner) = find_own_learner(snapshot) {
+            // An upgrade of etcd can turn the voter of a working node into a learner, and people replace members by hand.
+            let is_working =
+                snapshot.has_been_admitted() && has_caught_up(learner, snapshot) == Some(true);
+            return if is_working {
+                Self::Completed
+            } else {
+                Self::Unfinished
+            };
         }
         let Some(installation) = &snapshot.installation else {
             return if snapshot.setup == Setup::Complete {
@@ -38,7 +45,15 @@ impl JoinState {
             };
         };
 
-        let is_recent = was_configured_recently(snapshot, installation);
+        let has_manifest = snapshot.has_api_server || snapshot.etcd.is_some();
+        let is_untouched = snapshot.setup == Setup::NotConfigured
+            && !has_manifest
+            && !installation.has_been_admitted;
+        if is_untouched && !snapshot.may_have_process(Program::Kubelet) {
+            return Self::NotBegun;
+        }
+
+        let is_recent = was_configured_recently(snapshot);
         if is_recent && has_never_got_member(snapshot) {
             return Self::Unfinished;
         }
@@ -46,13 +61,9 @@ impl JoinState {
             return Self::Completed;
         }
 
-        let has_manifest = snapshot.has_api_server || snapshot.etcd.is_some();
         match snapshot.setup {
             Setup::Complete => Self::Completed,
             Setup::WithoutCredentials if is_recent => Self::Unfinished,
-            Setup::NotConfigured if !has_manifest && !snapshot.has_process(Program::Kubelet) => {
-                Self::NotBegun
-            }
             Setup::NotConfigured if is_recent && is_idle_next_to_cluster(snapshot) => {
                 Self::Unfinished
             }
@@ -61,10 +72,33 @@ impl JoinState {
     }
 }
 
-fn was_configured_recently(snapshot: &NodeSnapshot, installation: &Installation) -> bool {
-    installation.configured_at.is_some_and(|time| {
+pub(super) fn was_configured_recently(snapshot: &NodeSnapshot) -> bool {
+    let installation = snapshot.installation.as_ref();
+    let configured_at = installation.and_then(|installation| installation.configured_at);
+    configured_at.is_some_and(|time| {
         snapshot.facts.clock.duration_since(time).unsigned_abs() < MAX_AGE_OF_FAILED_JOIN
     })
+}
+
+pub(super) fn find_own_learner(snapshot: &NodeSnapshot) -> Option<&ProbedMember> {
+    let mut members = snapshot.members().iter();
+    members
+        .find(|probed| snapshot.is_own(&probed.member))
+        .filter(|probed| probed.member.is_learner)
+}
+
+/// Whether etcd would promote the learner. `None` if it has started, and its log or the leader's is not known.
+pub(super) fn has_caught_up(learner: &ProbedMember, snapshot: &NodeSnapshot) -> Option<bool> {
+    if !learner.member.has_started() {
+        return Some(false);
+    }
+    let status = learner.status.as_ref().ok()?;
+    let mut statuses = snapshot.members().iter().flat_map(|probed| &probed.status);
+    let leader = statuses.find(|other| other.leader == Some(other.id))?;
+    Some(
+        status.raft_index.saturating_mul(100)
+            >= leader.raft_index.saturating_mul(CAUGHT_UP_PERCENT),
+    )
 }
 
 /// An older kubeadm lets the kubelet register before it adds the member.
@@ -74,7 +108,7 @@ fn has_never_got_member(snapshot: &NodeSnapshot) -> bool {
         && !members
             .iter()
             .any(|probed| may_be_on_node(probed, snapshot))
-        && !snapshot.has_process(Program::Etcd)
+        && !snapshot.may_have_process(Program::Etcd)
 }
 
 pub(super) fn may_be_on_node(probed: &ProbedMember, snapshot: &NodeSnapshot) -> bool {
@@ -85,6 +119,6 @@ pub(super) fn may_be_on_node(probed: &ProbedMember, snapshot: &NodeSnapshot) -> 
 /// Whether kubeadm has only written files, and something else serves the cluster.
 fn is_idle_next_to_cluster(snapshot: &NodeSnapshot) -> bool {
     snapshot.etcd.is_none()
-        && !snapshot.has_process(Program::ApiServer)
+        && !snapshot.may_have_process(Program::ApiServer)
         && snapshot.facts.reaches(None, Listener::ApiServer)
 }

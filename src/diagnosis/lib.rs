@@ -7,7 +7,7 @@
 //!                                     Diagnosis ◀── causes and their corrections
 //! ```
 //!
-//! Text cannot prove where kubeadm ran. So only the snapshot of a node leads to a reset or a removal: see `clean_up.rs`.
+//! Text cannot prove where kubeadm ran. So only the snapshot of a node leads to a reset or a removal: see `situation.rs`.
 //!
 //! Pure, apart from reading the text that it is given.
 
@@ -23,6 +23,8 @@ mod diagnose;
 mod diagnosis;
 #[cfg(test)]
 mod doc_page;
+#[cfg(test)]
+mod doubt_tests;
 mod error_quote;
 mod etcdctl;
 mod fact;
@@ -34,6 +36,7 @@ mod line_origin;
 mod log_entries;
 mod manual;
 mod member_facts;
+mod message_part;
 mod obstacles;
 mod pattern;
 mod recorded_failure;
@@ -42,6 +45,7 @@ mod row;
 mod run_facts;
 mod search;
 mod section;
+mod situation;
 mod snapshot_facts;
 #[cfg(test)]
 mod snapshot_tests;

@@ -1,6 +1,9 @@
 //! Tells from prefixes and shell prompts on which node a pasted line was written.
 
+use std::sync::LazyLock;
+
 use joinder_model::event::upstream::kubeadm::parse_phase;
+use joinder_model::event::upstream::kubeadm_phases::all_phases;
 
 /// Further names count as unknown, so that memory does not grow with the input.
 const MAX_NODES: usize = 200;
@@ -9,7 +12,8 @@ const MAX_NODES: usize = 200;
 pub(super) const MAX_PREFIX_BYTES: usize = 120;
 
 /// Words that stand before a colon where a node's name could.
-const NOT_NODE_NAMES: [&str; 14] = [
+const NOT_NODE_NAMES: [&str; 17] = [
+    "debug",
     "err",
     "error",
     "fatal",
@@ -24,9 +28,22 @@ const NOT_NODE_NAMES: [&str; 14] = [
     "preflight",
     "stderr",
     "stdout",
+    "warn",
+    "warning",
 ];
-const LABEL_SEPARATORS: [&str; 3] = ["(remote-exec): ", "(local-exec): ", "| "];
+const LABEL_SEPARATORS: [&str; 7] = [
+    "(remote-exec): ",
+    "(local-exec): ",
+    "| ",
+    ": ",
+    ">> ",
+    "stdout] ",
+    "stderr] ",
+];
+const PROMPT_ENDS: [char; 5] = ['#', '$', '%', '>', '❯'];
 const ANSIBLE_RESULTS: [&str; 4] = ["fatal", "failed", "changed", "ok"];
+
+static PHASES: LazyLock<Vec<&str>> = LazyLock::new(all_phases);
 
 /// The start of a line such as `May 12 09:32:58 cp2 kubelet[812]: `.
 pub(super) struct JournalPrefix<'a> {
@@ -73,9 +90,14 @@ pub(super) struct NodeTracker {
 
 impl NodeTracker {
     pub(super) fn attribute<'a>(&'a mut self, line: &'a str) -> AttributedLine<'a> {
-        let heading = host_in_prompt(line).or_else(|| host_in_ansible_result(line));
+        let target_of_ssh = host_of_ssh(line);
+        let heading = target_of_ssh
+            .or_else(|| host_in_prompt(line))
+            .or_else(|| host_before_kubeadm(line))
+            .or_else(|| host_in_ansible_result(line));
         if let Some(host) = heading {
-            let runs_elsewhere = line.contains(" ssh ") || line.contains(" exec ");
+            let runs_elsewhere =
+                target_of_ssh.is_none() && (line.contains(" ssh ") || line.contains(" exec "));
             self.current = self.register(host).filter(|_| !runs_elsewhere);
         }
 
@@ -138,28 +160,63 @@ impl NodeTracker {
     }
 }
 
-/// Splits `cp2: TEXT` (Vagrant, pdsh), `cp2 (remote-exec): TEXT` (Terraform), `cp2 | TEXT` (Compose) and `[cp2] TEXT`.
+/// Splits a line into a word that something sets off, and its text: `cp2: TEXT` (Vagrant, pdsh), `cp2 (remote-exec): TEXT` (Terraform),
+/// `cp2 | TEXT` (Compose), `[root@cp2] TEXT`. A time may come first.
 fn split_first_word(line: &str) -> Option<(&str, &str)> {
-    let line = line.trim_start().trim_start_matches("==> ");
-    let (word, rest) = line.split_at(memchr::memchr(b' ', prefix_of(line))?);
+    let mut line = line.trim_start().trim_start_matches("==> ");
+    let (word, rest) = loop {
+        let (word, rest) = line.split_at(memchr::memchr2(b' ', b'\t', prefix_of(line))?);
+        if !is_time(word) {
+            break (word, rest);
+        }
+        line = rest.trim_start();
+    };
 
-    if let Some(label) = word.strip_suffix(':') {
-        // `cloud-init[812]:` is a process.
-        return (!label.ends_with(']')).then_some((label, &rest[1..]));
-    }
-    if let Some(label) = word
-        .strip_prefix('[')
-        .and_then(|word| word.strip_suffix(']'))
-    {
-        // Phases and log levels have no digit, and the time since the boot is a number.
-        let may_be_node =
-            label.contains(|c: char| c.is_ascii_digit()) && label.parse::<f64>().is_err();
-        return may_be_node.then_some((label, rest[1..].trim_start_matches("out: ")));
-    }
-    let text = LABEL_SEPARATORS
+    let after_separator = LABEL_SEPARATORS
         .iter()
-        .find_map(|separator| rest.trim_start().strip_prefix(separator))?;
-    Some((word, text))
+        .find_map(|separator| rest.trim_start().strip_prefix(separator));
+    let (label, text) = match after_separator.or_else(|| rest.strip_prefix('\t')) {
+        Some(text) => (word.trim_start_matches('['), text),
+        None => (
+            strip_decoration(word)?,
+            rest[1..].trim_start_matches("out: "),
+        ),
+    };
+    Some((label.rsplit('@').next()?, text))
+}
+
+/// `12:00:01`, `2027-01-02` or `[2027-01-02T12:00:01Z]`.
+fn is_time(word: &str) -> bool {
+    let word = word.trim_matches(['[', ']', ':']);
+    word.starts_with(|c: char| c.is_ascii_digit())
+        && word.contains([':', '-', '/'])
+        && word
+            .chars()
+            .all(|c| c.is_ascii_digit() || ":-/.,+TZ".contains(c))
+}
+
+/// The name in `cp2:`, `cp2>`, `[cp2]`, `[cp2]:`, `(cp2)` and `<cp2>`.
+fn strip_decoration(word: &str) -> Option<&str> {
+    let without_colon = word.strip_suffix(':');
+    let enclosed = [('[', ']'), ('(', ')'), ('<', '>')]
+        .into_iter()
+        .find_map(|(open, close)| {
+            without_colon
+                .unwrap_or(word)
+                .strip_prefix(open)?
+                .strip_suffix(close)
+        });
+
+    match enclosed {
+        // kubeadm's phases and the time since the boot are in brackets too.
+        Some(label) => {
+            Some(label).filter(|label| !PHASES.contains(label) && label.parse::<f64>().is_err())
+        }
+        // `cloud-init[812]:` is a process.
+        None => without_colon
+            .or(word.strip_suffix('>'))
+            .filter(|label| !label.ends_with(']')),
+    }
 }
 
 /// Whether both names are known, and differ in more than a domain that one of them leaves out.
@@ -198,6 +255,43 @@ fn host_in_prompt(line: &str) -> Option<&str> {
     let (user, rest) = line[..end].trim_start_matches([' ', '[']).split_once('@')?;
     let (host, _directory) = rest.split_once([':', ' '])?;
     is_host_name(user).then_some(host)
+}
+
+/// The text before a command of kubeadm, without `sudo`.
+fn text_before_kubeadm(line: &str) -> Option<&str> {
+    let start = memchr::memmem::find(prefix_of(line), b"kubeadm ")?;
+    let before = line[..start].trim_end_matches([' ', '"', '\'']);
+    Some(
+        before
+            .trim_end_matches("sudo")
+            .trim_end_matches([' ', '"', '\'']),
+    )
+}
+
+/// Reads `$ ssh root@cp2 kubeadm join`.
+fn host_of_ssh(line: &str) -> Option<&str> {
+    let (before, target) = text_before_kubeadm(line)?.rsplit_once(' ')?;
+    let is_ssh = before.split(' ').any(|word| word == "ssh");
+    target
+        .rsplit('@')
+        .next()
+        .filter(|host| is_ssh && is_host_name(host))
+}
+
+/// Reads any other prompt, such as `cp2:~ # `, `(venv) me@cp2 ~ % ` or `[cp2 ~]$ `. These only count before kubeadm, because they look
+/// like much else.
+fn host_before_kubeadm(line: &str) -> Option<&str> {
+    let prompt = text_before_kubeadm(line)?.strip_suffix(PROMPT_ENDS)?;
+    let from_host = match prompt.split_once('@') {
+        Some((_user, from_host)) => from_host,
+        None => prompt.trim_start_matches([' ', '[']),
+    };
+    let host = from_host.split([':', ' ', ']']).next()?;
+
+    let is_shell = host.starts_with("sh-") || host.starts_with("bash");
+    let has_letter = host.contains(|c: char| c.is_ascii_alphabetic());
+    let is_sentence = from_host.split(' ').count() > 4;
+    (is_host_name(host) && has_letter && !is_shell && !is_sentence).then_some(host)
 }
 
 /// Reads `fatal: [cp2]: FAILED!`, also after a timestamp, and `cp2 | FAILED`.

@@ -23,6 +23,9 @@ pub(super) struct Procedures {
     pub(super) failed_init: Vec<Instruction>,
     /// For a control-plane node that works, but lacks its label and taint.
     pub(super) late_failure: Vec<Instruction>,
+    /// Only for the nodes of a run, whose history is known.
+    pub(super) node_of_reset_machine: Vec<Instruction>,
+    own_node: Vec<Instruction>,
     dead_voter: Vec<Instruction>,
     abandoned_learner: Vec<Instruction>,
     old_etcd_data: Vec<Instruction>,
@@ -33,6 +36,7 @@ impl Procedures {
         match removal {
             Some(Removal::DeadVoter) => &self.dead_voter,
             Some(Removal::AbandonedLearner) => &self.abandoned_learner,
+            Some(Removal::OwnNode) => &self.own_node,
             Some(Removal::OldEtcdData) => &self.old_etcd_data,
             Some(Removal::OldKubeadmFiles) | None => &[],
         }

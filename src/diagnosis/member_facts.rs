@@ -150,14 +150,15 @@ pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
     };
     let description = format!("the member list has {role} {id} ({name_or_status}) at {url}");
 
-    // The texts in `causes/` refer to the member's id as `{member}` if it is the failed node's own member, and
-    // otherwise as `{learner}` or `{voter}`.
-    let placeholder = if kind == FactKind::OwnMember {
-        "member"
-    } else {
-        role
-    };
-    Fact::new(kind, description).with(placeholder, &member.id)
+    // The texts in `causes/` refer to the member's id as `{learner}` or `{voter}`, and to that of the failed node's own as `{member}`.
+    let fact = Fact::new(kind, description);
+    match kind {
+        FactKind::OwnMember if member.is_learner => fact
+            .with("member", &member.id)
+            .with("own_learner", &member.id),
+        FactKind::OwnMember => fact.with("member", &member.id),
+        _ => fact.with(role, &member.id),
+    }
 }
 
 #[cfg(test)]

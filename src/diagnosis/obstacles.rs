@@ -1,7 +1,10 @@
 //! What a join, a reset or an upgrade would meet now, by the snapshot of a control-plane node.
 
+use std::time::Duration;
+
 use serde::Serialize;
 
+use super::line_origin::are_different_hosts;
 use super::row::Row;
 use super::run_facts::alarm_lines;
 use super::snapshot_facts::{as_node, kubelet_credential_fact};
@@ -16,6 +19,9 @@ const NEARLY_FULL_PERCENT: u64 = 80;
 #[derive(Debug, Serialize)]
 pub struct NodeReport {
     node: String,
+    /// When its facts were saved, and how long ago; `None` if it was inspected just now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    saved: Option<String>,
     unread: Vec<String>,
     /// `None` on a node without stacked etcd.
     obstacles: Option<Obstacles>,
@@ -33,6 +39,9 @@ impl NodeReport {
     pub fn new(snapshot: &NodeSnapshot) -> Self {
         Self {
             node: snapshot.node.clone(),
+            saved: snapshot
+                .age
+                .map(|age| format!("{:.0}, {} ago", snapshot.facts.clock, describe_age(age))),
             unread: snapshot.unread.clone(),
             obstacles: Obstacles::find(snapshot),
         }
@@ -41,6 +50,7 @@ impl NodeReport {
     pub fn rows(&self) -> Vec<Row> {
         let mut rows = vec![
             Row::new("node", [self.node.clone()]),
+            Row::new("saved", self.saved.clone()),
             Row::new("not read", self.unread.clone()),
         ];
         // joinder 0.4 has also saved what it could read without root.
@@ -70,6 +80,15 @@ impl NodeReport {
     }
 }
 
+fn describe_age(age: Duration) -> String {
+    let minutes = age.as_secs() / 60;
+    match minutes / 60 {
+        0 | 1 => format!("{minutes} min"),
+        hours @ 2..48 => format!("{hours} hours"),
+        hours => format!("{} days", hours / 24),
+    }
+}
+
 impl Obstacles {
     fn find(snapshot: &NodeSnapshot) -> Option<Self> {
         let etcd = snapshot.etcd.as_ref()?;
@@ -82,6 +101,11 @@ impl Obstacles {
         obstacles.check_node(snapshot);
         for probed in &etcd.members {
             obstacles.check_member(probed, etcd.quota_bytes);
+        }
+        if snapshot.is_outdated() {
+            obstacles.reset.push(
+                "these facts are more than an hour old; inspect the node again first".to_owned(),
+            );
         }
         Some(obstacles)
     }
@@ -125,6 +149,12 @@ impl Obstacles {
             self.upgrade.push(obstacle.to_owned());
             return;
         };
+        if own_member.is_learner {
+            self.reset.push(
+                "a reset can leave this node's learner in the list, where it blocks all joins"
+                    .to_owned(),
+            );
+        }
         if own_member.is_learner || voters.len() == 1 {
             return;
         }
@@ -148,6 +178,12 @@ impl Obstacles {
             .is_some_and(|connection| connection.result != ConnectionResult::Open)
         {
             self.add_to_all("the cluster's endpoint does not respond".to_owned());
+        }
+        if is_endpoint(snapshot) {
+            self.reset.push(
+                "this node is the cluster's endpoint, so a reset cuts off every kubelet and client"
+                    .to_owned(),
+            );
         }
         if !snapshot.has_process(Program::Kubelet) || kubelet_credential_fact(snapshot).is_some() {
             self.upgrade.push(
@@ -190,5 +226,17 @@ impl Obstacles {
                 "the database of member {id} is nearly full: see `joinder explain etcd-rollback`"
             ));
         }
+    }
+}
+
+/// A virtual address does not count, because it moves to another node.
+fn is_endpoint(snapshot: &NodeSnapshot) -> bool {
+    let Some(endpoint) = as_node(snapshot).endpoint_connection() else {
+        return false;
+    };
+    let host = &endpoint.target.host;
+    match host.parse() {
+        Ok(address) => snapshot.facts.advertised_address == Some(address),
+        Err(_) => !are_different_hosts(Some(host), Some(&snapshot.node)),
     }
 }

@@ -55,12 +55,17 @@ impl Patterns {
     }
 }
 
-/// `a <b|c>` gives `a b` and `a c`.
+/// `a <b|c>` gives `a b` and `a c`. Angle brackets without a `|` are text.
 fn expand_choices(text: &str) -> Vec<String> {
-    let Some((before, from_choices)) = text.split_once('<') else {
+    let first_group = text.match_indices('<').find_map(|(start, _)| {
+        let (choices, after) = text[start + 1..].split_once('>')?;
+        choices
+            .contains('|')
+            .then_some((&text[..start], choices, after))
+    });
+    let Some((before, choices, after)) = first_group else {
         return vec![text.to_owned()];
     };
-    let (choices, after) = from_choices.split_once('>').unwrap_or((from_choices, ""));
 
     choices
         .split('|')
@@ -249,7 +254,7 @@ impl Pattern {
     }
 }
 
-fn condense(text: &str) -> Vec<u8> {
+pub(super) fn condense(text: &str) -> Vec<u8> {
     let mut condensed = Vec::new();
     condense_into(text, &mut condensed);
     condensed

@@ -10,7 +10,7 @@ etcdctl: |
 failedJoin:
 - go on only if it was `kubeadm join` that failed. Find the machine on which kubeadm itself ran, which need not be the one that printed its output. `pgrep kubeadm` must print nothing there
 - |
-  stop if there is no other working control-plane node: a reset would destroy the cluster. Also stop if the failed machine was a node before this join. To see that, run this on the working node:
+  stop if there is no other working control-plane node: a reset would destroy the cluster. Also stop if the failed machine was a node before this join, unless it was reset since. To see that, run this on the working node:
   kubectl get nodes -o wide
 - |
   for a worker, or with an external etcd, skip this step and the next two. Otherwise go on only if more than half of the other voters are healthy:
@@ -20,7 +20,7 @@ failedJoin:
   if a member has the failed machine's address, and no other machine has that address, remove it by the ID in the first column (retry if it has only just been promoted):
   etcdctl member remove ID
 - |
-  only if the list now lacks that address, and the failed machine has /etc/kubernetes/manifests/etcd.yaml, run this there. It empties /etc/kubernetes/pki and etcd's data directory. Add `--cri-socket` if the join had it:
+  only if the list now lacks that address, and the failed machine has /etc/kubernetes/manifests/etcd.yaml, run this there. It empties /etc/kubernetes/manifests, /etc/kubernetes/pki, /var/lib/kubelet and etcd's data directory. Add `--cri-socket` if the join had it:
   rm -f /etc/kubernetes/admin.conf
   kubeadm reset
 - |
@@ -44,6 +44,17 @@ lateFailure:
   kubectl --kubeconfig /etc/kubernetes/admin.conf label --overwrite node {node_name} node-role.kubernetes.io/control-plane= node.kubernetes.io/exclude-from-external-load-balancers=
   kubectl --kubeconfig /etc/kubernetes/admin.conf taint --overwrite node {node_name} node-role.kubernetes.io/control-plane:NoSchedule
 
+nodeOfResetMachine:
+- |
+  a reset does not delete the Node. On a control-plane node:
+  kubectl delete node {name}
+- reset {node}, and join again
+
+ownNode:
+- |
+  the Node of a machine that was reset stops being Ready within a minute, and that of another machine does not. On a working control-plane node:
+  kubectl wait node/{name} --for=condition=Ready=Unknown --timeout=2m && kubectl delete node/{name}
+
 deadVoter:
 - |
   on a working control-plane node, find that member's ID. If no member is healthy, follow `joinder explain recovery` instead:
@@ -55,7 +66,7 @@ deadVoter:
 
 abandonedLearner:
 - |
-  on a working control-plane node, check that the learner's row still ends in true, and that `pgrep kubeadm` prints nothing on its machine:
+  on a working control-plane node, check that the learner's row still ends in true, and that `pgrep kubeadm` prints nothing on its machine. If that machine is a Ready Node, stop, and see `joinder explain learner-not-promoted`:
   etcdctl member list
 - |
   its machine will need a clean-up before it joins. Only if both checks hold, remove the learner by the ID in the first column:
@@ -63,5 +74,5 @@ abandonedLearner:
 
 oldEtcdData:
 - |
-  only if no etcd runs or is installed as a service on that machine, and `etcdctl member list` on a working control-plane node lacks its address, put the data aside. With a manifest, etcd could start an empty cluster:
+  only before a join, if no etcd runs or is installed as a service on that machine, and `etcdctl member list` on a working control-plane node lacks its address, put the data aside. With a manifest, etcd could start an empty cluster:
   [ ! -e /etc/kubernetes/manifests/etcd.yaml ] && mv {data_dir}/member "$(mktemp -d {data_dir}-old-XXXX)"

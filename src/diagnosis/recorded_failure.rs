@@ -25,7 +25,7 @@ pub fn diagnose_case(case: &Case, is_selected: impl Fn(Stamp) -> bool) -> Vec<Di
         .iter()
         .filter(|failure| is_selected(failure.time))
         .filter(|failure| quorum_loss.is_none_or(|loss| failure.time < loss.time))
-        .map(diagnose_failure)
+        .map(|failure| diagnose_failure(case, failure))
         .chain(mistakes.map(diagnose_mistake))
         .collect()
 }
@@ -46,9 +46,26 @@ pub fn diagnose_unavailable_components(case: &Case) -> Vec<Diagnosis> {
         .collect()
 }
 
-fn diagnose_failure(failure: &KubeadmFailure) -> Diagnosis {
+fn diagnose_failure(case: &Case, failure: &KubeadmFailure) -> Diagnosis {
+    let mut clues = collect_clues(&failure.node, &failure.facts);
+    if has_joined_and_was_reset(case, failure) {
+        let description = format!(
+            "{} had joined, and was reset before this join",
+            failure.node
+        );
+        clues.add_fact(Fact::new(FactKind::NodeOutlivedReset, description));
+    }
     // One command gets one diagnosis.
-    diagnose(&collect_clues(&failure.node, &failure.facts)).remove(0)
+    diagnose(&clues).remove(0)
+}
+
+fn has_joined_and_was_reset(case: &Case, failure: &KubeadmFailure) -> bool {
+    let commands = case.history.commands.iter();
+    let mut earlier = commands.filter(|command| {
+        command.node == failure.node && command.began < failure.time && command.has_succeeded()
+    });
+    earlier.any(|command| command.args().setup().is_some())
+        && earlier.any(|command| command.args().is_reset())
 }
 
 fn diagnose_mistake(RecordedMistake { node, mistake, .. }: &RecordedMistake) -> Diagnosis {

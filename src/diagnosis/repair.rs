@@ -1,14 +1,15 @@
 //! What follows the correction of a cause: another attempt, or first a clean-up.
 
 use super::attempt::{Command, Phase, Role};
-use super::catalog::{Cause, Removal, Retry};
-use super::clean_up::{DEFAULT_PKI_DIR, Refusal, plan_clean_up, plan_move_of_old_data};
+use super::catalog::{Cause, Removal, Retry, Sign};
+use super::clean_up::{DEFAULT_PKI_DIR, plan_clean_up};
 use super::fact::FactKind;
 use super::incident::Incident;
 use super::instruction::Instruction;
 use super::join_state::JoinState;
 use super::line_origin::are_different_hosts;
 use super::manual::PROCEDURES;
+use super::situation::{Grounds, Refusal};
 use super::template::PlaceholderValues;
 use joinder_model::event::failure::Listener;
 use joinder_model::event::node_snapshot::NodeSnapshot;
@@ -22,12 +23,20 @@ pub(super) struct RepairWriter<'a> {
 }
 
 impl RepairWriter<'_> {
-    /// The steps that are printed for a cause. None of them destroys anything.
-    pub(super) fn correction(&self, cause: &Cause, values: &PlaceholderValues) -> Vec<Instruction> {
-        let mut steps = match self.incident.snapshot() {
-            Some(_) => cause.detailed_repair().to_vec(),
-            None => cause.repair.clone(),
-        };
+    /// The steps that are printed for a cause that this sign has proven. None of them destroys anything outside a test cluster.
+    pub(super) fn correction(
+        &self,
+        cause: &Cause,
+        sign: &Sign,
+        values: &PlaceholderValues,
+    ) -> Vec<Instruction> {
+        if sign.fact == Some(FactKind::NodeOutlivedReset) {
+            return self.fill(&PROCEDURES.node_of_reset_machine, values);
+        }
+
+        let mut steps = cause
+            .repair_for(sign, self.incident.snapshot().is_some())
+            .to_vec();
         if !self.may_need_clean_up(cause) {
             steps.extend(self.next_attempt(cause));
         }
@@ -38,9 +47,10 @@ impl RepairWriter<'_> {
     pub(super) fn general_procedure(
         &self,
         cause: &Cause,
+        sign: &Sign,
         values: &PlaceholderValues,
     ) -> Vec<Instruction> {
-        let mut steps = cause.detailed_repair().to_vec();
+        let mut steps = cause.repair_for(sign, true).to_vec();
         steps.extend_from_slice(PROCEDURES.for_removal(cause.removes));
         if self.needs_reset(cause) {
             steps.extend_from_slice(match self.incident.attempt.command {
@@ -65,12 +75,13 @@ impl RepairWriter<'_> {
         let state = JoinState::of(snapshot);
         let is_other_node =
             are_different_hosts(self.incident.node.as_deref(), Some(&snapshot.node));
-        let plan = match data_dir {
-            Some(data_dir) if state == JoinState::NotBegun && !is_other_node => {
-                plan_move_of_old_data(snapshot, data_dir).map(|step| vec![step])
-            }
-            _ => plan_clean_up(snapshot, &removals),
-        };
+        let plan = plan_clean_up(Grounds {
+            snapshot,
+            others: self.incident.other_snapshots(),
+            attempt: self.incident.pasted_attempt().filter(|_| !is_other_node),
+            removals: &removals,
+            data_dir: data_dir.filter(|_| !is_other_node),
+        });
         let is_expected = state == JoinState::Unfinished
             || causes.iter().any(|cause| self.may_need_clean_up(cause));
         match plan {
@@ -99,6 +110,16 @@ impl RepairWriter<'_> {
             attempt.failed_in == Some(Phase::Finish) && attempt.role == Some(Role::ControlPlane);
         if refusal == Refusal::HasJoined && has_failed_at_end && snapshot.has_api_server {
             steps.extend(self.fill(&PROCEDURES.late_failure, &values_of_snapshot(snapshot)));
+        } else if matches!(
+            refusal,
+            Refusal::FactsOutdated | Refusal::OtherNodeDisagrees
+        ) {
+            steps.push(
+                Instruction::new("inspect it again, with the same other input:")
+                    .with_command("sudo joinder explain --live"),
+            );
+        } else if refusal == Refusal::MayBeRestored {
+            steps.push(Instruction::new("move no data either before you know whose it is. `joinder explain clean-up` has the manual procedure"));
         } else if refusal == Refusal::QuorumAtRisk {
             steps.push(Instruction::new(
                 "start those members, or follow `joinder explain recovery`",
@@ -178,6 +199,10 @@ pub(super) fn values_of_snapshot(snapshot: &NodeSnapshot) -> PlaceholderValues {
         );
     }
     values.add("node_name", &snapshot.node.to_lowercase());
+    let mut members = snapshot.members().iter();
+    if let Some(voter) = members.find(|probed| !probed.member.is_learner && probed.is_healthy()) {
+        values.add("healthy_member", &voter.member.name);
+    }
     if let Some(endpoint) = snapshot.facts.connection(None, Listener::ApiServer) {
         values.add("api_server", &endpoint.target.host_and_port());
     }

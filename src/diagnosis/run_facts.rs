@@ -307,7 +307,12 @@ impl<'a> FailedCluster<'a> {
 
             if certificate.not_after < owner.facts.clock {
                 let description = format!("{subject} expired at {}", certificate.not_after);
-                facts.push(Fact::new(FactKind::CertificateExpired, description));
+                let kind = if path.ends_with("ca.crt") {
+                    FactKind::CaExpired
+                } else {
+                    FactKind::CertificateExpired
+                };
+                facts.push(Fact::new(kind, description));
             }
 
             let node_with_slow_clock = self

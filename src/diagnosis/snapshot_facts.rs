@@ -4,7 +4,7 @@ use super::attempt::{Attempt, Command, Outcome, Phase};
 use super::clues::Clues;
 use super::fact::{Fact, FactKind};
 use super::history::History;
-use super::join_state::JoinState;
+use super::join_state::{JoinState, find_own_learner};
 use super::member_facts::{fact_about, facts_of_member_list};
 use super::run_facts::{FailedCluster, Node, alarm_lines, facts_of_failed_nodes_member};
 use super::section::{Section, Source};
@@ -36,7 +36,18 @@ pub fn combine_with_snapshots(pasted: &Clues, snapshots: &[NodeSnapshot]) -> Vec
         .iter()
         .min_by_key(|snapshot| snapshot.setup == Setup::Complete)
         .cloned();
+    if let Some(subject) = &clues.snapshot {
+        clues.other_snapshots = snapshots_of_other_nodes(subject, snapshots);
+    }
     vec![clues]
+}
+
+fn snapshots_of_other_nodes(
+    subject: &NodeSnapshot,
+    snapshots: &[NodeSnapshot],
+) -> Vec<NodeSnapshot> {
+    let others = snapshots.iter().filter(|other| other.node != subject.node);
+    others.cloned().collect()
 }
 
 fn clues_of_broken_node(
@@ -54,6 +65,7 @@ fn clues_of_broken_node(
         clues.failed_node = Some(subject.node.clone());
     }
     clues.snapshot = Some(subject.clone());
+    clues.other_snapshots = snapshots_of_other_nodes(subject, snapshots);
     if let Some(attempt) = failed_join {
         clues.add_fact(Fact::new(
             FactKind::UnfinishedJoin,
@@ -66,6 +78,7 @@ fn clues_of_broken_node(
                 .flat_map(facts_of_failed_nodes_member),
         );
         if !has_pasted_failure {
+            clues.is_attempt_inferred = true;
             let source = Source::log(Program::Kubeadm, &subject.node);
             clues.sections.push(Section {
                 attempt,
@@ -74,6 +87,11 @@ fn clues_of_broken_node(
         }
     }
     clues.facts.extend(kubelet_credential_fact(subject));
+    if let Some(learner) = find_own_learner(subject)
+        && JoinState::of(subject) == JoinState::Completed
+    {
+        clues.add_fact(fact_about(FactKind::LearnerOfWorkingNode, &learner.member));
+    }
 
     let cluster = cluster_around(subject, snapshots);
     // Until kubeadm has configured the kubelet, it is meant to be down.
@@ -256,7 +274,7 @@ fn add_cluster_facts(clues: &mut Clues, observer: &NodeSnapshot, snapshots: &[No
         if !probed.member.is_learner && !observer.is_own(&probed.member) {
             clues
                 .facts
-                .extend(fact_of_other_voter(&observer.node, probed));
+                .extend(fact_of_other_voter(observer, probed, snapshots));
         }
     }
 
@@ -269,14 +287,26 @@ fn add_cluster_facts(clues: &mut Clues, observer: &NodeSnapshot, snapshots: &[No
     }
 }
 
-/// Tells a voter that is down from one with a single blocked port.
-fn fact_of_other_voter(observer: &str, probed: &ProbedMember) -> Option<Fact> {
+/// Tells a voter that is down from one that only the observer cannot reach.
+fn fact_of_other_voter(
+    observer: &NodeSnapshot,
+    probed: &ProbedMember,
+    snapshots: &[NodeSnapshot],
+) -> Option<Fact> {
     use ConnectionResult::{NoRoute, Open, TimedOut};
+
+    let witness = snapshots.iter().find(|other| {
+        let mut probes = other.members().iter();
+        other.is_contemporary_with(observer)
+            && probes.any(|seen| seen.member.id == probed.member.id && seen.is_healthy())
+    });
+    let observer = &observer.node;
 
     let kind = match (&probed.status, probed.client_port, probed.peer_port) {
         (Ok(_), _, Open) => return None,
         (Ok(_), _, _) => FactKind::PeerPortBlocked,
         (Err(_), TimedOut | NoRoute, Open) => FactKind::ClientPortBlocked,
+        (Err(_), _, _) if witness.is_some() => FactKind::ClientPortBlocked,
         (Err(_), _, _) => FactKind::VoterDown,
     };
 
@@ -286,6 +316,9 @@ fn fact_of_other_voter(observer: &str, probed: &ProbedMember) -> Option<Fact> {
         "{}; {observer} gets {status} status, its client port {}, and its peer port {}",
         fact.description, probed.client_port, probed.peer_port
     );
+    if let Some(witness) = witness.filter(|_| probed.status.is_err()) {
+        fact.description = format!("{}; {} finds it healthy", fact.description, witness.node);
+    }
     Some(
         fact.with("client", observer)
             .with("server", &probed.member.name),

@@ -52,6 +52,7 @@ pub(super) fn snapshot_with_peers(peers: &[Ports]) -> NodeSnapshot {
         unread: Vec::new(),
         installation: None,
         members_without_manifest: Vec::new(),
+        age: None,
     }
 }
 
@@ -78,7 +79,11 @@ fn a_reset_has_an_obstacle_if_the_quorum_needs_the_node() {
         (&[UP, DOWN], "the quorum needs"),
         (&[DOWN, DOWN], "this node reaches no quorum"),
     ] {
-        let text = Row::to_text(&NodeReport::new(&snapshot_with_peers(peers)).rows());
+        let mut snapshot = snapshot_with_peers(peers);
+        // Otherwise the node would be the cluster's endpoint.
+        snapshot.facts.advertised_address = None;
+
+        let text = Row::to_text(&NodeReport::new(&snapshot).rows());
 
         assert!(text.contains(&format!("reset     {obstacle}")), "{text}");
     }

@@ -1,6 +1,11 @@
 //! What `--config`, `lint` and `--pod-template` say about users' files. The translation itself is tested in `src/cluster`.
 
+use std::fs;
+
+use tempfile::TempDir;
+
 use crate::labelled_inputs::check_labelled_inputs;
+use crate::support::{joinder, path_arg, stderr_of};
 
 #[test]
 fn each_labelled_file_gets_its_answer() {
@@ -13,4 +18,25 @@ fn each_labelled_file_gets_its_answer() {
 #[test]
 fn each_labelled_workflow_gets_its_answer() {
     check_labelled_inputs("tests/data/workflow-mistakes", "run --dry-run");
+}
+
+#[test]
+fn the_carets_stay_below_their_text_behind_a_masked_secret() {
+    let key = "aaaa1111".repeat(8);
+    let join = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: JoinConfiguration";
+    for text in [
+        format!("{join}\ncontrolPlane: {{certificateKey: {key}, oops: 1}}\n"),
+        format!("{join}\ndiscovery: {{tlsBootstrapToken: abcdef.aaaa1111aaaa1111, oops: 1}}\n"),
+    ] {
+        let directory = TempDir::new().expect("a directory");
+        let file = directory.path().join("join.yaml");
+        fs::write(&file, text).expect("written");
+
+        let printed = stderr_of(&joinder(&["lint", path_arg(&file)]));
+
+        let column_of = |text: &str| printed.lines().find_map(|line| line.find(text));
+        assert!(!printed.contains("aaaa1111"), "{printed}");
+        assert!(column_of("^^^^").is_some(), "{printed}");
+        assert_eq!(column_of("oops: 1"), column_of("^^^^"), "{printed}");
+    }
 }

@@ -163,14 +163,15 @@ fn input_without_a_failure_gets_a_clear_answer() {
 }
 
 #[test]
-fn the_last_line_of_an_etcd_upgrade_asks_for_a_rollback_before_it_advises_a_retry() {
+fn the_last_line_of_an_etcd_upgrade_asks_for_a_rollback_first() {
     let printed = stdout_of(&explain_text(include_str!(
         "../data/explain/upgrade-hash-unchanged.txt"
     )));
 
     let check = printed.find("Rolling back etcd data").expect("the check");
-    let retry = printed.find("command again").expect("the retry");
-    assert!(check < retry, "{printed}");
+    let other_advice = printed.find("upgrade diff").expect("other advice");
+    assert!(check < other_advice, "{printed}");
+    assert!(!printed.contains("command again"), "{printed}");
 }
 
 #[test]
@@ -349,6 +350,11 @@ fn a_run_that_has_failed_without_kubeadm_is_said_to_have_failed() {
 fn no_labelled_input_gets_a_destructive_command_or_a_long_answer() {
     for entry in fs::read_dir("tests/data/explain").expect("the inputs") {
         let path = entry.expect("a file").path();
+        // These facts prove a failed join.
+        let may_get_clean_up = ["facts-59-minutes-old.json", "facts-cannot-reach-cp2.json"];
+        if path.is_dir() || may_get_clean_up.iter().any(|name| path.ends_with(name)) {
+            continue;
+        }
 
         let text = stdout_of(&explain(
             &[("join.log", &fs::read(&path).expect("read"))],
@@ -429,4 +435,62 @@ fn a_run_that_has_failed_without_kubeadm_gets_the_cause_in_the_last_log_of_a_nod
 
     assert_eq!(printed["diagnoses"][1]["node"], "cp2");
     assert_eq!(printed["diagnoses"][1]["causes"][0]["id"], "old-etcd-data");
+}
+
+/// Otherwise the success of one node would end the failure of the other.
+#[test]
+fn nodes_are_told_apart_by_any_prefix_or_prompt() {
+    const JOINED: &str = "This node has joined the cluster:";
+    let prefixes = [
+        "NODE> ",
+        "[NODE]: ",
+        "NODE : ",
+        "12:00:01 NODE: ",
+        "(NODE) ",
+        "NODE\t",
+        "[NODE stdout] ",
+        "NODE >> ",
+        "[root@NODE] ",
+        "<NODE> ",
+    ]
+    .map(|prefix| format!("{prefix}[preflight] Running pre-flight checks\n{prefix}TEXT\n"));
+    let prompts = [
+        "NODE:~ # ",
+        "me@NODE ~ % sudo ",
+        "(venv) me@NODE:~$ sudo ",
+        "[NODE ~]$ ",
+        "$ ssh root@NODE ",
+    ]
+    .map(|prompt| format!("{prompt}kubeadm join\n[preflight] Running pre-flight checks\nTEXT\n"));
+
+    for form in prefixes.iter().chain(&prompts) {
+        let text = [("cp2", NOT_STARTED.trim_end()), ("cp3", JOINED)]
+            .map(|(node, text)| form.replace("NODE", node).replace("TEXT", text))
+            .concat();
+
+        let printed = stdout_of(&explain_text(&text));
+
+        assert!(printed.contains("undecided"), "{text}{printed}");
+    }
+}
+
+#[test]
+fn five_candidates_are_listed_and_the_others_are_kept() {
+    let files = [("join.log", NOT_STARTED.as_bytes())];
+    let json = json_of(&explain(&files, &["-o", "json"]));
+    let candidates = json["diagnoses"][0]["candidates"]
+        .as_array()
+        .expect("a list");
+    let count_listed = |flags: &[&str]| {
+        let printed = stdout_of(&explain(&files, flags));
+        let text = printed.split_whitespace().collect::<Vec<_>>().join(" ");
+        let titles = candidates
+            .iter()
+            .filter_map(|candidate| candidate["title"].as_str());
+        titles.filter(|title| text.contains(title)).count()
+    };
+
+    assert!(candidates.len() > 5);
+    assert_eq!(count_listed(&[]), 5);
+    assert_eq!(count_listed(&["-v"]), candidates.len());
 }

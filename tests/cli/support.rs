@@ -5,12 +5,16 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
+/// Less than an hour after the facts in `tests/data` were saved.
+const CLOCK: &str = "2026-12-27T20:30:00Z";
+
 pub(crate) fn command(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_joinder"));
     command
         .args(args)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .env("DOCKER_HOST", "unix:///nonexistent/engine.sock")
+        .env("JOINDER_TEST_CLOCK", CLOCK)
         .env("COLUMNS", "100");
     command
 }

@@ -40,8 +40,8 @@ fn control_plane_node() -> StubMachine {
     node
 }
 
-/// Pastes the blocks that have one of `commands` into one shell, with `backup` filled in and with paths inside the node's directory.
-fn paste_blocks(node: &StubMachine, commands: &[&str], backup: &str) -> Output {
+/// Pastes the blocks that have one of `commands` into one shell, with `value` for the placeholder and with paths inside the node's directory.
+fn paste_blocks(node: &StubMachine, commands: &[&str], value: &str) -> Output {
     let mut script: String = blocks("docs/guides/recovery.md")
         .into_iter()
         .map(|block| block.text)
@@ -54,8 +54,8 @@ fn paste_blocks(node: &StubMachine, commands: &[&str], backup: &str) -> Output {
         .expect("the first block");
     script.insert_str(0, &definitions.text);
 
-    for placeholder in ["backup=FILE", "backup=DIR"] {
-        script = script.replace(placeholder, &format!("backup={backup}"));
+    for placeholder in ["=FILE", "=DIR", "=ADDRESS"] {
+        script = script.replace(placeholder, &format!("={value}"));
     }
     for directory in ["/etc/", "/root/", "/run/", "/var/"] {
         script = script.replace(directory, &format!(".{directory}"));
@@ -174,4 +174,34 @@ fn the_data_stays_if_the_running_etcd_cannot_be_listed() {
     );
 
     assert_eq!(node.read(DATABASE).as_deref(), Some("live"));
+}
+
+#[test]
+fn a_member_is_selected_by_its_address_even_if_it_never_started() {
+    let members = "\
+a1b2c3d4e5f60711, started, cp1, https://192.0.2.1:2380, https://192.0.2.1:2379, false
+c1b2c3d4e5f60733, started, cp2, https://[2001:db8::2]:2380, https://[2001:db8::2]:2379, false
+b1b2c3d4e5f60722, unstarted, , https://192.0.2.13:2380, , true";
+    for (address, removed) in [
+        ("192.0.2.13", Some("b1b2c3d4e5f60722")),
+        ("192.0.2.1", Some("a1b2c3d4e5f60711")),
+        ("2001:db8::2", Some("c1b2c3d4e5f60733")),
+        ("192.0.2.9", None),
+    ] {
+        let node = control_plane_node();
+        node.stub(
+            "bin/crictl",
+            &format!("case $* in *'member list') echo '{members}' ;; esac"),
+        );
+        node.stub("bin/kubectl", "");
+
+        paste_blocks(&node, &["member remove"], address);
+
+        let calls = node.calls();
+        let id = calls
+            .lines()
+            .find_map(|call| call.split_once("member remove "));
+        assert_eq!(id.map(|(_, id)| id), removed, "{calls}");
+        assert_eq!(calls.contains("delete node"), removed.is_some(), "{calls}");
+    }
 }

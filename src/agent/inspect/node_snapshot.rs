@@ -95,6 +95,7 @@ pub async fn take_snapshot(etcd_access: &EtcdAccess) -> NodeSnapshot {
         unread,
         installation,
         members_without_manifest,
+        age: None,
     }
 }
 

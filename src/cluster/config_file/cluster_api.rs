@@ -267,17 +267,21 @@ fn convert_for_kubeadm(node: &mut YamlNode, reader: &mut Reader) {
         YamlValue::List(items) => {
             // A flag or a volume is useless without one of its fields.
             items.retain(|item| {
+                let name = item
+                    .get("name")
+                    .and_then(YamlNode::as_scalar)
+                    .map_or("", |scalar| &scalar.text);
                 let fields = item.entries().iter().map(|entry| &entry.node);
                 fields
                     .chain([item])
-                    .all(|value| check_is_filled(value, reader))
+                    .all(|value| check_setting_is_filled(name, value, reader))
             });
             for item in items {
                 convert_for_kubeadm(item, reader);
             }
         }
         YamlValue::Map(entries) => {
-            entries.retain(|entry| check_is_filled(&entry.node, reader));
+            entries.retain(|entry| check_setting_is_filled(&entry.key, &entry.node, reader));
             for entry in entries {
                 convert_duration(entry);
                 convert_for_kubeadm(&mut entry.node, reader);
@@ -308,6 +312,32 @@ fn filled_text<'a>(node: &'a YamlNode, reader: &mut Reader) -> Option<&'a str> {
     let scalar = node.as_scalar()?;
     let is_usable = !scalar.is_null() && !scalar.text.is_empty() && check_is_filled(node, reader);
     is_usable.then_some(&scalar.text)
+}
+
+/// Also warns of a value that each machine fills in, unless a test node gets its own for that setting anyway.
+fn check_setting_is_filled(name: &str, node: &YamlNode, reader: &mut Reader) -> bool {
+    const NODE_IDENTITY: [&str; 5] = [
+        "name",
+        "advertiseAddress",
+        "hostname-override",
+        "node-ip",
+        "provider-id",
+    ];
+
+    let warning_count = reader.warnings.len();
+    let is_filled = check_is_filled(node, reader);
+    if !is_filled && reader.warnings.len() == warning_count && !NODE_IDENTITY.contains(&name) {
+        let subject = if name.is_empty() {
+            "this".to_owned()
+        } else {
+            format!("`{name}`")
+        };
+        reader.warn(
+            node.position,
+            format!("{subject} is left out, because only a real machine can fill in its value"),
+        );
+    }
+    is_filled
 }
 
 /// Returns whether a value is free of variables, and warns of one that the user could fill in.

@@ -86,7 +86,8 @@ pub(super) fn find_kubeadm_documents(text: &str) -> Vec<String> {
     let lines: Vec<&str> = text.lines().collect();
     find_maps(&lines, declares_cluster_or_join)
         .into_iter()
-        .map(|document| lines[document].join("\n"))
+        // Each line keeps its number.
+        .map(|document| "\n".repeat(document.start) + &lines[document].join("\n"))
         // Without an `apiVersion` it is a patch or an excerpt, in which a missing key means nothing.
         .filter(|document| document.contains("apiVersion: kubeadm.k8s.io/"))
         .collect()

@@ -157,7 +157,7 @@ fn warn_of_unknown_cgroup_driver(document: &Document, reader: &mut Reader) {
     if let Some(driver) = document.text("/cgroupDriver")
         && !matches!(driver, "systemd" | "cgroupfs")
     {
-        reader.warn(
+        reader.warn_of_refusal(
             document.position("/cgroupDriver"),
             "the kubelet only knows `systemd` and `cgroupfs`; the test cluster has its own value",
         );

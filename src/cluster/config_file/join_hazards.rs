@@ -5,11 +5,15 @@ use serde_json::Value;
 
 use super::address_flags::{API_SERVER_ADDRESS_FLAGS, ETCD_LISTEN_FLAGS, machines_in_list};
 use super::change_report::ConfigReport;
-use super::document::{API_SERVER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT, ETCD_FLAGS};
+use super::document::{
+    API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT, ETCD_FLAGS,
+    KUBELET_CONFIGURATION, SCHEDULER_FLAGS,
+};
 use super::hidden_mistakes::is_endpoint;
 use super::host_scanner::WrittenHost;
 use super::read::{ConfigFile, Format};
 use super::removed_settings::removed_flags;
+use super::value_rule::is_placeholder;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
 use crate::kubeadm::version_rules::VersionRules;
 use joinder_diagnosis::{Fact, FactKind};
@@ -74,6 +78,9 @@ impl ConfigFile {
                 hazards.extend(etcd_hazards(document));
                 hazards.extend(version.and_then(|version| too_old_etcd(document, version)));
                 hazards.extend(api_server_hazards(document, version));
+                hazards.extend(bind_address_hazards(document));
+            } else if document.kind == KUBELET_CONFIGURATION {
+                hazards.extend(kubelet_hazards(document));
             } else if document.kind == JOIN_CONFIGURATION {
                 hazards.extend(self.advertised_address_hazard(document));
             }
@@ -132,7 +139,7 @@ fn endpoint_hazard(cluster: &Document) -> Option<Fact> {
             FactKind::NoEndpoint,
             "the ClusterConfiguration has no `controlPlaneEndpoint`",
         )),
-        Some(endpoint) if is_endpoint(endpoint) => None,
+        Some(endpoint) if is_endpoint(endpoint) || is_placeholder(endpoint) => None,
         Some(_) => Some(Fact::new(
             FactKind::InvalidEndpoint,
             "`controlPlaneEndpoint` is not HOST or HOST:PORT",
@@ -205,6 +212,34 @@ fn api_server_hazards(cluster: &Document, version: Option<&Version>) -> Vec<Fact
         }
     }
 
+    facts
+}
+
+fn bind_address_hazards(cluster: &Document) -> impl Iterator<Item = Fact> {
+    [
+        (CONTROLLER_MANAGER_FLAGS, "controller manager"),
+        (SCHEDULER_FLAGS, "scheduler"),
+    ]
+    .into_iter()
+    .filter_map(|(pointer, component)| Flags::new(cluster, pointer, component).get("bind-address"))
+    .filter(|flag| has_address_of_one_node(flag.value))
+    .map(|flag| flag.to_fact(FactKind::SettingOfOneNode))
+}
+
+/// kubeadm gives the kubelet's configuration to every node that joins.
+fn kubelet_hazards(kubelet: &Document) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    for key in ["address", "healthzBindAddress", "providerID"] {
+        if let Some(value) = kubelet.text(&format!("/{key}"))
+            && (key == "providerID" || has_address_of_one_node(value))
+            && !is_placeholder(value)
+        {
+            facts.push(Fact::new(
+                FactKind::SettingOfOneNode,
+                format!("every kubelet gets `{key}: {value}`"),
+            ));
+        }
+    }
     facts
 }
 

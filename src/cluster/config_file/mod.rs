@@ -30,6 +30,7 @@ mod pod_ranges;
 mod read;
 mod removed_settings;
 mod shape;
+mod skipped_phases;
 mod subnet_checks;
 #[cfg(test)]
 mod tests;

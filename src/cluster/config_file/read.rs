@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use super::change_report::ConfigReport;
 use super::cluster_api::{has_control_plane, read_cluster_api};
 use super::conflicts::{check_repeated_kinds, warn_of_conflicts};
 use super::document::Document;
@@ -14,6 +15,7 @@ use super::hidden_mistakes::{
 use super::kept_mistakes::warn_of_mistakes_in_kept_values;
 use super::kind_cluster::{has_api_version_of_kind, is_kind_cluster, read_kind_cluster};
 use super::needed_files::warn_of_unmounted_files;
+use super::skipped_phases::warn_of_unknown_phases;
 use super::subnet_checks::{
     warn_of_dns_outside_services, warn_of_invalid_subnets, warn_of_mixed_ip_families,
 };
@@ -183,7 +185,11 @@ impl ConfigFile {
 
     /// Whether the file has a mistake that stops kubeadm on the user's machines. One of its warnings names it.
     pub fn is_refused_by_kubeadm(&self) -> bool {
-        self.has_refusal
+        let mut report = ConfigReport::default();
+        if let Some(version) = self.stated_version() {
+            self.warn_of_removed_settings(&version, &mut report);
+        }
+        self.has_refusal || !report.warnings.is_empty()
     }
 
     pub(super) fn documents_of_kind(&self, kind: &str) -> impl Iterator<Item = &Document> {
@@ -228,6 +234,7 @@ fn check_documents(documents: &[Document], format: Format, reader: &mut Reader) 
     warn_of_invalid_subnets(documents, reader);
     warn_of_dns_outside_services(documents, reader);
     warn_of_conflicts(documents, reader);
+    warn_of_unknown_phases(documents, reader);
     warn_of_unmounted_files(documents, reader);
 }
 

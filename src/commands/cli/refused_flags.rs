@@ -42,6 +42,8 @@ pub(super) fn refused_flags() -> impl Iterator<Item = Arg> {
             .value_name("VALUE")
             .hide(true)
             .num_args(0..=1)
+            // Otherwise the error would call the next argument an invalid value.
+            .require_equals(true)
             .default_missing_value("true")
             .value_parser(move |_: &str| Err::<String, _>(advice))
     })

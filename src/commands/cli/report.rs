@@ -7,7 +7,7 @@ use crate::explore;
 use crate::qualify::ComparisonFolder;
 use crate::runner::Replay;
 use joinder_model::ledger;
-use joinder_model::record::{self, RecordError, events_file};
+use joinder_model::record::{self, RecordError, events_file, find_run_of_case};
 
 /// Prints a table of the results in ledgers, the files in which `joinder run --repeat` writes one line for each run of a case.
 pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
@@ -27,7 +27,7 @@ pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
 }
 
 pub(super) fn print_issue(run: &Path) -> CommandResult {
-    let issue = joinder_report::render_issue(run_folder(run)?)?;
+    let issue = joinder_report::render_issue(&run_folder(run)?)?;
     stderr::warn_each(&issue.warnings);
     stdout::print_document(&issue.markdown)
 }
@@ -35,7 +35,7 @@ pub(super) fn print_issue(run: &Path) -> CommandResult {
 /// Writes a run's report files again from its events, and prints the path of its page. With `other_run`, also writes a page that
 /// compares the two runs, and prints that path instead.
 pub(super) fn rebuild_report(run: &Path, other_run: Option<&Path>, verbose: bool) -> CommandResult {
-    let folder = run_folder(run)?;
+    let folder = &run_folder(run)?;
     let rebuilt = joinder_report::rebuild_report(folder)?;
     let summary = if verbose {
         &rebuilt.verbose_summary
@@ -72,12 +72,15 @@ fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RecordError> {
 
 /// The folder of a run, which the user may name by the folder itself or by the events file in it. Any other file, and `-` for
 /// standard input, is refused.
-fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
+fn run_folder(path: &Path) -> Result<PathBuf, EnvironmentError> {
     let is_stdin = path == Path::new("-");
     let may_be_folder = !is_stdin && !path.is_file();
     if may_be_folder {
         refuse_folder_of_many_runs(path)?;
-        return Ok(path);
+        let is_run = events_file(path).exists();
+        return Ok(find_run_of_case(path)
+            .filter(|_| !is_run)
+            .unwrap_or_else(|| path.to_owned()));
     }
 
     // The parent of a bare file name is the empty path.
@@ -88,7 +91,7 @@ fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
     // The name of the events file depends on whether the folder has it compressed.
     let is_events_file = path.file_name() == events_file(folder).file_name();
     if is_events_file {
-        return Ok(folder);
+        return Ok(folder.to_owned());
     }
     Err(EnvironmentError(format!(
         "{} is not the directory of a run, into which the report is written; for a ledger, use --rounds",

@@ -4,6 +4,7 @@ frequency: occasional
 endsIn: [member-not-started, api-server-not-ready]
 explains: [etcd-address-of-one-node, api-server-address-of-one-node]
 ruledOutBy: [worker, own-learner-started]
+stops: api-server
 signs:
 - fact: foreign-advertised-address
   says: "{node} advertises {address}, which none of its interfaces has"

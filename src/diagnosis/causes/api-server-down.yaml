@@ -3,6 +3,7 @@ about: It may crash again and again, so that a join fails only sometimes.
 frequency: common
 endsIn: [api-refused, api-silent]
 explains: [endpoint-unreachable]
+stops: api-server
 signs:
 - fact: no-api-server
 repair:

@@ -4,6 +4,7 @@ frequency: occasional
 endsIn: [api-refused, api-server-not-ready, upgraded-pod-down]
 ruledOutBy: [worker]
 hints: [static Pod hash for component kube-apiserver]
+stops: api-server
 signs:
 - symptom: api-server-not-ready
   apiServer: ["Error: unknown flag: {flag}"]

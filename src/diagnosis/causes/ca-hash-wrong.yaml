@@ -2,6 +2,7 @@ title: The hash in the join command is not that of the cluster's CA
 about: The command is from another cluster, from before a new `kubeadm init`, or was not copied whole.
 frequency: occasional
 endsIn: [api-silent]
+commands: [join]
 signs:
 - kubeadm:
   - none of the public keys … are pinned

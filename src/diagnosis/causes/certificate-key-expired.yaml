@@ -9,6 +9,6 @@ repair:
 - |
   on a working control-plane node, get a new key for `--certificate-key`:
   kubeadm init phase upload-certs --upload-certs
-- if the API server is not on port 6443, see "Let control planes join" in `joinder explain recovery`
+- with another port or address, or an external etcd, see "Let control planes join" in `joinder explain recovery`
 then: join
 reproduce: {run: mistakes/certificate-key-expired}

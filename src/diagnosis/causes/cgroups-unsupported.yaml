@@ -4,6 +4,7 @@ frequency: occasional
 endsIn: [kubelet-down, member-not-started, api-server-not-ready]
 ruledOutBy: [own-learner-started]
 hints: ["[WARNING SystemVerification]: cgroups v1 support is deprecated"]
+stops: kubelet
 signs:
 - kubeadm: ["[ERROR SystemVerification]: <missing required cgroups|missing cgroups|cgroups v1 support is deprecated>"]
 - kubelet:

@@ -6,13 +6,17 @@ commands: [join]
 signs:
 - kubeadm:
   - configmaps "cluster-info" <is forbidden|not found>
+- kubeadm:
   - "<failed to request the cluster-info ConfigMap|Failed to request cluster-info, will try again|identity of the API Server>: Unauthorized"
+  - "Failed to request cluster info, will try again: [<Unauthorized|the server has asked for the client to provide credentials>"
+  repair: &no-anonymous
+  - the API server accepts no anonymous request, as with `anonymous-auth=false`. Join with `--discovery-file`, which needs none
 - fact: anonymous-auth-off
-- kubeadm: ["Failed to request cluster info, will try again: [<Unauthorized|the server has asked for the client to provide credentials>"]
+  repair: *no-anonymous
 repair:
+- if that is on purpose, as on hardened clusters, use `--discovery-file`
 - |
-  on the first control-plane node:
+  otherwise, on a control-plane node; this also lets tokens get their CSRs approved again, and creates a token:
   kubeadm init phase bootstrap-token
-- if the API server has `anonymous-auth=false`, remove that, or join with `--discovery-file`
 then: join
 reproduce: {run: mistakes/cluster-info-forbidden}

@@ -3,6 +3,7 @@ about: etcd needs 128 MB for its log alone.
 frequency: occasional
 endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down]
 ruledOutBy: [worker]
+stops: api-server
 signs:
 - etcd: [<WAL|wal|snapshot|data directory|/member> … <no space left on device|read-only file system>]
   until: [published local member]

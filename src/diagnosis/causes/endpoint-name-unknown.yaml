@@ -1,7 +1,7 @@
 title: The node cannot resolve the endpoint's name
 about: The name must be in DNS, or in `/etc/hosts` of every node.
 frequency: occasional
-endsIn: [api-silent]
+endsIn: [init-endpoint-silent, api-silent]
 signs:
 - kubeadm: ["configmaps/<cluster-info|kubeadm-config> … dial tcp: lookup {host}"]
   says: "{node} cannot resolve the name {host}"

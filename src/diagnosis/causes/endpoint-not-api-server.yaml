@@ -1,7 +1,7 @@
 title: Something other than this cluster's API server responds at the endpoint
 about: A load balancer must pass TCP through. One that terminates TLS, or leads to another port or cluster, breaks the join.
 frequency: occasional
-endsIn: [api-silent]
+endsIn: [init-endpoint-silent, api-silent]
 signs:
 - kubeadm:
   - "configmaps/<cluster-info|kubeadm-config> … <server gave HTTP response to HTTPS client|first record does not look like a TLS handshake>"

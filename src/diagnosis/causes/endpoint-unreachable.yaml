@@ -1,7 +1,7 @@
 title: The node's packets do not arrive at the endpoint
 about: A firewall or security group drops them, or the address is one that this node has no route to.
 frequency: common
-endsIn: [api-silent, api-refused]
+endsIn: [init-endpoint-silent, api-silent, api-refused]
 hints: [firewalld is active]
 signs:
 - fact: endpoint-blocked

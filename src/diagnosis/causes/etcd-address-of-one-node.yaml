@@ -5,6 +5,7 @@ endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down]
 explains: [outdated-initial-cluster]
 # The learner may have started: etcd can publish its name before it fails to listen for metrics.
 ruledOutBy: [worker]
+stops: api-server
 signs:
 - fact: etcd-flag-of-one-node
   says: etcd's `{flag}` is set for all control-plane nodes, but must differ on each

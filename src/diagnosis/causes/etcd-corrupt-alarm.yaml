@@ -3,8 +3,9 @@ about: Until the alarm is disarmed, etcd refuses requests, and `endpoint health`
 frequency: rare
 endsIn: [api-server-not-ready, upgraded-pod-down, etcd-unreachable, api-refused, api-silent]
 explains: [member-down, api-server-down, wrong-endpoint]
+stops: api-server
 signs:
-- with: ["memberID:{decimal_id} alarm:CORRUPT", "alarm:CORRUPT", "etcdserver: corrupt cluster"]
+- with: ["memberID:{decimal_id} alarm:CORRUPT", "alarm:CORRUPT", "<Active Alarm(s):|alarm|ALARM|AlarmType :> CORRUPT", "memberID:{decimal_id},alarm:2}", "etcdserver: corrupt cluster"]
   until: [alarm cleared]
 repair:
 - replace only the member whose data differs from the majority's, and then disarm the alarm. The others have all data

@@ -4,6 +4,7 @@ frequency: occasional
 endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down, etcd-unreachable, api-refused, api-silent]
 explains: [member-down, api-server-down, wrong-endpoint]
 ruledOutBy: [member-added, worker]
+stops: api-server
 signs:
 - etcd:
   - "<walpb|wal|snap>: crc mismatch"

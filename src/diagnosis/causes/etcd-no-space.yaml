@@ -4,7 +4,7 @@ frequency: occasional
 endsIn: [etcd-unreachable, api-server-not-ready, api-silent, upgraded-pod-down, cluster-api-member-unhealthy]
 explains: [member-down]
 signs:
-- with: ["alarm:NOSPACE", "Active Alarm(s): NOSPACE", "\"AlarmType\" : NOSPACE", "mvcc: database space exceeded"]
+- with: ["alarm:NOSPACE", "<alarm|ALARM> NOSPACE", "memberID:{decimal_id},alarm:1}", "Active Alarm(s): NOSPACE", "\"AlarmType\" : NOSPACE", "mvcc: database space exceeded"]
   until: [alarm cleared]
 repair:
 - save a backup, compact etcd's history, defragment one member at a time, and disarm the alarm

@@ -3,6 +3,7 @@ about: "[An unrelated Pending pod](findings/kubeadm-upgrade-foreign-pod.md) is e
 frequency: rare
 endsIn: [upgraded-pod-down, api-refused, member-not-started]
 ruledOutBy: [member-added, worker]
+stops: api-server
 signs:
 - etcd: ['discovery failed … version "3.{minor}" is not supported']
   until: [published local member]

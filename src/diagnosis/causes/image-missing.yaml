@@ -4,6 +4,7 @@ frequency: common
 endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down]
 hints: ["[WARNING ImagePull]"]
 ruledOutBy: [own-learner-started]
+stops: api-server
 signs:
 - kubeadm: ["[ERROR ImagePull]: failed to pull image {image}"]
   says: "{node} cannot pull the image {image}"

@@ -2,6 +2,7 @@ title: The kubelet exits because the machine has no inotify instances left
 about: Typical of several nodes in containers on one machine.
 frequency: rare
 endsIn: [kubelet-down, member-not-started, api-server-not-ready]
+stops: kubelet
 signs:
 - kubelet: ["inotify_init: too many open files", "inotify_add_watch … no space left on device"]
 repair:

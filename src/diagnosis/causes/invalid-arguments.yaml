@@ -17,6 +17,8 @@ signs:
   - the bootstrap token … was not of the form
   - "unknown flag: --experimental-<control-plane|upload-certs>"
   - "unknown flag: {flag} To see the stack trace"
+  - "error: unknown <flag|shorthand flag|command>"
+  - "invalid phase name: {phase}"
   - "<criSocket|podSubnet|serviceSubnet|dnsDomain|imageRepository|certSANs|controlPlaneEndpoint|apiserver-advertise-address|featureGates>: Invalid value"
   - unrecognized feature-gate key
   - no JoinConfiguration found in the supplied config

@@ -1,7 +1,7 @@
 title: kube-vip uses admin.conf, which has no permissions until `kubeadm init` reaches the endpoint
 about: Since 1.29, only super-admin.conf works from the start. So kube-vip never takes the virtual address.
 frequency: occasional
-endsIn: [api-server-not-ready, api-silent, api-refused]
+endsIn: [init-endpoint-silent, api-server-not-ready, api-silent, api-refused]
 explains: [endpoint-unreachable, wrong-endpoint]
 commands: [init]
 signs:

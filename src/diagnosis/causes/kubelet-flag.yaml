@@ -2,6 +2,7 @@ title: The kubelet exits because of a flag or setting that it does not accept
 about: Often one that this version has removed, in `kubeletExtraArgs` or `/etc/default/kubelet`.
 frequency: occasional
 endsIn: [kubelet-down, member-not-started, api-server-not-ready, upgraded-pod-down]
+stops: kubelet
 signs:
 - kubelet: ["<failed|Failed> to parse kubelet flag … unknown flag: {flag}"]
   until: [Started kubelet]

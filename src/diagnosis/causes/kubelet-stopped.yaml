@@ -2,6 +2,7 @@ title: The kubelet is stopped, masked or suspended
 about: Nothing starts etcd or the API server then.
 frequency: rare
 endsIn: [kubelet-down, member-not-started, api-server-not-ready, upgraded-pod-down, cluster-api-member-unhealthy]
+stops: kubelet
 signs:
 - fact: kubelet-stopped
 - with: ["Unit kubelet.service is masked"]

@@ -4,6 +4,7 @@ frequency: rare
 endsIn: [member-not-started, api-server-not-ready, etcd-call-timed-out]
 explains: [quorum-lost, member-down, outdated-initial-cluster]
 ruledOutBy: [worker]
+stops: api-server
 signs:
 - etcd: [failed to update; member unknown]
 repair:

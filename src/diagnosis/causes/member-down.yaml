@@ -23,7 +23,7 @@ signs:
   lastResort: true
   says: The etcd member at {address} does not respond
 repair:
-- if that member has the address of a node that was reset or reinstalled, such as the joining one, its data is gone. Otherwise start that member again. If it runs, open TCP 2379 and 2380 between all control-plane nodes
+- if that member has the address of a node that was reset or reinstalled, such as the joining one, its data is gone, and it must be removed from etcd. Otherwise start that member again. If it runs, open TCP 2379 and 2380 between all control-plane nodes
 removes: dead-voter
 then: reset
 reproduce: {run: mistakes/member-down}

@@ -3,6 +3,7 @@ about: It was reset or reinstalled, and joins again with the same address. [An u
 frequency: occasional
 endsIn: [api-server-not-ready, member-not-started]
 ruledOutBy: [worker]
+stops: api-server
 signs:
 - etcd:
   - tocommit({index}) is out of range [lastIndex(

@@ -4,6 +4,7 @@ frequency: common
 endsIn: [api-server-not-ready, upgraded-pod-down]
 ruledOutBy: [worker]
 hints: [static Pod hash for component kube-apiserver]
+stops: api-server
 signs:
 - apiServer:
   - "<audit policy|encryption provider|admission control configuration|authentication configuration|authorization configuration|invalid authentication config> … <open|read> {path}: <no such file or directory|is a directory>"

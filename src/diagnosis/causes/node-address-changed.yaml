@@ -4,6 +4,7 @@ frequency: occasional
 endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down, etcd-unreachable, api-refused, api-silent]
 explains: [etcd-address-of-one-node, address-not-on-node, member-down, endpoint-unreachable]
 ruledOutBy: [member-added, worker]
+stops: api-server
 signs:
 - etcd: ["listen tcp {address}:<2379|2380>: bind: cannot assign requested address"]
   with: ["already initialized as member", 'server has <been already|already been> initialized … "dir-type":"member"']

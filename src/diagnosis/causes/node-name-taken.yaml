@@ -3,11 +3,16 @@ about: Two machines have the same host name, or the machine was reset and its No
 frequency: occasional
 signs:
 - kubeadm: ['a Node with name {name} and status "Ready" already exists']
+  fact: node-outlived-reset
+  says: The Ready Node with this name is the old one of this machine, which was reset
+- kubeadm: ['a Node with name {name} and status "Ready" already exists']
   with: ["[WARNING <Port-2379|Port-10250|DirAvailable--var-lib-etcd|FileAvailable--etc-kubernetes-kubelet.conf>]"]
   says: A Ready Node with the name {name} exists, and the ignored preflight checks show that this machine may have joined already
 - kubeadm: ['a Node with name {name} and status "Ready" already exists']
   says: A Ready Node with the name {name} exists already
 repair:
-- if that is another machine, give this one its own host name, or use `--node-name`. Clean up only the machine on which the join has failed, never the other one with that name
+- if this machine was reset, that is its old Node, which stops being Ready within a minute
+- if that is another machine, give this one its own host name, or use `--node-name`. Clean up only this one, never the other one
+removes: own-node
 then: reset
 reproduce: {run: mistakes/node-name-taken}

@@ -3,6 +3,7 @@ about: The preflight check of its data directory was ignored.
 frequency: occasional
 endsIn: [member-not-started, api-server-not-ready, foreign-peer]
 ruledOutBy: [worker, own-learner-started]
+stops: api-server
 signs:
 - symptom: member-not-started
   fact: old-etcd-data

@@ -3,6 +3,7 @@ about: The node has less allocatable CPU, memory or ephemeral storage than the p
 frequency: rare
 endsIn: [member-not-started, api-server-not-ready, upgraded-pod-down]
 ruledOutBy: [worker, own-learner-started]
+stops: api-server
 signs:
 - kubelet: ["Failed to admit pod … <etcd|kube-apiserver>- … (res: {resource}, q"]
   says: The kubelet on {node} does not admit a pod of the control plane, for lack of {resource}

@@ -1,7 +1,7 @@
 title: kubeadm's requests go to an HTTP proxy
 about: "`NO_PROXY` must have the endpoint, all nodes, and the networks of pods and Services."
 frequency: occasional
-endsIn: [api-silent, etcd-unreachable]
+endsIn: [init-endpoint-silent, api-silent, etcd-unreachable]
 explains: [endpoint-unreachable, endpoint-name-unknown, wrong-endpoint, endpoint-not-api-server]
 hints: ["[WARNING HTTPProxy]"]
 signs:

@@ -6,6 +6,7 @@ endsIn: [api-silent, api-refused, etcd-unreachable, etcd-call-timed-out, cluster
 explains: [member-down, api-server-down, wrong-endpoint, admin-forbidden, cluster-info-forbidden]
 ruledOutBy: [member-cut-off]
 hints: [is starting a new election]
+stops: api-server
 signs:
 - fact: no-leader
 - with: ["<is not healthy:|,|[> etcdserver: no leader", "etcdserver: no leader |"]

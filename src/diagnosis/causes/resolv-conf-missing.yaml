@@ -3,6 +3,7 @@ about: The setting comes from the first node, which may have systemd-resolved wh
 frequency: rare
 endsIn: [member-not-started, api-server-not-ready]
 ruledOutBy: [own-learner-started]
+stops: api-server
 signs:
 - kubelet: ["<sandbox config|GeneratePodSandboxConfig> … open {folder}/resolv.conf: no such file or directory"]
   says: The kubelet on {node} starts no pod, because {folder}/resolv.conf is missing

@@ -3,7 +3,19 @@ about: It does not run, or it is containerd from Docker's package, whose configu
 frequency: common
 endsIn: [kubelet-down, member-not-started, upgraded-pod-down]
 explains: [image-missing]
+stops: api-server
 signs:
+- with: ["<for endpoint unix://{path}: rpc error|dial unix {path}: connect>"]
+  kubeadm: ["[ERROR CRI]", "[ERROR ContainerRuntime", failed to create new CRI runtime service]
+  unless: [containerd.sock]
+  says: &socket The container runtime at {path} gives no usable response
+  repair: &named
+  - start the service that listens on {path}, or name the right socket with `--cri-socket`
+- kubelet: ["failed to run Kubelet: … for endpoint unix://{path}: rpc error"]
+  unless: [containerd.sock]
+  until: [Started kubelet]
+  says: *socket
+  repair: *named
 - kubeadm: ["<[ERROR CRI]|container runtime is not running|failed to create new CRI runtime service> … unknown service runtime.v1"]
   says: The container runtime on {node} runs, but its CRI plugin is disabled or too old
 - kubeadm: ["[ERROR CRI]", "[ERROR ContainerRuntime"]

@@ -3,6 +3,7 @@ about: It is not at the path in the unit, is not executable, is built for a diff
 frequency: rare
 endsIn: [kubelet-down, member-not-started, api-server-not-ready, upgraded-pod-down, etcd-unreachable]
 explains: [kubelet-stopped, runtime-down]
+stops: api-server
 signs:
 - with: ["<kubelet|containerd|crio|etcd>.service: <Main process exited, code=exited, status=203/EXEC|Failed at step EXEC>"]
 repair:

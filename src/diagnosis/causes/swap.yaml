@@ -4,6 +4,7 @@ frequency: common
 endsIn: [kubelet-down, member-not-started, api-server-not-ready]
 hints: ["[WARNING Swap]"]
 ruledOutBy: [own-learner-started]
+stops: kubelet
 signs:
 - kubeadm: ["[ERROR Swap]"]
 - kubelet: [<running|Running> with swap on is not supported, failed to run Kubelet … swap on is not supported]

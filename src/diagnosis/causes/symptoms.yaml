@@ -20,12 +20,17 @@ progress:
 unstartedMember:
 - the etcd member {member} is not started
 
+addresses:
+- "<Get|Post|Put|Patch> https://{endpoint}/<api|version>"
+- "dial tcp {endpoint}: <connect|i/o>"
+- "https://{address}:2379"
+
 milestones:
 # Commands after a prompt.
-- {command: init, reached: preflight, messages: ["<#|$|+> <sudo |>kubeadm init !! phase", "[init] Using Kubernetes version"]}
-- {command: join, reached: preflight, messages: ["<#|$|+> <sudo |>kubeadm join"]}
-- {command: upgrade, reached: preflight, messages: ["<#|$|+> <sudo |>kubeadm upgrade", "[<upgrade|upgrade/config>] Reading configuration"]}
-- {command: reset, reached: preflight, messages: ["<#|$|+> <sudo |>kubeadm reset"]}
+- {command: init, reached: preflight, messages: ["<#|$|+|%> <sudo |>kubeadm init !! phase", "[init] Using Kubernetes version"]}
+- {command: join, reached: preflight, messages: ["<#|$|+|%> <sudo |>kubeadm join"]}
+- {command: upgrade, reached: preflight, messages: ["<#|$|+|%> <sudo |>kubeadm upgrade", "[<upgrade|upgrade/config>] Reading configuration"]}
+- {command: reset, reached: preflight, messages: ["<#|$|+|%> <sudo |>kubeadm reset"]}
 
 - {command: upgrade, messages: ["[upgrade<]|/>", cmd/kubeadm/app/cmd/upgrade., "error execution phase <kubelet-config|post-upgrade>"]}
 - command: upgrade
@@ -41,7 +46,7 @@ milestones:
 - {command: reset, messages: ["[reset]", error execution phase <cleanup-node|remove-etcd-member>]}
 - {command: reset, reached: finish, messages: ["[reset] <Stopping|Unmounting|Deleting>"]}
 
-- {command: init, messages: [couldn't initialize a Kubernetes cluster, could not initialize a Kubernetes cluster, Waiting for the kubelet to boot up the control plane]}
+- {command: init, messages: [could not bootstrap the admin user, couldn't initialize a Kubernetes cluster, could not initialize a Kubernetes cluster, Waiting for the kubelet to boot up the control plane]}
 - {command: init, outcome: succeeded, messages: [Your Kubernetes control-plane has initialized successfully]}
 
 # With `--v=5`, a stack trace follows the error.
@@ -78,6 +83,8 @@ milestones:
 - {command: join, outcome: succeeded, messages: [This node has joined the cluster]}
 
 # The node and its cluster.
+- {fact: kubelet-was-healthy, messages: [The kubelet is healthy after]}
+- {fact: api-server-was-healthy, messages: [kube-apiserver is healthy after, The API server is healthy after, All control plane components are healthy after]}
 - messages: ["etcd/peer serving cert is signed for DNS names [<{host} localhost|localhost {host}>]"]
 - fact: used-before
   messages:
@@ -124,6 +131,17 @@ symptoms:
       /var/log/pods/kube-system_kube-apiserver-*/*/*.log
     onWorker: journalctl -u kubelet -n 100 --no-pager
 
+- id: upgraded-pod-unchanged
+  sameCausesAs: upgraded-pod-down
+  commands: [upgrade]
+  says: "the kubelet has not reported a new pod for {component}: its hash did not change"
+  kubeadm: ["static Pod hash for component {component} on Node"]
+  check:
+    how: >-
+      if kubeadm has printed `Rolling back etcd data`, restart nothing, and follow `joinder explain etcd-rollback`. Otherwise, on {node}, see
+      which flags the upgrade drops because they are not in `extraArgs`, and why the new pod ended
+    command: kubeadm upgrade diff "$(kubeadm version -o short)"; tail -n 50 /var/log/pods/kube-system_{component}-*/*/*.log
+
 - id: upgraded-pod-down
   commands: [upgrade]
   says: a static pod has not come back after kubeadm replaced its manifest
@@ -148,7 +166,7 @@ symptoms:
       member that is down, and an error of TLS a wrong CA or clock
     command: >-
       curl -sS -m 5 --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt
-      --key /etc/kubernetes/pki/etcd/healthcheck-client.key https://ADDRESS:2379/health
+      --key /etc/kubernetes/pki/etcd/healthcheck-client.key https://{address}:2379/health
 
 - id: etcd-call-timed-out
   phases: [etcd-join]
@@ -172,6 +190,19 @@ symptoms:
   check:
     how: on a control-plane node, run this, and compare its time with `date -u` on {node}
     command: date -u; kubeadm certs check-expiration
+
+- id: init-endpoint-silent
+  commands: [init]
+  says: kubeadm gets no response from its new API server through the endpoint {endpoint}
+  kubeadm:
+  - "check failed at https://{own_server}/livez: Get https://{endpoint}/livez"
+  - "unable to create ClusterRoleBinding: Post https://{endpoint}/apis"
+  differ: [own_server, endpoint]
+  check:
+    how: >-
+      on {node}, run this. If the node's own API server says "ok" and the endpoint does not, the load balancer or virtual address does not lead
+      to this node yet; it must do so during the init
+    command: curl -sSk -m 5 https://{endpoint}/livez; curl -sSk -m 5 https://127.0.0.1:6443/livez
 
 - id: api-refused
   phases: [preflight, prepare, check-etcd, kubelet-start, etcd-join, finish]

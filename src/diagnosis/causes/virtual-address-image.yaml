@@ -1,7 +1,7 @@
 title: kube-vip's image cannot be pulled, so no node holds the endpoint's address
 about: "`kubeadm config images pull` does not include it."
 frequency: occasional
-endsIn: [api-server-not-ready, api-silent]
+endsIn: [init-endpoint-silent, api-server-not-ready, api-silent]
 explains: [endpoint-unreachable, wrong-endpoint]
 ruledOutBy: [member-added, worker]
 signs:

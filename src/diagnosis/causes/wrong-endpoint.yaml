@@ -1,7 +1,7 @@
 title: The address or port that the node uses leads to no API server
 about: The join command or `controlPlaneEndpoint` has a mistake, or the load balancer has no working backend.
 frequency: common
-endsIn: [api-refused, api-silent]
+endsIn: [init-endpoint-silent, api-refused, api-silent]
 explains: [endpoint-unreachable]
 signs:
 - fact: endpoint-leads-nowhere

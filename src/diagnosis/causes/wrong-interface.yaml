@@ -6,14 +6,14 @@ explains: [firewall-2379, firewall-2380, member-down, endpoint-unreachable]
 hints: [serving cert is signed for DNS names … 10.0.2.15]
 signs:
 - etcd: ["rejected connection … tls: {address} does not match any of DNSNames"]
-  says: An etcd member connects from {address}, which is not the address that it advertises
+  says: Another etcd member connects from {address}, which it does not advertise, so the two nodes use different networks
 - fact: nat-peer-url
   says: &nat A control-plane node advertises 10.0.2.15, which VirtualBox gives to every machine
 - kubeadm:
   - "dial tcp 10.0.2.15:{port}: connect: connection refused"
   - "<failed to dial endpoint|etcd endpoints read from pods:> https://10.0.2.15:2379"
   # In a cloud it is an ordinary address, and a node always reaches its own.
-  unless: [10-0-2-15, "[<upgrade|reset|init>"]
+  unless: [10-0-2-15, "[<upgrade|reset|init>", "10.0.<0|1|3|4|5|6|7|8|9>.", ".<internal|amazonaws.com|cloudapp.|oraclevcn.com>"]
   says: *nat
 repair:
 - give each control-plane node its address in the common network with `--apiserver-advertise-address`; the first one needs it too

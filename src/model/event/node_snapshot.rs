@@ -1,10 +1,15 @@
 //! What `joinder explain --live` finds on one node, and `--save` writes. `cause` draws the conclusions.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::failure::{ConnectionResult, NodeFacts, ProcessState, Program};
 use super::{Collected, Member, MemberStatus};
+
+/// After this time, the node may have joined.
+const MAX_AGE: Duration = Duration::from_hours(1);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeSnapshot {
@@ -24,6 +29,9 @@ pub struct NodeSnapshot {
     /// The members, if the node's join has ended before it wrote etcd's manifest.
     #[serde(default)]
     pub members_without_manifest: Vec<ProbedMember>,
+    /// How old its file was when it was read; `None` if the node was inspected just now.
+    #[serde(skip)]
+    pub age: Option<Duration>,
 }
 
 /// What decides whether the node may be reset, and with which commands.
@@ -100,6 +108,32 @@ impl NodeSnapshot {
                 Ok(ProcessState::Running | ProcessState::Suspended)
             )
         })
+    }
+
+    /// Also true if the state of the process could not be read.
+    pub fn may_have_process(&self, program: Program) -> bool {
+        let component = self.facts.components.get(&program);
+        self.has_process(program) || component.is_some_and(|component| component.state.is_err())
+    }
+
+    pub fn is_outdated(&self) -> bool {
+        self.age.is_some_and(|age| age > MAX_AGE)
+    }
+
+    /// Whether both were taken at about the same time.
+    pub fn is_contemporary_with(&self, other: &Self) -> bool {
+        self.facts
+            .clock
+            .duration_since(other.facts.clock)
+            .unsigned_abs()
+            <= MAX_AGE
+    }
+
+    /// Whether the cluster has ever accepted the node's kubelet.
+    pub fn has_been_admitted(&self) -> bool {
+        let installation = self.installation.as_ref();
+        self.setup == Setup::Complete
+            || installation.is_some_and(|installation| installation.has_been_admitted)
     }
 
     /// Whether etcd was not asked at all. Stored files only have the error's text, which names the unreadable file.

@@ -9,7 +9,7 @@ mod warnings;
 mod write;
 
 pub use error::RecordError;
-pub use read::{events_file, read_events, read_events_with_secrets};
+pub use read::{events_file, find_run_of_case, read_events, read_events_with_secrets};
 pub use warnings::{EndEvent, describe_damage};
 pub use write::{FinishError, RecordWriter};
 

@@ -42,6 +42,12 @@ pub fn events_file(dir: &Path) -> PathBuf {
     }
 }
 
+/// The directory of the run, if `path` is that of one of its several cases. Those have their reports, but no record.
+pub fn find_run_of_case(path: &Path) -> Option<PathBuf> {
+    let run = path.canonicalize().ok()?.parent()?.to_owned();
+    (path.join("junit_runner.xml").is_file() && events_file(&run).is_file()).then_some(run)
+}
+
 /// Calls `on_event` with each event of the run in `dir` as it is stored. Records of joinder 0.2.0 may contain secrets, so these events
 /// must not be printed. Lines that cannot be read are skipped, and counted in the result.
 pub fn read_events_with_secrets(

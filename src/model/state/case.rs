@@ -84,6 +84,7 @@ pub struct Case {
     pub duration: Option<Duration>,
     /// `None` until its end is published.
     recorded_end: Option<RecordedEnd>,
+    first_failure: Option<String>,
     /// Whether it was recorded by a version that does not distinguish missing evidence from evidence that is not collected.
     is_old_record: bool,
     evidence: EvidenceLog,
@@ -224,6 +225,11 @@ impl Case {
         }
     }
 
+    /// The task or invariant for which it has failed, once it has ended.
+    pub fn first_failure(&self) -> Option<&str> {
+        self.first_failure.as_deref()
+    }
+
     pub fn name_without_round(&self) -> &str {
         if self.rounds <= 1 {
             return &self.name;
@@ -324,6 +330,7 @@ impl Case {
                     inconclusive: *inconclusive,
                     has_leftovers: *has_leftovers,
                 });
+                self.first_failure.clone_from(failed_task);
                 self.duration = Some(*duration);
             }
             Event::InstallerErred { node, mistake } => {

@@ -34,6 +34,13 @@ pub(super) fn add_cause(
         .collect();
     account.evidence = collect_evidence(case, &diagnoses, &account.error);
 
+    account.evidence.splice(
+        0..0,
+        diagnoses
+            .iter()
+            .find_map(|diagnosis| diagnosis.warning.clone()),
+    );
+
     if causes.is_empty() && command.is_none() && account.down.is_empty() {
         return;
     }

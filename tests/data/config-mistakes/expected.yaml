@@ -202,3 +202,12 @@
   answer: It warns of the host name and of the missing directory.
   has: '(?s)cp2 and cp3 share the host name oak.*/no/such/folder, does not exist'
   exitCode: 0
+
+- files: [flag-of-real-machine.yaml]
+  answer: "A flag that is left out is named."
+  has: '`node-labels` is left out'
+
+- files: [flag-of-real-machine-v1beta1.yaml]
+  answer: "The same in a map. The node's name needs no warning."
+  has: '`register-with-taints` is left out'
+  lacks: '`name` is left out'

@@ -313,7 +313,7 @@
 
 - files: [join-interrupted.txt]
   answer: The join has no result, and has left a member.
-  has: '(?s)ends without a result.*do not just reset'
+  has: '(?s)ends without a result.*Do not just reset'
   lacks: 'joinder explain reads'
   exitCode: 102
 
@@ -486,3 +486,287 @@
   answer: "The second worker's success does not make up for the first one's failure."
   has: '(?m)^cause .*ip_forward'
   lacks: 'has succeeded'
+
+- files: [facts-learner-of-working-node.json]
+  answer: "The learner of a working node has caught up. It needs a promotion, not a reset."
+  has: 'member promote a3a3a3a3'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+  exitCode: 0
+
+- files: [facts-learner-after-upgrade.json]
+  answer: "An upgrade has just written the files again, and the learner is a few entries behind."
+  has: 'member promote a3a3a3a3'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-learner-behind.json]
+  answer: "The learner of a node that has worked is still catching up. Nothing proves a failed join."
+  has: 'do not reset cp3'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv |member promote'
+
+- files: [init-on-kept-data.txt, facts-kept-data.json]
+  answer: "The data may be a restored cluster."
+  has: '(?i)restor|only copy'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [init-on-kept-data-1.29.txt, facts-kept-data.json]
+  answer: "The same with an older kubeadm and another directory."
+  has: '(?i)restor|only copy'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [kept-data-any-command.txt, facts-kept-data.json]
+  answer: "The excerpt does not show that the command was a join."
+  has: '(?i)restor|only copy'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-cannot-reach-cp2.json, facts-reaches-cp2.json]
+  answer: "cp1 finds cp2 healthy, so only cp4 cannot reach it. Remove no voter."
+  has: '(?im)^cause .*(firewall|cannot reach|block)'
+  lacks: 'member remove'
+
+- files: [facts-cannot-reach-cp2.json, facts-cp2-replaced.json]
+  answer: "cp1 knows another member at that address, so one of the files is out of date."
+  has: 'other members'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-cannot-reach-cp2.json, facts-reaches-peer-port-of-cp2.json]
+  answer: "cp2's peer port answers cp1, so its machine is not gone."
+  has: '192\.0\.2\.12|cp2'
+  lacks: 'member remove'
+
+- files: [facts-two-months-old.json]
+  answer: "Swap is still named, but w1 may have joined since."
+  has: '(?s)Swap.*--live.*2026-11-02|2026-11-02.*Swap.*--live'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+  exitCode: 0
+
+- files: [facts-61-minutes-old.json]
+  answer: "Just too old for a reset."
+  has: '(?s)Swap.*--live'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-59-minutes-old.json]
+  answer: "Still new enough for a reset."
+  has: '(?m)^\s+kubeadm reset'
+
+- files: [facts-node-is-endpoint.json]
+  answer: "The endpoint is the address that cp1 advertises, so its reset cuts off every client."
+  has: '(?m)^reset .*endpoint'
+  lacks: '(?m)^reset +no known obstacle'
+
+- files: [facts-load-balancer-on-node.json]
+  answer: "The endpoint is a proxy at cp1's own address."
+  has: '(?m)^reset .*endpoint'
+  lacks: '(?m)^reset +no known obstacle'
+
+- files: [facts-node-has-virtual-address.json]
+  answer: "A virtual address moves to another node."
+  has: '(?m)^reset +no known obstacle'
+
+- files: [member-added.txt]
+  answer: "The member stays in etcd, and a plain reset can cost the quorum."
+  has: '(?s)stays.*quorum'
+  lacks: '(?m)^\s+kubeadm reset'
+
+- files: [member-added-then-swap.txt]
+  answer: "The same next to a cause that has nothing to do with etcd."
+  has: '(?s)Swap.*stays.*quorum'
+  lacks: '(?m)^\s+kubeadm reset'
+
+- files: [member-added-then-unknown.txt]
+  answer: "The same next to an unknown error."
+  has: '(?s)stays.*quorum'
+  lacks: '(?m)^\s+kubeadm reset'
+
+- files: [ca-expired.txt]
+  answer: "The CAs have expired, and kubeadm renews no CA."
+  has: '(?m)^cause .*(\bCA\b|authorit)'
+  lacks: '(?m)^\s+kubeadm certs renew all'
+
+- files: [ca-and-leaves-expired.txt]
+  answer: "One CA has expired with its certificate."
+  has: '(?m)^cause .*(\bCA\b|authorit)'
+  lacks: '(?m)^\s+kubeadm certs renew all'
+
+- files: [external-ca-leaf-expired.txt]
+  answer: "kubeadm has no key to renew it with."
+  has: 'external CA'
+  lacks: '(?m)^\s+kubeadm certs renew all'
+
+- files: [only-leaf-expired.txt]
+  answer: "Here a renewal helps."
+  has: '(?m)^\s+kubeadm certs renew all'
+  lacks: '(?m)^cause .*(\bCA\b|authorit)'
+
+- files: [client-certificate-expired.txt]
+  answer: "etcd works, and one client has an expired certificate. Renew nothing."
+  has: '(?m)^(no cause|undecided)|need not be one of'
+  lacks: 'certs renew'
+
+- files: [client-certificate-expired-3.4.txt]
+  answer: "The same in the format of etcd 3.4."
+  has: '(?m)^(no cause|undecided)|need not be one of'
+  lacks: 'certs renew'
+
+- files: [exporter-certificate-expired.txt]
+  answer: "The certificate is that of another program."
+  has: '(?m)^(no cause|undecided)|need not be one of'
+  lacks: 'certs renew'
+
+- files: [upgrade-hash-is-a-symptom.txt]
+  answer: "The new manifest lacks a flag that was added by hand."
+  has: '(?i)encrypt|extraArgs|upgrade diff|kube-system_kube-apiserver'
+  lacks: '--etcd-upgrade=false|(?m)^cause .*hash'
+
+- files: [upgrade-hash-of-scheduler.txt]
+  answer: "The unchanged hash is a symptom."
+  has: '(?m)^undecided'
+  lacks: '--etcd-upgrade=false|(?m)^cause .*hash'
+
+- files: [upgrade-hash-and-stopped-kubelet.txt]
+  answer: "The kubelet does not start, and so reports no new pod."
+  has: '(?m)^cause .*(flag|kubelet)'
+  lacks: '--etcd-upgrade=false|(?m)^cause .*hash'
+
+- files: [init-endpoint-address.txt]
+  answer: "The API server is healthy, and the endpoint does not answer. An init has no join command."
+  has: '(?m)\Aundecided.*\n(.*\n){0,4}.*curl .*192\.0\.2\.100:6443'
+  lacks: 'https://ENDPOINT|join command|No API server runs|damaged'
+
+- files: [init-endpoint-name.txt]
+  answer: "The same with a name and another port."
+  has: 'curl .*api\.example\.test:443'
+  lacks: 'https://ENDPOINT|join command|No API server runs|damaged'
+
+- files: [init-endpoint-ipv6.txt]
+  answer: "The same with kubeadm 1.31 and IPv6."
+  has: 'curl .*\[2001:db8::100\]:8443'
+  lacks: 'https://ENDPOINT|join command|No API server runs|damaged'
+
+- files: [join-endpoint-silent.txt]
+  answer: "At most five candidates are listed."
+  has: '192\.0\.2\.9:6443'
+  lacks: 'https://ENDPOINT|(?m)^\s+6\. '
+
+- files: [runtime-cri-dockerd.txt]
+  answer: "Nothing listens on cri-dockerd's socket."
+  has: '(?m)^cause .*cri-dockerd'
+  lacks: 'disabled_plugins|restart containerd'
+
+- files: [runtime-crio.txt]
+  answer: "The same with CRI-O and kubeadm 1.29."
+  has: '(?m)^cause .*crio'
+  lacks: 'disabled_plugins|restart containerd'
+
+- files: [runtime-in-kubelet-log.txt]
+  answer: "The same in the kubelet's log."
+  has: '(?m)^cause .*isulad'
+  lacks: 'disabled_plugins|restart containerd'
+
+- files: [cluster-info-closed.txt]
+  answer: "The binding may be gone on purpose, and the phase does more than restore it."
+  has: '(?s)on purpose.*CSRs.*phase bootstrap-token'
+
+- files: [cluster-info-anonymous-off.txt]
+  answer: "Anonymous requests are off. The phase cannot help, and they should stay off."
+  has: 'discovery-file'
+  lacks: 'phase bootstrap-token|remove that'
+
+- files: [cluster-info-closed-verbose.txt]
+  answer: "The same while kubeadm still retries."
+  has: '(?s)on purpose.*phase bootstrap-token'
+
+- files: [case-directory]
+  answer: "joinder's own report is no log of a further node."
+  has: '(?m)^cause .*Ready Node'
+  lacks: '(?s)\ncause .*\ncause |older cluster|old-etcd-data'
+  exitCode: 0
+
+- files: ["too many learner members in cluster"]
+  answer: "A part of a known message finds it."
+  has: '(?i)learner'
+  lacks: 'recognizes no failure'
+
+- files: ["Rolling back etcd data"]
+  answer: "The same for the rollback."
+  has: '(?i)roll'
+  lacks: 'recognizes no failure'
+
+- files: ["can only promote a learner member which"]
+  answer: "The same if the end is cut off."
+  has: '(?i)in sync|behind|caught up|catch'
+  lacks: 'recognizes no failure'
+
+- files: [long-journal.log.gz]
+  answer: "A long log has no configuration that could be too long."
+  has: '(?m)^undecided'
+  lacks: 'smaller file'
+
+- files: [password.log]
+  answer: "The password is masked."
+  has: 'registry_password: \[redacted\]'
+  lacks: 'mQ2|vL7'
+
+- files: [skip-unknown-phase.yaml]
+  answer: "kubeadm 1.36 has no such phase."
+  has: '(?s)1.36 has no phase.*FILE:12:'
+  lacks: 'nothing in this'
+  exitCode: 100
+
+- files: [skip-misspelt-phase.yaml]
+  answer: "No version has this phase."
+  has: '(?s)no phase `addons/kube-proxy`.*FILE:5:'
+  lacks: 'nothing in this|FILE:4'
+  exitCode: 100
+
+- files: [skip-phase-of-old-version.yaml]
+  answer: "kubeadm 1.31 has this phase."
+  has: 'no known mistake|nothing in this'
+  lacks: 'no phase'
+  exitCode: 0
+
+- files: [line-after-error.yaml]
+  answer: "The warning has its line in the whole file."
+  has: 'podSubnett.*\n.*FILE:10:'
+
+- files: [placeholder-endpoint.yaml]
+  answer: "A placeholder is warned of, and is no mistake."
+  has: '(?s)warning.*API_HOST|warning.*placeholder'
+  lacks: '(?m)^cause'
+  exitCode: 0
+
+- files: [placeholder-endpoint-jinja.yaml]
+  answer: "The same in a template of Ansible."
+  has: 'warning'
+  lacks: '(?m)^cause'
+  exitCode: 0
+
+- files: [kubelet-address-of-one-node.yaml]
+  answer: "Every kubelet gets the first node's address."
+  has: 'address: 192\.0\.2\.11'
+  lacks: 'nothing in this'
+  exitCode: 100
+
+- files: [scheduler-address-of-one-node.yaml]
+  answer: "Every scheduler does."
+  has: '(?m)^cause'
+  lacks: 'nothing in this'
+  exitCode: 100
+
+- files: [cgroup-driver-misspelt.yaml]
+  answer: "The kubelet refuses the value."
+  has: 'only knows'
+  lacks: 'nothing in this'
+  exitCode: 100
+
+- files: [alarm-corrupt-in-health.txt]
+  answer: "`endpoint health` shows the alarm."
+  has: '(?im)^cause .*(corrupt|differ)'
+
+- files: [alarm-no-space-as-json.txt]
+  answer: "So does `alarm list -w json`."
+  has: '(?m)^cause .*size limit'
+
+- files: [addresses-alone.yaml]
+  answer: Text that only qualifies a message does not make a configuration the output of a cluster.
+  has: 'nothing in this configuration'
+  exitCode: 0

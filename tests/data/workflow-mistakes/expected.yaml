@@ -110,3 +110,9 @@
   answer: Both cases would test the same image.
   has: '(?s)because `image` does.*its tag says v1.35.0, not v1.37'
   exitCode: 0
+
+- files: [no-version.yaml]
+  command: lint
+  answer: "The help says what to add."
+  has: 'version: 2'
+  exitCode: 3

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::input_files::LogsAndConfigs;
 use super::live_node::{inspect_this_node, save_snapshot};
-use super::recorded_run::{diagnose_run, find_run_folder};
+use super::recorded_run::RecordedRun;
 use super::topics::{all_topics, read_topic};
 use crate::cli::args::WatchOutput;
 use crate::cli::{CommandResult, Exit, Failure, UsageError, schema, stderr, stdout};
@@ -36,6 +36,9 @@ pub(in crate::cli) struct ExplainArgs {
     /// Write what --live has found to a file, without secrets, for `joinder explain FILE`
     #[arg(long, value_name = "FILE", requires = "live")]
     save: Option<PathBuf>,
+    /// List all candidates and all evidence
+    #[arg(long, short)]
+    verbose: bool,
     /// Output format [default: text]
     #[arg(long, short)]
     output: Option<WatchOutput>,
@@ -71,7 +74,7 @@ pub(in crate::cli) async fn explain(args: &ExplainArgs) -> CommandResult {
     {
         stderr::warn(make_printable(&warning));
     }
-    if files.has_long_file {
+    if files.has_long_file && (files.has_configuration() || !files.clues.has_output()) {
         stderr::warn(
             "only the first 1 MiB of a file is searched for a configuration; put the configuration into a smaller file",
         );
@@ -93,7 +96,7 @@ pub(in crate::cli) async fn explain(args: &ExplainArgs) -> CommandResult {
 
     let nodes: Vec<NodeReport> = files.snapshots.iter().map(NodeReport::new).collect();
     let text = if has_read_file || has_runs {
-        describe_diagnoses(&diagnoses, &nodes)
+        describe_diagnoses(&diagnoses, &nodes, args.verbose)
     } else {
         "no cause  the input has no text to read\n".to_owned()
     };
@@ -123,8 +126,8 @@ struct Inputs {
 async fn read_inputs(args: &ExplainArgs) -> Result<Inputs, Failure> {
     let mut inputs = Inputs::default();
     for path in input_paths(args)? {
-        match find_run_folder(&path) {
-            Some(folder) => inputs.run_diagnoses.extend(diagnose_run(&folder)?),
+        match RecordedRun::find(&path) {
+            Some(run) => inputs.run_diagnoses.extend(run.diagnose()?),
             None if is_message(&path) => inputs.files.read_message(&path.to_string_lossy())?,
             None => inputs
                 .files
@@ -226,6 +229,12 @@ fn check_configuration(files: &LogsAndConfigs, output: Option<WatchOutput>) -> C
         "the configuration has no known mistake, but another file was not read\n".to_owned()
     } else if files.has_long_file {
         "the first 1 MiB has no known mistake, but the rest was not checked\n".to_owned()
+    } else if files
+        .configs
+        .iter()
+        .any(|config| !config.find_join_warnings().is_empty())
+    {
+        "apart from what the warnings say, this configuration has no known mistake\n".to_owned()
     } else {
         "nothing in this configuration is known to break a join\n".to_owned()
     };
@@ -295,19 +304,27 @@ fn shows_neither_failure_nor_success(diagnoses: &[Diagnosis]) -> bool {
         Finding::NoFailure {
             succeeded,
             unfinished,
+            part_of,
             run_failure: None,
             ..
-        } => !succeeded && unfinished.is_none(),
+        } => !succeeded && unfinished.is_none() && part_of.is_empty(),
         _ => false,
     }
 }
 
 /// Formats each diagnosis and each inspected node as a paragraph.
-fn describe_diagnoses(diagnoses: &[Diagnosis], nodes: &[NodeReport]) -> String {
+fn describe_diagnoses(diagnoses: &[Diagnosis], nodes: &[NodeReport], is_verbose: bool) -> String {
     let has_several = diagnoses.len() > 1;
     let paragraphs: Vec<String> = diagnoses
         .iter()
-        .map(|diagnosis| heading(diagnosis, has_several) + &Row::to_text(&diagnosis.rows()))
+        .map(|diagnosis| {
+            let rows = if is_verbose {
+                diagnosis.verbose_rows()
+            } else {
+                diagnosis.rows()
+            };
+            heading(diagnosis, has_several) + &Row::to_text(&rows)
+        })
         .chain(nodes.iter().map(|node| Row::to_text(&node.rows())))
         .collect();
     paragraphs.join("\n")

@@ -21,6 +21,13 @@ const HEAD_BYTES: u64 = 1 << 20;
 /// This many bytes are examined to tell a binary file from text.
 const BINARY_TEST_BYTES: usize = 512;
 
+const REPORT_FILES: [&str; 4] = [
+    "junit_runner.xml",
+    "report.html",
+    "trace.json",
+    "qualify.md",
+];
+
 /// What has been read so far.
 #[derive(Default)]
 pub(super) struct LogsAndConfigs {
@@ -71,7 +78,7 @@ impl LogsAndConfigs {
         is_one_file && self.has_configuration() && self.clues.has_crash_without_kubeadm()
     }
 
-    fn has_configuration(&self) -> bool {
+    pub(super) fn has_configuration(&self) -> bool {
         !self.configs.is_empty() || !self.config_mistakes.is_empty()
     }
 
@@ -95,6 +102,13 @@ impl LogsAndConfigs {
         }
 
         let head_text = String::from_utf8_lossy(&head);
+        if is_report_of_joinder(path, &head_text) {
+            stderr::warn(format!(
+                "{} is a report of joinder, and is left out",
+                name.display()
+            ));
+            return Ok(());
+        }
         if is_saved_snapshot(&head_text) {
             self.snapshots
                 .push(read_snapshot(head.as_slice().chain(text))?);
@@ -185,6 +199,13 @@ pub(super) fn sorted_entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     paths.sort();
     Ok(paths)
+}
+
+/// Such a file quotes the errors of all nodes, and would be taken for the log of a further one.
+fn is_report_of_joinder(path: &Path, head: &str) -> bool {
+    let has_name_of_report = REPORT_FILES.iter().any(|name| path.ends_with(name));
+    has_name_of_report
+        || (head.starts_with("<!doctype html>") && head.contains(" – joinder</title>"))
 }
 
 fn is_yaml_file(path: &Path) -> bool {

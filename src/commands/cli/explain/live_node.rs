@@ -11,11 +11,16 @@ use serde_json::json;
 use joinder_agent::{EtcdAccess, take_snapshot};
 use joinder_cluster::node::path::{ETCD_ADDRESS, ETCD_HEALTHCHECK_CLIENT};
 use joinder_model::event::node_snapshot::NodeSnapshot;
+use joinder_system::clock::Stamp;
+use joinder_system::env;
 use joinder_system::file::write_atomic;
 use joinder_system::secret::mask_json;
 
 /// The only key of a saved file, by which it is told from a log.
 const FILE_KEY: &str = "joinderNodeSnapshot";
+
+/// For tests, whose saved facts would otherwise grow old.
+const FIXED_CLOCK_VARIABLE: &str = "JOINDER_TEST_CLOCK";
 
 /// A snapshot has less than 1 MiB.
 const MAX_FILE_BYTES: u64 = 10 << 20;
@@ -69,7 +74,7 @@ pub(super) fn read_snapshot(text: impl Read) -> io::Result<NodeSnapshot> {
         Ok(_) if has_more => {
             "more text follows the facts of --save; give them as separate files".to_owned()
         }
-        Ok(file) => return Ok(file.joinder_node_snapshot),
+        Ok(file) => return Ok(with_age(file.joinder_node_snapshot)),
         Err(_) if text.limit() == 0 => format!(
             "a file of --save can have at most {} MiB",
             MAX_FILE_BYTES >> 20
@@ -77,4 +82,14 @@ pub(super) fn read_snapshot(text: impl Read) -> io::Result<NodeSnapshot> {
         Err(error) => format!("this file of --save is damaged ({error}); save or copy it again"),
     };
     Err(io::Error::other(problem))
+}
+
+/// A time in the future counts too, because one of the two clocks is then wrong.
+fn with_age(snapshot: NodeSnapshot) -> NodeSnapshot {
+    let fixed_time = env::var(FIXED_CLOCK_VARIABLE).and_then(|text| text.parse().ok());
+    let now = fixed_time.unwrap_or_else(|| Stamp::now().wall);
+    NodeSnapshot {
+        age: Some(now.duration_since(snapshot.facts.clock).unsigned_abs()),
+        ..snapshot
+    }
 }

@@ -4,110 +4,113 @@ use std::path::{Path, PathBuf};
 
 use super::node_logs::diagnose_node_logs;
 use crate::cli::stderr;
-use joinder_diagnosis::{Clues, Diagnosis, diagnose, diagnose_case};
-use joinder_model::event::Event;
-use joinder_model::record::{EndEvent, RecordError, events_file, read_events};
-use joinder_model::state::RunState;
+use joinder_diagnosis::{
+    Clues, Diagnosis, diagnose, diagnose_case, diagnose_unavailable_components,
+};
+use joinder_model::record::{EndEvent, RecordError, events_file, find_run_of_case, read_events};
+use joinder_model::state::{Case, KubeadmCommand, RunState};
 
-/// Returns the folder of a recorded run if `path` is that folder or the events file in it, and otherwise `None`.
-pub(super) fn find_run_folder(path: &Path) -> Option<PathBuf> {
-    let folder = if path.is_dir() { path } else { path.parent()? };
-    let events = events_file(folder);
-
-    let names_folder_or_events = path == folder || path == events;
-    if names_folder_or_events && events.is_file() {
-        Some(folder.to_owned())
-    } else {
-        None
-    }
+pub(super) struct RecordedRun {
+    folder: PathBuf,
+    /// The directory of the only case that is asked about.
+    case_folder: Option<PathBuf>,
 }
 
-/// Reads the events of the run in `folder`, and returns a diagnosis for each kubeadm command that has failed. If no
-/// command has failed, returns one that says so. A failure without a cause is followed by what the nodes' logs show.
-pub(super) fn diagnose_run(folder: &Path) -> Result<Vec<Diagnosis>, RecordError> {
-    let mut run = RunState::default();
-    let mut commands = KubeadmResults::default();
-    let warnings = read_events(folder, |entry| {
-        run.apply(entry);
-        commands.add(&entry.event);
-    })?;
-    // A record that lacks the run's last event gets a warning too.
-    let end_event = EndEvent::present_if_some(run.finished);
-    stderr::warn_each(&warnings.messages(end_event));
-
-    let mut diagnoses: Vec<Diagnosis> = run
-        .cases()
-        .flat_map(|case| diagnose_case(case, |_| true))
-        .collect();
-    if diagnoses.is_empty() {
-        // Either no kubeadm has failed, or the record is from a version of joinder that stored no diagnoses.
-        diagnoses = commands.diagnose_errors();
-    }
-    if commands.run_failure.is_some()
-        && diagnoses
-            .iter()
-            .all(|diagnosis| diagnosis.causes().is_empty())
-    {
-        diagnoses.extend(diagnose_node_logs(folder));
-    }
-    Ok(diagnoses)
-}
-
-struct KubeadmError {
-    node: String,
-    message: String,
-}
-
-/// How the kubeadm commands of a run have ended.
-#[derive(Default)]
-struct KubeadmResults {
-    errors: Vec<KubeadmError>,
-    has_successful_command: bool,
-    /// The first task or invariant for which a case has failed.
-    run_failure: Option<String>,
-}
-
-impl KubeadmResults {
-    fn add(&mut self, event: &Event) {
-        if let Event::CaseFinished { failed_task, .. } = event
-            && self.run_failure.is_none()
-        {
-            self.run_failure.clone_from(failed_task);
-        }
-
-        let Event::KubeadmFinished {
-            node,
-            exit_code,
-            error,
-            ..
-        } = event
-        else {
-            return;
-        };
-
-        if *exit_code == Some(0) {
-            self.has_successful_command = true;
-        }
-        if let Some(message) = error {
-            self.errors.push(KubeadmError {
-                node: node.clone(),
-                message: message.clone(),
+impl RecordedRun {
+    /// `None` unless `path` is the directory of a run, its events file, or the directory of one of its cases.
+    pub(super) fn find(path: &Path) -> Option<Self> {
+        let folder = if path.is_dir() { path } else { path.parent()? };
+        let events = events_file(folder);
+        if (path == folder || path == events) && events.is_file() {
+            return Some(Self {
+                folder: folder.to_owned(),
+                case_folder: None,
             });
         }
+
+        Some(Self {
+            folder: find_run_of_case(path)?,
+            case_folder: path.canonicalize().ok(),
+        })
     }
 
-    /// Diagnoses each error by its message. Without errors, returns a single diagnosis that says so.
-    fn diagnose_errors(&self) -> Vec<Diagnosis> {
-        if self.errors.is_empty() {
-            return vec![Diagnosis::of_run_without_error(
-                self.has_successful_command,
-                self.run_failure.clone(),
-            )];
-        }
+    /// Returns at least one diagnosis for each case that has failed, and one for the run if nothing has.
+    pub(super) fn diagnose(&self) -> Result<Vec<Diagnosis>, RecordError> {
+        let mut run = RunState::default();
+        let warnings = read_events(&self.folder, |entry| drop(run.apply(entry)))?;
+        // A record that lacks the run's last event gets a warning too.
+        stderr::warn_each(&warnings.messages(EndEvent::present_if_some(run.finished)));
 
-        self.errors
+        let cases: Vec<&Case> = run
+            .cases()
+            .filter(|case| self.is_asked_about(case))
+            .collect();
+        let mut diagnoses: Vec<Diagnosis> = cases
             .iter()
-            .flat_map(|error| diagnose(&Clues::from_error(&error.node, &error.message)))
-            .collect()
+            .flat_map(|case| self.diagnose_one(case))
+            .collect();
+        if diagnoses.is_empty() {
+            let has_succeeded = cases.iter().any(|case| has_successful_command(case));
+            diagnoses.push(Diagnosis::of_run_without_error(has_succeeded, None));
+        }
+        Ok(diagnoses)
+    }
+
+    fn is_asked_about(&self, case: &Case) -> bool {
+        let folder = self.case_folder.as_ref();
+        folder.is_none_or(|folder| folder.ends_with(&case.folder))
+    }
+
+    /// A failure without a cause is followed by what the components that were down show, or else the nodes' logs.
+    fn diagnose_one(&self, case: &Case) -> Vec<Diagnosis> {
+        let mut diagnoses = diagnose_case(case, |_| true);
+        if diagnoses.is_empty() {
+            // Old records have no facts.
+            diagnoses = case
+                .history
+                .commands
+                .iter()
+                .flat_map(diagnose_error)
+                .collect();
+        }
+        let Some(failure) = case.first_failure().filter(|_| !has_cause(&diagnoses)) else {
+            return diagnoses;
+        };
+
+        let mut causes = diagnose_unavailable_components(case);
+        causes.retain(|diagnosis| !diagnosis.causes().is_empty());
+        if causes.is_empty() {
+            causes = diagnose_node_logs(&self.folder.join(&case.folder));
+        }
+        if diagnoses.is_empty() {
+            diagnoses.push(Diagnosis::of_run_without_error(
+                has_successful_command(case),
+                Some(failure.to_owned()),
+            ));
+        }
+        diagnoses.extend(causes);
+        diagnoses
+    }
+}
+
+fn has_cause(diagnoses: &[Diagnosis]) -> bool {
+    diagnoses
+        .iter()
+        .any(|diagnosis| !diagnosis.causes().is_empty())
+}
+
+fn has_successful_command(case: &Case) -> bool {
+    case.history
+        .commands
+        .iter()
+        .any(KubeadmCommand::has_succeeded)
+}
+
+/// A command that was killed has no error of its own.
+fn diagnose_error(command: &KubeadmCommand) -> Vec<Diagnosis> {
+    let end = command.failure().filter(|end| end.exit_code.is_some());
+    match end.and_then(|end| end.error.as_ref()) {
+        Some(error) => diagnose(&Clues::from_error(&command.node, error)),
+        None => Vec::new(),
     }
 }

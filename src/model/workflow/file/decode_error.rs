@@ -227,7 +227,11 @@ impl de::Error for DecodeError {
     }
 
     fn missing_field(field: &'static str) -> Self {
-        Self::for_missing_key(field, format!("the key `{field}` is missing"))
+        let error = Self::for_missing_key(field, format!("the key `{field}` is missing"));
+        match field {
+            "version" => error.with_help("add `version: 2` at the top of a workflow"),
+            _ => error,
+        }
     }
 }
 

@@ -1,11 +1,14 @@
 //! Displays errors with `file:line:column`, the line, a caret, and advice.
 
+use std::borrow::Cow;
 use std::fmt;
+use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
 use super::{Position, Problem, Sources};
 use crate::workflow::limits::MAX_PROBLEMS;
+use joinder_system::secret::mask;
 
 /// Further errors are only counted.
 const MAX_DISPLAYED_PROBLEMS: usize = 50;
@@ -140,15 +143,41 @@ pub fn render_warning(warning: &Problem, sources: &Sources) -> String {
 fn annotate<'a>(level: Level<'a>, problem: &'a Problem, sources: &'a Sources) -> Group<'a> {
     let mut group = Group::with_title(level.primary_title(problem.message.as_str()));
     if let Some(position) = problem.position {
-        let snippet = Snippet::source(sources.text(position.file))
+        let (text, span) = mask_up_to_end_of(sources.text(position.file), position);
+        let snippet = Snippet::source(text)
             .path(sources.name(position.file))
-            .annotation(AnnotationKind::Primary.span(position.start..position.end));
+            .annotation(AnnotationKind::Primary.span(span));
         group = group.element(snippet);
     }
     if let Some(help) = &problem.help {
         group = group.element(Level::HELP.message(help.as_str()));
     }
     group
+}
+
+/// Secrets are masked when a message is printed. That would move the text away from its caret, so those before it are masked now.
+fn mask_up_to_end_of(text: &str, position: Position) -> (Cow<'_, str>, Range<usize>) {
+    let line_start = text[..position.start]
+        .rfind('\n')
+        .map_or(0, |index| index + 1);
+    let before = mask(&text[line_start..position.start]);
+    let including = mask(&text[line_start..position.end]);
+
+    // Half a secret would no longer be recognized.
+    let whole_line = mask(text[line_start..].lines().next().unwrap_or_default());
+    let is_safe = including.starts_with(&*before) && whole_line.starts_with(&*including);
+    if !is_safe || including == text[line_start..position.end] {
+        return (text.into(), position.start..position.end);
+    }
+
+    let rest = text[line_start..]
+        .find('\n')
+        .map_or("", |length| &text[line_start + length..]);
+    let masked = [&text[..line_start], &whole_line, rest].concat();
+    (
+        masked.into(),
+        line_start + before.len()..line_start + including.len(),
+    )
 }
 
 impl From<Problem> for Problems {

@@ -1,0 +1,56 @@
+//! Finds the known messages that contain a few words, as people remember or search for them.
+
+use memchr::memmem;
+
+use super::catalog::{CATALOG, Sign};
+use super::pattern::{Patterns, condense};
+use super::template::PlaceholderValues;
+
+/// Shorter texts are in too many messages.
+const MIN_LETTERS: usize = 12;
+const MAX_MESSAGES: usize = 5;
+
+/// A line for each symptom and cause with such a message.
+pub(super) fn describe_messages_containing(text: &str) -> Vec<String> {
+    let part = condense(&text.trim().trim_end_matches('.').to_lowercase());
+    if part.len() < MIN_LETTERS {
+        return Vec::new();
+    }
+
+    let mut lines = Vec::new();
+    for symptom in &CATALOG.symptoms {
+        if let Some(message) =
+            find_message([&symptom.kubeadm_patterns, &symptom.log_patterns], &part)
+        {
+            lines.push(format!(
+                "`{message}`: {}",
+                PlaceholderValues::default().fill(&symptom.meaning)
+            ));
+        }
+    }
+    for cause in &CATALOG.causes {
+        let patterns = cause
+            .signs
+            .iter()
+            .flat_map(Sign::required_messages)
+            .map(|(_, patterns)| patterns);
+        if let Some(message) = find_message(patterns, &part) {
+            lines.push(format!(
+                "`{message}`: {} (`joinder explain {}`)",
+                cause.title, cause.id
+            ));
+        }
+    }
+    lines.truncate(MAX_MESSAGES);
+    lines
+}
+
+/// The shortest one.
+fn find_message<'a>(lists: impl IntoIterator<Item = &'a Patterns>, part: &[u8]) -> Option<String> {
+    lists
+        .into_iter()
+        .flat_map(|list| &list.expanded)
+        .map(|pattern| pattern.quote(&PlaceholderValues::default()))
+        .filter(|message| memmem::find(&condense(&message.to_lowercase()), part).is_some())
+        .min_by_key(String::len)
+}
