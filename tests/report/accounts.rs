@@ -1,7 +1,11 @@
 //! The accounts of recorded runs that have failed: what they say, and that every format says the same.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
+
+use flate2::read::GzDecoder;
+use serde_json::{Value, json};
 
 use joinder_model::text::Account;
 use joinder_model::text::style::display_width;
@@ -64,6 +68,7 @@ fn every_format_begins_with_the_same_account() {
         let (top_of_page, _) = page.split_once("</header>").expect("a header");
 
         for text in [&summary, &issue, top_of_page, &junit] {
+            let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
             assert!(text.contains(&account.title()), "{text}");
             assert!(
                 account
@@ -84,4 +89,84 @@ fn kubeadms_error_is_said_once() {
     let summary = rebuild_report(run.path()).expect("a report").summary;
 
     assert_eq!(summary.matches("already exists").count(), 1, "{summary}");
+}
+
+/// The account of a recorded run in which each event is replaced by what `change` makes of it.
+fn account_after(record: &str, change: impl Fn(Value) -> Vec<Value>) -> String {
+    let file = fs::File::open(format!("tests/data/accounts/{record}.jsonl.gz")).expect("a record");
+    let lines = BufReader::new(GzDecoder::new(file)).lines();
+    let events =
+        lines.flat_map(|line| change(serde_json::from_str(&line.expect("read")).expect("JSON")));
+
+    let mut text = String::new();
+    for (seq, mut event) in (1..).zip(events) {
+        event["seq"] = json!(seq);
+        text += &(event.to_string() + "\n");
+    }
+    let run = tempfile::tempdir().expect("a directory");
+    fs::write(run.path().join("events.jsonl"), text).expect("written");
+    read_account(run.path()).expect("an account").to_text()
+}
+
+#[test]
+fn a_task_next_to_the_failed_one_is_among_the_events() {
+    let text = read_account(Path::new("tests/data/failed"))
+        .expect("an account")
+        .to_text();
+
+    assert!(text.contains("kill a joiner"), "{text}");
+}
+
+#[test]
+fn the_node_of_another_machine_is_not_deleted() {
+    let text = account_after("own-node-stays", |event| {
+        let text = event.to_string().replace(
+            r#"name \"joinder-worker-1"#,
+            r#"name \"joinder-control-plane-1"#,
+        );
+        vec![serde_json::from_str(&text).expect("JSON")]
+    });
+
+    assert!(
+        text.contains("exists already") && !text.contains("delete node"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_script_that_goes_on_after_kubeadm_keeps_its_own_error() {
+    let text = account_after("watched-unknown-flag", |mut event| {
+        if event["outcome"]["is"] == "failed" {
+            event["outcome"]["reason"] =
+                json!("the script on joinder-control-plane-1: exit code 7");
+        }
+        vec![event]
+    });
+
+    assert!(text.contains("exit code 7"), "{text}");
+}
+
+#[test]
+fn a_second_node_with_another_error_is_named() {
+    let text = account_after("own-node-stays", |mut event| {
+        if event["outcome"]["is"] == "failed" {
+            event["outcome"]["reason"] =
+                json!("kubeadm join failed on joinder-worker-1 and joinder-worker-2");
+        }
+        let mut second = event.clone();
+        if event["node"] != "joinder-worker-1"
+            || !["kubeadm-started", "kubeadm-finished"]
+                .iter()
+                .any(|kind| event["type"] == *kind)
+        {
+            return vec![event];
+        }
+        second["node"] = json!("joinder-worker-2");
+        if event["error"].is_string() {
+            second["error"] = json!("[ERROR Swap]: swap is on");
+        }
+        vec![event, second]
+    });
+
+    assert!(text.contains("also     kubeadm join on worker-2"), "{text}");
 }

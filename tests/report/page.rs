@@ -286,7 +286,7 @@ fn pages_of_real_runs_are_quiet_in_light_and_dark() {
 
     for (page, words) in [
         (&joined, "5 of 5 expectations passed."),
-        (&failed, "join: kubeadm join failed on "),
+        (&failed, "join: kubeadm join on control-plane-3 was killed"),
     ] {
         for scheme in ["light", "dark"] {
             let loaded = open(&chromium, page, "", scheme);

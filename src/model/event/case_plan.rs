@@ -106,6 +106,18 @@ pub struct TaskPlan {
     pub role: TaskRole,
     #[serde(default)]
     pub lines: TaskLines,
+    /// Its script, if that has one line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
+}
+
+impl TaskPlan {
+    pub fn summary_with_script(&self) -> String {
+        match &self.script {
+            Some(script) => format!("{}: `{script}`", self.summary),
+            None => self.summary.clone(),
+        }
+    }
 }
 
 /// What the account of a failure says about a task.

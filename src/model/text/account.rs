@@ -77,7 +77,11 @@ impl Account {
         let mut layout = Layout::default();
         layout.add_wrapped(Self::HEADLINE_LABEL, &[self.title()]);
         layout.add_wrapped("", &self.details);
-        layout.add_cut("", self.events.iter().map(AccountEvent::to_line));
+        layout.add_row(
+            "",
+            self.events.iter().flat_map(AccountEvent::to_lines),
+            false,
+        );
         layout.add_row("error", self.error.iter().cloned(), true);
         layout.add_cut("output", self.output.iter().cloned());
         layout.add_cut("down", join_unless_empty(&self.down));
@@ -105,8 +109,16 @@ impl Account {
 }
 
 impl AccountEvent {
-    fn to_line(&self) -> String {
-        format!("{:5.1}s  {}", self.seconds, self.text)
+    fn to_lines(&self) -> Vec<String> {
+        let time = format!("{:5.1}s  ", self.seconds);
+        let lines = wrap_at(TEXT_WIDTH - time.len(), &self.text, MAX_LINES_OF_TEXT);
+
+        let indent = " ".repeat(time.len());
+        let starts = std::iter::once(&time).chain(std::iter::repeat(&indent));
+        starts
+            .zip(lines)
+            .map(|(start, line)| format!("{start}{line}"))
+            .collect()
     }
 }
 
@@ -183,22 +195,29 @@ fn cut(text: &str) -> String {
     )
 }
 
-/// Breaks a text between its words. What does not fit into `max_lines` is cut off.
 fn wrap(text: &str, max_lines: usize) -> Vec<String> {
+    wrap_at(TEXT_WIDTH, text, max_lines)
+}
+
+/// Breaks a text between its words. What does not fit into `max_lines` is cut off.
+fn wrap_at(width: usize, text: &str, max_lines: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in make_printable(text).split_whitespace() {
         let is_last_line = lines.len() == max_lines;
         match lines.last_mut() {
-            Some(line) if is_last_line && display_width(line) > TEXT_WIDTH => break,
+            Some(line) if is_last_line && display_width(line) > width => break,
             Some(line)
-                if is_last_line || display_width(line) + 1 + display_width(word) <= TEXT_WIDTH =>
+                if is_last_line || display_width(line) + 1 + display_width(word) <= width =>
             {
                 line.extend([" ", word]);
             }
             _ => lines.push(word.to_owned()),
         }
     }
-    lines.iter().map(|line| cut(line)).collect()
+    lines
+        .iter()
+        .map(|line| truncate_to_width(line, width))
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,15 +1,18 @@
 //! Puts the account together, and makes it fit on a screen.
 
-use super::cause::{ASK_EXPLAIN, add_cause};
+use super::cause::{ASK_EXPLAIN, add_cause, describe_components, list_unavailable_components};
 use super::events::EventSelector;
-use super::failures::{Failure, list_failures, list_known_failures};
+use super::failures::{
+    Failure, find_failed_commands, has_timed_out, list_failures, list_known_failures,
+};
 use super::node_names::find_nodes;
 use super::sentence::{
-    Sentence, commands_in_headline, describe_failed_check, describe_failed_step,
+    Sentence, commands_in_headline, describe_failed_check, describe_failed_step, mention_phase,
+    name_command,
 };
 use crate::case_queries::{all_verdicts, task_timeout};
 use crate::task_names::log_file_name;
-use joinder_model::event::failure::Program;
+use joinder_model::event::failure::{Program, UnavailableComponent};
 use joinder_model::event::{CheckId, DamageKind, ExpectationKey, Verdict};
 use joinder_model::state::{Case, CaseStatus, ExplainedVerdict, KubeadmCommand, TaskRecord};
 use joinder_model::text::Account;
@@ -22,7 +25,7 @@ const MAX_OUTPUT_LINES: usize = 3;
 const MIN_EVENTS: usize = 3;
 
 /// `None` if nothing has failed the case.
-pub(crate) fn account_of(case: &Case) -> Option<Account> {
+pub fn account_of(case: &Case) -> Option<Account> {
     if case.status() == CaseStatus::Stopped {
         return None;
     }
@@ -82,9 +85,12 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
         }
         others = rest;
     }
-    if first.damage().is_none() {
-        name_place_by_unavailable_component(&mut account, case);
+    let mut down = list_unavailable_components(case);
+    let has_unavailable_component = !down.is_empty();
+    if first.check.is_none() && account.nodes.is_empty() {
+        move_component_into_headline(&mut account, case, &mut down);
     }
+    account.down = describe_components(case, &down);
     account.also = name_other_problems(case, first, others);
 
     let commands = match (first.task, first.check) {
@@ -113,7 +119,9 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
     if let (Some(task), None, None) = (first.task, first.check, command) {
         add_output(&mut account, case, task);
     }
-    add_cause(&mut account, case, first, command);
+    if command.is_some() || has_unavailable_component {
+        add_cause(&mut account, case, first, command);
+    }
 
     shorten(&mut account);
     account
@@ -123,21 +131,26 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
 }
 
 /// A headline that names no node, such as that of a timeout, gets the component that is down. The others depend on etcd.
-fn name_place_by_unavailable_component(account: &mut Account, case: &Case) {
-    let components = case.unavailable_at_failure.iter();
-    if let Some(down) = components.min_by_key(|component| component.program != Program::Etcd)
-        && find_nodes(&account.headline).is_empty()
-    {
-        let node = case.short_node_name(&down.node).to_owned();
-        account.headline = format!(
-            "{}, and {} on {node} is down",
-            account.headline,
-            down.program.as_str()
-        );
-        if !account.nodes.contains(&node) {
-            account.nodes.push(node);
-        }
+fn move_component_into_headline(
+    account: &mut Account,
+    case: &Case,
+    down: &mut Vec<&UnavailableComponent>,
+) {
+    if down.is_empty() {
+        return;
     }
+    let etcd = down
+        .iter()
+        .position(|component| component.program == Program::Etcd);
+    let component = down.remove(etcd.unwrap_or(0));
+
+    let node = case.short_node_name(&component.node);
+    account.headline = format!(
+        "{}, and {} on {node} is down",
+        account.headline,
+        component.program.as_str()
+    );
+    account.nodes.push(node.to_owned());
 }
 
 fn describe(case: &Case, failure: Failure<'_>) -> Sentence {
@@ -186,7 +199,7 @@ fn describe_requirement(failure: Failure<'_>) -> (String, Option<String>) {
             let timeout =
                 task_timeout(task).map(|timeout| format!(", within {}", human_duration(timeout)));
             (
-                task.plan.summary.clone() + &timeout.unwrap_or_default(),
+                task.plan.summary_with_script() + &timeout.unwrap_or_default(),
                 task.plan.lines.step.clone(),
             )
         }
@@ -212,9 +225,29 @@ fn name_other_problems(case: &Case, first: Failure<'_>, others: &[Failure<'_>]) 
         });
 
     let mut names = Vec::new();
+    if let (Some(task), None) = (first.task, first.check) {
+        let in_headline = commands_in_headline(case, task);
+        for command in find_failed_commands(case, task) {
+            if in_headline.iter().all(|named| named.seq != command.seq) {
+                let phase = command.failure().and_then(|end| end.phase.as_deref());
+                let node = case.short_node_name(&command.node);
+                names.push(format!(
+                    "{} on {node}{}",
+                    name_command(command),
+                    mention_phase(phase)
+                ));
+            }
+        }
+    }
     for failure in others {
         let name = match (failure.check, failure.task) {
             (Some(check), _) if shown_check.is_some_and(|shown| std::ptr::eq(shown, check)) => {
+                continue;
+            }
+            (Some(check), _)
+                if check.judgement.name.is_invariant("limits")
+                    && first.task.is_some_and(has_timed_out) =>
+            {
                 continue;
             }
             (Some(check), _) => case.strip_cluster_name(&check.judgement.name.workflow_name()),

@@ -1,12 +1,14 @@
 //! Adds kubeadm's error, the components that were down, and what the diagnosis proves about them.
 
 use super::failures::Failure;
+use super::node_names::find_nodes;
 use crate::case_queries::was_running_at;
 use crate::causes::shorten_node_names;
 use joinder_diagnosis::{
     Clues, Diagnosis, Finding, ProvenCause, diagnose, diagnose_case,
     diagnose_unavailable_components,
 };
+use joinder_model::event::failure::UnavailableComponent;
 use joinder_model::state::{Case, ChangeKind, KubeadmCommand};
 use joinder_model::text::Account;
 
@@ -24,7 +26,6 @@ pub(super) fn add_cause(
 ) {
     let error = command.and_then(|command| command.failure()?.error.as_deref());
     account.error = error.map(quote_error).unwrap_or_default();
-    account.down = list_unavailable_components(case);
 
     let diagnoses = collect_diagnoses(case, failure, command, error);
     let causes = distinct_causes(&diagnoses);
@@ -41,14 +42,21 @@ pub(super) fn add_cause(
             .find_map(|diagnosis| diagnosis.warning.clone()),
     );
 
-    if causes.is_empty() && command.is_none() && account.down.is_empty() {
-        return;
-    }
-    if matches!(&account.down[..], [only] if account.headline.ends_with(&format!("and {only} is down")))
-    {
-        account.down.clear();
-    }
-    if let Some(disturbance) = describe_own_disturbance(case, failure) {
+    // A fault on another node is no reason for what is proven here.
+    let mentioned = find_nodes(
+        &[
+            &account.nodes[..],
+            &account.down,
+            &account.cause,
+            &account.evidence,
+        ]
+        .concat()
+        .join(" "),
+    );
+    let may_matter = |node: &str| {
+        causes.is_empty() || find_nodes(node).iter().all(|node| mentioned.contains(node))
+    };
+    if let Some(disturbance) = describe_own_disturbance(case, failure, may_matter) {
         // The workflow has asked for it, so there is nothing to repair.
         match account.cause.first_mut() {
             Some(cause) => *cause = format!("after {disturbance}: {cause}"),
@@ -63,7 +71,7 @@ pub(super) fn add_cause(
                 .iter()
                 .map(|line| shorten_node_names(case, line)),
         );
-    } else {
+    } else if command.is_some() || failure.check.is_none() {
         account.cause.push(describe_open_cause(&diagnoses));
         account.next.push(ASK_EXPLAIN.to_owned());
     }
@@ -82,12 +90,20 @@ fn quote_error(error: &str) -> Vec<String> {
     lines
 }
 
+pub(super) fn list_unavailable_components(case: &Case) -> Vec<&UnavailableComponent> {
+    let components = case.unavailable_at_failure.iter();
+    components
+        .filter(|component| !is_left_unfinished(case, &component.node))
+        .collect()
+}
+
 /// One entry for each node, such as `etcd and kube-apiserver on control-plane-1`.
-fn list_unavailable_components(case: &Case) -> Vec<String> {
-    let by_node = case
-        .unavailable_at_failure
-        .chunk_by(|left, right| left.node == right.node);
-    by_node
+pub(super) fn describe_components(
+    case: &Case,
+    components: &[&UnavailableComponent],
+) -> Vec<String> {
+    components
+        .chunk_by(|left, right| left.node == right.node)
         .map(|components| {
             let programs: Vec<&str> = components
                 .iter()
@@ -122,9 +138,31 @@ fn collect_diagnoses(
         }
     }
     if distinct_causes(&diagnoses).is_empty() {
-        diagnoses.extend(diagnose_unavailable_components(case));
+        let mut of_components = diagnose_unavailable_components(case);
+        of_components.retain(|diagnosis| {
+            !diagnosis
+                .node
+                .as_ref()
+                .is_some_and(|node| is_left_unfinished(case, node))
+        });
+        diagnoses.extend(of_components);
     }
     diagnoses
+}
+
+/// Whether kubeadm was killed or refused before it had set the node up. Then nothing is expected to work there.
+fn is_left_unfinished(case: &Case, node: &str) -> bool {
+    let commands = || {
+        case.history
+            .commands
+            .iter()
+            .filter(|command| command.node == node)
+    };
+    let last_failure = commands().next_back().and_then(KubeadmCommand::failure);
+
+    !commands().any(KubeadmCommand::has_succeeded)
+        && last_failure
+            .is_some_and(|end| end.exit_code.is_none() || end.phase.as_deref() == Some("preflight"))
 }
 
 fn distinct_causes(diagnoses: &[Diagnosis]) -> Vec<&ProvenCause> {
@@ -148,6 +186,7 @@ fn collect_evidence(case: &Case, diagnoses: &[Diagnosis], error: &[String]) -> V
             .collect(),
     };
     evidence.retain(|line| !repeats(line, error));
+    evidence.dedup_by(|line, previous| repeats(line, std::slice::from_ref(previous)));
     evidence.truncate(MAX_EVIDENCE_LINES);
     evidence
         .iter()
@@ -155,14 +194,17 @@ fn collect_evidence(case: &Case, diagnoses: &[Diagnosis], error: &[String]) -> V
         .collect()
 }
 
-/// A quotation has its source before it, and `…` for what it leaves out.
+/// A quotation has its source before it, its count after it, and `…` for what it leaves out.
 fn repeats(evidence: &str, error: &[String]) -> bool {
     let letters = |text: &str| text.replace(|c: char| !c.is_alphanumeric(), "");
     let error = letters(&error.concat());
     let quotation = evidence
         .split_once(": ")
         .map_or(evidence, |(_source, text)| text);
-    quotation
+    let without_count = quotation
+        .rsplit_once(" (")
+        .map_or(quotation, |(text, _)| text);
+    without_count
         .split('…')
         .all(|part| error.contains(&letters(part)))
 }
@@ -177,12 +219,17 @@ fn describe_open_cause(diagnoses: &[Diagnosis]) -> String {
 }
 
 /// The last thing that the workflow has broken on purpose, unless that was over before the failed task.
-fn describe_own_disturbance(case: &Case, failure: Failure<'_>) -> Option<String> {
+fn describe_own_disturbance(
+    case: &Case,
+    failure: Failure<'_>,
+    may_matter_on: impl Fn(&str) -> bool,
+) -> Option<String> {
     let changes = &case.history.changes;
     let mut earlier = changes
         .iter()
         .rev()
-        .filter(|change| change.time <= failure.last_relevant_time());
+        .filter(|change| change.time <= failure.last_relevant_time())
+        .filter(|change| change.node.as_deref().is_none_or(&may_matter_on));
     earlier.find_map(|start| {
         let mut later = changes.iter().filter(|change| change.seq > start.seq);
         match &start.kind {

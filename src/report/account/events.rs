@@ -129,7 +129,11 @@ impl EventSelector<'_> {
                     time: run_time.start,
                     seq: None,
                     weight: self.weigh(&task.plan.summary),
-                    text: format!("task {:?}: {}", task.plan.name, task.plan.summary),
+                    text: format!(
+                        "task {:?}: {}",
+                        task.plan.name,
+                        task.plan.summary_with_script()
+                    ),
                 });
             }
         }
@@ -146,9 +150,10 @@ impl EventSelector<'_> {
                 .task
                 .is_some_and(|failed| failed.plan.index == task.plan.index);
         let mut commands = self.case.history.commands.iter();
-        task.plan.role == TaskRole::Action
-            && !is_in_headline
-            && !commands.any(|command| was_running_at(task, command.began))
+        // In a group, a command may be that of another task.
+        let has_run_kubeadm = task.plan.group.is_none()
+            && commands.any(|command| was_running_at(task, command.began));
+        task.plan.role == TaskRole::Action && !is_in_headline && !has_run_kubeadm
     }
 
     fn describe_command(&self, command: &KubeadmCommand) -> Option<Candidate> {
@@ -277,7 +282,7 @@ impl EventSelector<'_> {
                     (ordinary, format!("{node} was added to etcd as a learner"))
                 }
                 MemberMilestone::Founded if !self.is_founder(change) => {
-                    (ordinary, format!("{node} was added to etcd as a voter"))
+                    (ordinary, format!("{node} appeared in etcd as a voter"))
                 }
                 MemberMilestone::Started if !self.is_founder(change) => {
                     (Weight::Background, format!("etcd started on {node}"))

@@ -10,7 +10,8 @@ mod node_names;
 mod old_ledger;
 mod sentence;
 
-pub(crate) use build::{account_of, account_of_known_failure, describe_briefly};
+pub use build::account_of;
+pub(crate) use build::{account_of_known_failure, describe_briefly};
 pub(crate) use failures::{Failure, list_failures};
 pub use old_ledger::account_of_reason;
 pub(crate) use sentence::describe_failed_check;

@@ -7,7 +7,7 @@ use super::failures::{find_failed_commands, has_timed_out};
 use super::node_names::find_nodes;
 use crate::case_queries::task_timeout;
 use crate::optional_text::prefix_unless_empty;
-use joinder_model::event::{CheckId, DamageKind, ExpectationKey, Judgement};
+use joinder_model::event::{CheckId, DamageKind, ExpectationKey, Judgement, TaskRole};
 use joinder_model::state::{Case, KubeadmCommand, TaskRecord};
 use joinder_system::clock::human_duration;
 
@@ -195,7 +195,7 @@ fn template_of_expectation(key: ExpectationKey) -> &'static str {
         ExpectationKey::Order => "the nodes did not join in the expected order",
         ExpectationKey::Resources => "a component's resource use is out of bounds",
         ExpectationKey::Time => "the step did not take the expected time",
-        ExpectationKey::Logs => "a component did not log what was expected",
+        ExpectationKey::Logs => "a component's log does not meet the expectation",
         ExpectationKey::WriteGap => {
             "the longest time without an acknowledged write is out of bounds"
         }
@@ -238,14 +238,27 @@ pub(super) fn describe_failed_step(case: &Case, task: &TaskRecord) -> Sentence {
         _ if has_timed_out(task) => format!("{name} on {place} timed out after {timeout}{phase}"),
         _ => format!("{name} on {place} was killed{phase}"),
     };
+    // The step need not have ended because of kubeadm.
+    let has_own_end = first.failure().is_some_and(|end| end.exit_code.is_some())
+        && (has_timed_out(task) || is_run_by_script(first, task));
+    let detail = if has_timed_out(task) {
+        format!("then the step {error}")
+    } else {
+        format!("then {}", error.lines().next().unwrap_or_default())
+    };
     Sentence {
         headline,
+        details: Vec::from_iter(has_own_end.then_some(detail)),
         nodes,
-        ..Sentence::default()
+        advice: None,
     }
 }
 
-/// The first command that has failed the step, and those that have failed in the same phase.
+fn is_run_by_script(command: &KubeadmCommand, task: &TaskRecord) -> bool {
+    command.pid.is_some() && task.plan.role != TaskRole::Installer
+}
+
+/// The first command that has failed the step, and those that have failed in the same way.
 pub(super) fn commands_in_headline<'a>(
     case: &'a Case,
     task: &TaskRecord,
@@ -253,7 +266,9 @@ pub(super) fn commands_in_headline<'a>(
     let mut commands = find_failed_commands(case, task);
     if let Some(&first) = commands.first() {
         commands.retain(|command| {
-            name_command(command) == name_command(first) && phase_of(command) == phase_of(first)
+            name_command(command) == name_command(first)
+                && phase_of(command) == phase_of(first)
+                && wording_of_error(command) == wording_of_error(first)
         });
     }
     commands
@@ -262,6 +277,12 @@ pub(super) fn commands_in_headline<'a>(
 /// With a space before it, or empty.
 pub(super) fn mention_phase(phase: Option<&str>) -> String {
     prefix_unless_empty(" in phase ", phase.unwrap_or_default())
+}
+
+/// Without the numbers, in which the errors of two nodes differ.
+fn wording_of_error(command: &KubeadmCommand) -> Option<String> {
+    let error = command.failure()?.error.as_ref()?;
+    Some(error.replace(|c: char| c.is_ascii_digit(), ""))
 }
 
 fn phase_of(command: &KubeadmCommand) -> Option<&str> {

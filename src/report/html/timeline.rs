@@ -82,8 +82,7 @@ pub(super) struct Timeline {
     height: u32,
     #[serde(flatten)]
     lanes: Lanes,
-    /// The positions and texts of the account's events.
-    events: Vec<(String, String)>,
+    events: Vec<EventMark>,
     events_y: u32,
     marks: Vec<EvidenceMark>,
     marks_y: u32,
@@ -149,20 +148,35 @@ impl Timeline {
     }
 }
 
-fn place_account_events(
-    case: &Case,
-    account: Option<&Account>,
-    scale: Scale,
-) -> Vec<(String, String)> {
-    let events = account.into_iter().flat_map(|account| &account.events);
-    events
-        .map(|event| {
-            let time = case
-                .time_origin
-                .after(Duration::from_secs_f64(event.seconds));
-            (scale.x_percent(time), event.text.clone())
-        })
-        .collect()
+/// A numbered circle for an event of the account.
+#[derive(Serialize)]
+struct EventMark {
+    x: String,
+    /// How many circles it moves to the right of its time, so that it does not hide earlier ones.
+    shift: usize,
+    title: String,
+}
+
+fn place_account_events(case: &Case, account: Option<&Account>, scale: Scale) -> Vec<EventMark> {
+    const CIRCLES_PER_WIDTH: f64 = 80.0;
+    let min_distance = scale.length_in_seconds() / CIRCLES_PER_WIDTH;
+
+    let events = account.map_or(&[][..], |account| &account.events);
+    let mut marks = Vec::new();
+    for (index, event) in events.iter().enumerate() {
+        let time = case
+            .time_origin
+            .after(Duration::from_secs_f64(event.seconds));
+        let earlier = events[..index].iter();
+        marks.push(EventMark {
+            x: scale.x_percent(time),
+            shift: earlier
+                .filter(|other| event.seconds - other.seconds < min_distance)
+                .count(),
+            title: event.text.clone(),
+        });
+    }
+    marks
 }
 
 /// The entries of the legend whose colours occur in these lanes.

@@ -225,6 +225,10 @@ impl Plan {
             timeout: task.timeout.duration(),
             force: task.force,
             role: task.step.role(),
+            script: match &task.step {
+                Step::Exec(exec) => exec.one_line_script(),
+                _ => None,
+            },
             lines: self
                 .task_lines
                 .get(&task.index)

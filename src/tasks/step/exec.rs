@@ -92,6 +92,17 @@ pub struct OutputRequirements {
     pub lacks: Vec<String>,
 }
 
+impl Exec {
+    pub(crate) fn one_line_script(&self) -> Option<String> {
+        match &self.command {
+            ExecCommand::Script(script) if script.lines().count() == 1 => {
+                Some(script.trim().to_owned())
+            }
+            _ => None,
+        }
+    }
+}
+
 impl RunStep for Exec {
     fn describe(&self) -> String {
         let command = match &self.command {

@@ -262,7 +262,7 @@ impl Install {
         match installer.result {
             Err(StepError::Failed(reason)) if !has_run_kubeadm && !installer.is_initialized => {
                 return Err(StepError::Failed(format!(
-                    "{reason}, before any `kubeadm init`; its output is in the task's log"
+                    "{reason}, before any `kubeadm init`"
                 )));
             }
             result => result?,
