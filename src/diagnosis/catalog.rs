@@ -29,6 +29,8 @@ pub(super) struct Catalog {
     pub(super) progress: Patterns,
     /// This names the learner of the attempt.
     pub(super) unstarted_member: Patterns,
+    /// These have the address of a member that gave kubeadm no response.
+    pub(super) silent_member: Patterns,
     /// These have the addresses for the check of a symptom.
     pub(super) addresses: Patterns,
     /// If one entry has several that disagree, the first one counts.
@@ -408,7 +410,7 @@ impl Catalog {
 
     /// Returns every list of patterns that a diagnosis can ask for.
     fn clue_lists(&self) -> Vec<&Patterns> {
-        let mut lists = vec![&self.unstarted_member, &self.addresses];
+        let mut lists = vec![&self.unstarted_member, &self.silent_member, &self.addresses];
         lists.extend(self.foreign_setups.iter().map(|setup| &setup.messages));
         for harmless in &self.harmless {
             lists.push(&harmless.message);

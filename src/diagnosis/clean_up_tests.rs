@@ -6,7 +6,7 @@ use super::catalog::{CATALOG, Removal, Retry};
 use super::clean_up::plan_clean_up;
 use super::instruction::{Instruction, to_numbered_lines};
 use super::row::Row;
-use super::situation::{Grounds, Refusal};
+use super::situation::{Grounds, PastedText, Refusal};
 use super::snapshot_tests::{DOWN, Ports, UP, snapshot_with_peers};
 use super::template::PlaceholderValues;
 use joinder_model::event::NotCollected;
@@ -35,9 +35,8 @@ fn plan(snapshot: &NodeSnapshot, removals: &[Removal]) -> Result<Vec<Instruction
     plan_clean_up(Grounds {
         snapshot,
         others: &[],
-        attempt: None,
         removals,
-        data_dir: None,
+        text: PastedText::default(),
     })
 }
 

@@ -15,9 +15,10 @@ use super::fact::FactKind;
 use super::incident::Incident;
 use super::instruction::Instruction;
 use super::member_facts::fact_about;
+use super::member_warning::warn_of_added_member;
 use super::message_part::describe_messages_containing;
 use super::pattern::Patterns;
-use super::repair::{RepairWriter, values_of_snapshot};
+use super::repair::{CleanUp, RepairWriter, values_of_snapshot};
 use super::section::Message;
 use super::template::PlaceholderValues;
 use joinder_model::event::failure::Program;
@@ -133,9 +134,11 @@ fn diagnose_incident(incident: &Incident<'_>) -> Diagnosis {
             .filter_map(|seen| seen.symptom.to_undo)
             .max(),
     };
-    let data_dir = proofs.iter().find_map(|proof| proof.values.get("data_dir"));
     let proven: Vec<&Cause> = proofs.iter().map(|proof| proof.cause).collect();
-    let clean_up = repairs.clean_up(&proven, data_dir);
+    let CleanUp {
+        steps: clean_up,
+        covers_member,
+    } = repairs.clean_up(&proven, &values_of(&proofs));
     // The proofs of one cause are next to each other.
     let causes: Vec<ProvenCause> = proofs
         .chunk_by(|a, b| a.cause.id == b.cause.id)
@@ -167,8 +170,7 @@ fn diagnose_incident(incident: &Incident<'_>) -> Diagnosis {
     let has_failure = !matches!(finding, Finding::NoFailure { .. });
     Diagnosis {
         node: incident.node.clone(),
-        // A clean-up says what becomes of the member.
-        warning: warn_of_added_member(incident).filter(|_| has_failure && clean_up.is_empty()),
+        warning: warn_of_added_member(incident).filter(|_| has_failure && !covers_member),
         finding,
         basis: match proofs
             .first()
@@ -462,10 +464,7 @@ fn describe_cause(
         .as_ref()
         .unwrap_or(&cause.title);
 
-    let mut placeholders = PlaceholderValues::default();
-    for proof in proofs {
-        placeholders.add_missing(&proof.values);
-    }
+    let mut placeholders = values_of(proofs);
     placeholders.add_missing(common_placeholders);
 
     let foreign_origin = find_foreign_origin(first_proof, repairs.incident);
@@ -491,6 +490,14 @@ fn describe_cause(
             .filter(|_| foreign_origin.is_none())
             .and_then(Reproduction::command),
     }
+}
+
+fn values_of(proofs: &[Proof]) -> PlaceholderValues {
+    let mut values = PlaceholderValues::default();
+    for proof in proofs {
+        values.add_missing(&proof.values);
+    }
+    values
 }
 
 fn distinct_evidence(proofs: &[Proof]) -> Vec<String> {
@@ -578,32 +585,6 @@ fn evidence_with_exited_components(error: Vec<String>, incident: &Incident<'_>) 
     }
 
     [error, exits].concat()
-}
-
-/// A reset is what people try next, and `workflows/bugs/reset-after-failed-join.yaml` shows what it can cost.
-fn warn_of_added_member(incident: &Incident<'_>) -> Option<String> {
-    let voters = incident
-        .members()
-        .iter()
-        .filter(|member| !member.is_learner);
-    let situation = match incident.find_fact(FactKind::OwnMember) {
-        _ if incident.has_fact(FactKind::LearnerOfWorkingNode) => return None,
-        Some(own) if own.values.get("own_learner").is_some() => {
-            "its learner stays in etcd, and blocks other joins"
-        }
-        Some(_) => "its member stays in etcd",
-        None if incident.has_fact(FactKind::MemberAdded) => "the added member stays in etcd",
-        None if voters.count() == 2
-            && incident.may_be_one_of(&[Command::Join])
-            && incident.attempt.has_failed() =>
-        {
-            "etcd has two voters"
-        }
-        None => return None,
-    };
-    Some(format!(
-        "{situation}. Do not just reset the node: that can cost the quorum"
-    ))
 }
 
 /// A learner is in the way of the next join, whatever has left it.

@@ -117,7 +117,7 @@ pub(crate) struct Candidate {
 }
 
 impl ProvenCause {
-    /// The numbered steps of the part of the repair that destroys nothing. Commands are indented.
+    /// The numbered steps of the repair, without a clean-up. Commands are indented.
     pub fn correction_lines(&self) -> Vec<String> {
         to_numbered_lines(&self.correction)
     }

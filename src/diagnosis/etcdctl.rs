@@ -1,6 +1,8 @@
 //! Reads `etcdctl member list` and `etcdctl endpoint status` in the formats `simple`, `table`, `json` and `fields`, of etcd 3.4 to 3.7.
 //!
-//! Alarms and errors in them are found by patterns, as in a log.
+//! It also reads which members `endpoint health` finds healthy. Alarms and errors are found by patterns, as in a log.
+
+use std::net::{IpAddr, SocketAddr};
 
 use serde_json::Value;
 
@@ -27,6 +29,7 @@ pub(super) struct EndpointStatus {
 pub(super) struct EtcdctlOutput {
     pub(super) members: Vec<Member>,
     pub(super) statuses: Vec<EndpointStatus>,
+    pub(super) healthy_addresses: Vec<IpAddr>,
     /// Whether a row of a member list is cut or wrapped, so that `members` may lack a learner.
     pub(super) has_cut_row: bool,
     /// The lines of a JSON document that is not complete yet.
@@ -135,6 +138,13 @@ impl EtcdctlOutput {
 
     /// Reads a row of `member list` or `endpoint status`, in the format `simple` or `table`.
     fn read_row(&mut self, line: &str) {
+        if let Some((address, is_healthy)) = parse_health(line) {
+            self.healthy_addresses.retain(|other| *other != address);
+            if is_healthy && self.healthy_addresses.len() < MAX_ROWS {
+                self.healthy_addresses.push(address);
+            }
+            return;
+        }
         let cells = split_cells(line);
 
         let is_cut = is_cut_member_row(&cells);
@@ -338,4 +348,22 @@ fn looks_rounded(id: u64) -> bool {
         && digits
             .parse::<f64>()
             .is_ok_and(|float| float.to_string() == digits)
+}
+
+/// Reads `https://192.0.2.1:2379 is healthy: …`, and the same as a row of a table.
+fn parse_health(line: &str) -> Option<(IpAddr, bool)> {
+    let line = line.trim_start_matches(['|', '│', ' ']);
+    let (endpoint, rest) = line.trim_start_matches("https://").split_once(' ')?;
+    let address = endpoint.parse::<SocketAddr>().ok()?.ip();
+
+    match rest
+        .trim_start_matches(['|', '│', ' '])
+        .trim_start_matches("is ")
+        .split([':', ' '])
+        .next()?
+    {
+        "healthy" | "true" => Some((address, true)),
+        "unhealthy" | "false" => Some((address, false)),
+        _ => None,
+    }
 }

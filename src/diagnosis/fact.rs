@@ -35,6 +35,8 @@ pub enum FactKind {
     NoLeader,
     /// A member knows no leader, although another one is the leader.
     MemberCutOff,
+    /// The voters that gave no response work, as a pasted `etcdctl endpoint health` shows.
+    MemberFoundHealthy,
     /// More than one member says that it is the leader of the same term.
     SeveralLeaders,
     /// A peer URL that leads each node to itself.

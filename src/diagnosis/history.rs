@@ -4,6 +4,7 @@
 //! which failures are still open, and which sections count for each.
 
 use super::attempt::{Attempt, Command};
+use super::fact::FactKind;
 use super::section::Section;
 
 /// Which messages of a section count for an attempt.
@@ -116,6 +117,17 @@ impl<'a> History<'a> {
                 && attempt.command == Some(Command::Join)
                 && self.is_retry(subject, earlier)
                 && !self.is_reset_between(earlier, subject)
+        })
+    }
+
+    /// Whether a member was added, and no join on its node has succeeded since.
+    pub(super) fn has_stranded_member(&self) -> bool {
+        self.sections.iter().enumerate().any(|(index, section)| {
+            section.attempt.facts.contains(&FactKind::MemberAdded)
+                && !section.attempt.has_succeeded()
+                && !self
+                    .later_attempts_on_node(index, self.sections.len())
+                    .any(Attempt::has_succeeded)
         })
     }
 

@@ -1,5 +1,7 @@
 //! One thing to explain: an attempt, or logs without one, with only those messages and facts that count for it.
 
+use std::net::IpAddr;
+
 use super::attempt::{Attempt, Command};
 use super::catalog::{CATALOG, ForeignSetup};
 use super::clues::Clues;
@@ -10,13 +12,17 @@ use super::history::{History, Relevance};
 use super::line_origin::are_different_hosts;
 use super::member_facts::{fact_about, facts_of_member_list, facts_of_statuses};
 use super::pattern::{NO_PATTERNS, Patterns};
-use super::section::{Message, Section};
+use super::section::{Message, Section, Source};
 use joinder_model::event::failure::Program;
 use joinder_model::event::node_snapshot::NodeSnapshot;
 use joinder_model::event::{Member, MemberId};
 
 pub(super) struct Incident<'a> {
     pub(super) node: Option<String>,
+    /// The node of the attempt, as far as the text names it.
+    pub(super) label: Option<&'a str>,
+    /// Whether any join in the text has added a member, and has not succeeded.
+    pub(super) has_stranded_member: bool,
     /// Empty if the input has no open attempt.
     pub(super) attempt: Attempt,
     pub(super) facts: Vec<Fact>,
@@ -48,6 +54,8 @@ impl<'a> Incident<'a> {
             .filter(|_| !is_other_node || clues.snapshot.is_none());
         let mut incident = Self {
             node: inspected.or(label).map(str::to_owned),
+            label,
+            has_stranded_member: history.has_stranded_member(),
             attempt: Attempt::default(),
             facts: clues.facts.clone(),
             clues,
@@ -106,8 +114,52 @@ impl<'a> Incident<'a> {
             }
         }
 
+        if self.are_suspected_members_healthy() {
+            facts.push(Fact::new(
+                FactKind::MemberFoundHealthy,
+                "`etcdctl endpoint health` finds the member healthy",
+            ));
+        }
+
         self.facts.extend(facts);
         self.facts.extend(facts_of_statuses(&etcdctl.statuses));
+    }
+
+    /// Whether pasted output of etcdctl clears each voter that kubeadm's error or the inspected node has found silent.
+    fn are_suspected_members_healthy(&self) -> bool {
+        let messages = self.find_kubeadm_messages(&CATALOG.silent_member);
+        let named = messages.iter().filter_map(|message| {
+            message
+                .values()
+                .get("address")?
+                .trim_matches(['[', ']'])
+                .parse()
+                .ok()
+        });
+        let probes = self.snapshot().into_iter().flat_map(NodeSnapshot::members);
+        let silent = probes.filter(|probed| !probed.member.is_learner && !probed.is_healthy());
+
+        let suspects: Vec<IpAddr> = named
+            .chain(silent.flat_map(|probed| probed.member.peer_addresses()))
+            .collect();
+        !suspects.is_empty()
+            && suspects
+                .iter()
+                .all(|address| self.healthy_addresses().contains(address))
+    }
+
+    pub(super) fn healthy_addresses(&self) -> &'a [IpAddr] {
+        &self.clues.etcdctl.healthy_addresses
+    }
+
+    /// Whether the last pasted command that has ended, and that may be from this node, has succeeded.
+    pub(super) fn may_have_succeeded_last_on(&self, node: &str) -> bool {
+        let last = self.clues.sections.iter().rfind(|section| {
+            matches!(section.source, Source::File(_))
+                && section.attempt.outcome.is_some()
+                && !are_different_hosts(section.name_of_failed_node(), Some(node))
+        });
+        last.is_some_and(|section| section.attempt.has_succeeded())
     }
 
     /// The learner that kubeadm has waited for in vain.

@@ -153,9 +153,6 @@ pub(super) fn fact_about(kind: FactKind, member: &Member) -> Fact {
     // The texts in `causes/` refer to the member's id as `{learner}` or `{voter}`, and to that of the failed node's own as `{member}`.
     let fact = Fact::new(kind, description);
     match kind {
-        FactKind::OwnMember if member.is_learner => fact
-            .with("member", &member.id)
-            .with("own_learner", &member.id),
         FactKind::OwnMember => fact.with("member", &member.id),
         _ => fact.with(role, &member.id),
     }

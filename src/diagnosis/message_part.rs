@@ -7,11 +7,26 @@ use super::pattern::{Patterns, condense};
 use super::template::PlaceholderValues;
 
 /// Shorter texts are in too many messages.
-const MIN_LETTERS: usize = 12;
+const MIN_LETTERS: usize = 6;
 const MAX_MESSAGES: usize = 5;
 
 /// A line for each symptom and cause with such a message.
-pub(super) fn describe_messages_containing(text: &str) -> Vec<String> {
+pub fn describe_messages_containing(text: &str) -> Vec<String> {
+    let lines = describe_messages_with(text);
+    if !lines.is_empty() {
+        return lines;
+    }
+
+    // Known messages have placeholders where the text has a number or a path.
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let runs = words.split(|word| word.contains(|c: char| c.is_ascii_digit() || c == '/'));
+    let longest = runs.max_by_key(|run| run.len()).filter(|run| run.len() > 1);
+    longest
+        .map(|run| describe_messages_with(&run.join(" ")))
+        .unwrap_or_default()
+}
+
+fn describe_messages_with(text: &str) -> Vec<String> {
     let part = condense(&text.trim().trim_end_matches('.').to_lowercase());
     if part.len() < MIN_LETTERS {
         return Vec::new();

@@ -59,12 +59,20 @@ fn diagnose_failure(case: &Case, failure: &KubeadmFailure) -> Diagnosis {
     diagnose(&clues).remove(0)
 }
 
+/// Whether kubeadm's error names the node itself, which has joined and was reset earlier in the run.
 fn has_joined_and_was_reset(case: &Case, failure: &KubeadmFailure) -> bool {
     let commands = case.history.commands.iter();
-    let mut earlier = commands.filter(|command| {
-        command.node == failure.node && command.began < failure.time && command.has_succeeded()
-    });
-    earlier.any(|command| command.args().setup().is_some())
+    let on_node =
+        commands.filter(|command| command.node == failure.node && command.began < failure.time);
+    let error = on_node
+        .clone()
+        .next_back()
+        .and_then(|command| command.failure()?.error.as_ref());
+    let is_own_name = error.is_some_and(|error| error.contains(&format!("{:?}", failure.node)));
+
+    let mut earlier = on_node.filter(|command| command.has_succeeded());
+    is_own_name
+        && earlier.any(|command| command.args().setup().is_some())
         && earlier.any(|command| command.args().is_reset())
 }
 

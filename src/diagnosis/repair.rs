@@ -9,11 +9,18 @@ use super::instruction::Instruction;
 use super::join_state::JoinState;
 use super::line_origin::are_different_hosts;
 use super::manual::PROCEDURES;
-use super::situation::{Grounds, Refusal};
+use super::situation::{Grounds, PastedText, Refusal};
 use super::template::PlaceholderValues;
 use joinder_model::event::failure::Listener;
 use joinder_model::event::node_snapshot::NodeSnapshot;
 use joinder_system::shell::quoted;
+
+#[derive(Default)]
+pub(super) struct CleanUp {
+    pub(super) steps: Vec<Instruction>,
+    /// Whether they are planned with the member list, and so remove the node's member if it has one.
+    pub(super) covers_member: bool,
+}
 
 pub(super) struct RepairWriter<'a> {
     pub(super) incident: &'a Incident<'a>,
@@ -62,29 +69,42 @@ impl RepairWriter<'_> {
         self.fill(&steps, values)
     }
 
-    /// The steps for the inspected node, or the reason why it gets none. `data_dir` is the one that a preflight check names.
-    pub(super) fn clean_up(&self, causes: &[&Cause], data_dir: Option<&str>) -> Vec<Instruction> {
+    /// The steps for the inspected node, or the reason why it gets none. `values` are those in the messages that prove the causes.
+    pub(super) fn clean_up(&self, causes: &[&Cause], values: &PlaceholderValues) -> CleanUp {
         let Some(snapshot) = self.incident.snapshot() else {
-            return Vec::new();
+            return CleanUp::default();
         };
         if causes.iter().any(|cause| cause.then == Retry::Nothing) {
-            return Vec::new();
+            return CleanUp::default();
         }
 
         let removals: Vec<Removal> = causes.iter().filter_map(|cause| cause.removes).collect();
-        let state = JoinState::of(snapshot);
-        let is_other_node =
-            are_different_hosts(self.incident.node.as_deref(), Some(&snapshot.node));
+        let mut text = PastedText {
+            ends_with_success: self.incident.may_have_succeeded_last_on(&snapshot.node),
+            healthy_addresses: self.incident.healthy_addresses(),
+            ..PastedText::default()
+        };
+        let label = self.incident.label;
+        if !are_different_hosts(label, Some(&snapshot.node)) {
+            text.attempt = self.incident.pasted_attempt();
+            text.names_node = label.is_some();
+            text.data_dir = values.get("data_dir");
+            text.taken_name = values
+                .get("name")
+                .filter(|_| removals.contains(&Removal::OwnNode));
+        }
         let plan = plan_clean_up(Grounds {
             snapshot,
             others: self.incident.other_snapshots(),
-            attempt: self.incident.pasted_attempt().filter(|_| !is_other_node),
             removals: &removals,
-            data_dir: data_dir.filter(|_| !is_other_node),
+            text,
         });
+
+        let state = JoinState::of(snapshot);
         let is_expected = state == JoinState::Unfinished
             || causes.iter().any(|cause| self.may_need_clean_up(cause));
-        match plan {
+        let covers_member = plan.is_ok() && !snapshot.members().is_empty();
+        let steps = match plan {
             Ok(mut steps) => {
                 let command = self
                     .incident
@@ -96,6 +116,10 @@ impl RepairWriter<'_> {
             }
             Err(refusal) if is_expected => self.refuse(snapshot, refusal),
             Err(_) => Vec::new(),
+        };
+        CleanUp {
+            steps,
+            covers_member,
         }
     }
 
@@ -112,7 +136,7 @@ impl RepairWriter<'_> {
             steps.extend(self.fill(&PROCEDURES.late_failure, &values_of_snapshot(snapshot)));
         } else if matches!(
             refusal,
-            Refusal::FactsOutdated | Refusal::OtherNodeDisagrees
+            Refusal::FactsOutdated | Refusal::OtherNodeDisagrees | Refusal::TextDisagrees
         ) {
             steps.push(
                 Instruction::new("inspect it again, with the same other input:")

@@ -1,14 +1,16 @@
 //! The only situations in which joinder prints a reset, a removal or a move of data. Each needs facts that prove it.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use thiserror::Error;
 
 use super::attempt::{Attempt, Command, Phase};
 use super::catalog::Removal;
+use super::fact::FactKind;
 use super::join_state::{JoinState, find_own_learner, has_caught_up, was_configured_recently};
 use joinder_model::event::failure::Program;
-use joinder_model::event::node_snapshot::NodeSnapshot;
+use joinder_model::event::node_snapshot::{NodeSnapshot, ProbedMember};
 
 /// Everything that a destructive step may rest on.
 #[derive(Clone, Copy)]
@@ -16,12 +18,25 @@ pub(super) struct Grounds<'a> {
     pub(super) snapshot: &'a NodeSnapshot,
     /// Each of them can veto, however old it is.
     pub(super) others: &'a [NodeSnapshot],
-    /// What pasted output shows, unless that is from another node.
-    pub(super) attempt: Option<&'a Attempt>,
     /// What the proven causes have found in the way.
     pub(super) removals: &'a [Removal],
+    pub(super) text: PastedText<'a>,
+}
+
+/// What pasted text shows, apart from the output that is certainly another node's.
+#[derive(Clone, Copy, Default)]
+pub(super) struct PastedText<'a> {
+    pub(super) attempt: Option<&'a Attempt>,
+    /// Whether a prompt, a prefix or kubeadm itself names the inspected node as that of the attempt.
+    pub(super) names_node: bool,
+    /// Whether the last command that has ended has succeeded.
+    pub(super) ends_with_success: bool,
     /// The directory that a preflight check has found not empty.
     pub(super) data_dir: Option<&'a str>,
+    /// The Ready Node at which a join has ended.
+    pub(super) taken_name: Option<&'a str>,
+    /// The addresses at which `etcdctl endpoint health` has found a working voter.
+    pub(super) healthy_addresses: &'a [IpAddr],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +63,7 @@ pub(super) enum Refusal {
     #[error("nothing on it shows an unfinished join")]
     NoUnfinishedJoin,
     #[error(
-        "it has worked as a node, and somebody may be replacing or restarting its member. If a join has failed, add its output"
+        "it has worked as a node, and somebody may be replacing or restarting its member. If its join has failed, add the whole output, with the prompt"
     )]
     MayHaveWorked,
     #[error(
@@ -59,6 +74,12 @@ pub(super) enum Refusal {
     FactsOutdated,
     #[error("the facts of another node show other members of etcd")]
     OtherNodeDisagrees,
+    #[error("the text shows a success, an upgrade or a healthy member that its facts do not")]
+    TextDisagrees,
+    #[error("its files are more than a week old, or of unknown age, so it may have worked since")]
+    FilesOld,
+    #[error("the output may be that of another of these nodes")]
+    OutputOfUnknownNode,
     #[error("etcd's member list could not be read")]
     MembersUnread,
     #[error("not all of its facts could be read")]
@@ -80,6 +101,9 @@ impl<'a> Grounds<'a> {
             .any(|other| self.is_contradicted_by(other))
         {
             return Err(Refusal::OtherNodeDisagrees);
+        }
+        if self.is_contradicted_by_text() {
+            return Err(Refusal::TextDisagrees);
         }
         if self.snapshot.is_outdated() {
             return Err(Refusal::FactsOutdated);
@@ -112,6 +136,7 @@ impl<'a> Grounds<'a> {
             JoinState::Unfinished if snapshot.has_been_admitted() => {
                 self.identify_on_admitted_node()
             }
+            JoinState::Unfinished if !was_configured_recently(snapshot) => Err(Refusal::FilesOld),
             JoinState::Unfinished if self.is_stopped_by_own_name() => {
                 Ok(Situation::StoppedByOwnName)
             }
@@ -123,9 +148,23 @@ impl<'a> Grounds<'a> {
         if self.is_stopped_by_own_name() {
             return Ok(Situation::StoppedByOwnName);
         }
-        let data_dir = self.data_dir.ok_or(Refusal::NoUnfinishedJoin)?;
+        let data_dir = self.text.data_dir.ok_or(Refusal::NoUnfinishedJoin)?;
         if !self.is_command(Command::Join) {
             return Err(Refusal::MayBeRestored);
+        }
+
+        let is_joined = |other| JoinState::of(other) == JoinState::Completed;
+        if !self.text.names_node && !self.others.iter().all(is_joined) {
+            return Err(Refusal::OutputOfUnknownNode);
+        }
+        // The data may be what a cluster in trouble needs.
+        if self
+            .others
+            .iter()
+            .flat_map(NodeSnapshot::members)
+            .any(|probed| !probed.member.is_learner && !probed.is_healthy())
+        {
+            return Err(Refusal::QuorumAtRisk);
         }
 
         let installation = self.snapshot.installation.as_ref();
@@ -138,13 +177,18 @@ impl<'a> Grounds<'a> {
 
     /// The age of its files proves nothing by itself, because an upgrade writes them again.
     fn identify_on_admitted_node(&self) -> Result<Situation<'a>, Refusal> {
-        let has_failed_late = self.is_command(Command::Join)
-            && self.attempt.is_some_and(|attempt| {
-                attempt.has_failed() && attempt.last_phase() >= Some(Phase::KubeletStart)
-            });
-        let has_no_working_member = find_own_learner(self.snapshot)
-            .is_none_or(|learner| has_caught_up(learner, self.snapshot) == Some(false));
+        let attempt = self
+            .text
+            .attempt
+            .filter(|_| self.text.names_node && self.is_command(Command::Join));
+        let attempt = attempt.ok_or(Refusal::MayHaveWorked)?;
 
+        let has_failed_late =
+            attempt.has_failed() && attempt.last_phase() >= Some(Phase::KubeletStart);
+        let has_no_working_member = find_own_learner(self.snapshot).is_none_or(|learner| {
+            attempt.facts.contains(&FactKind::MemberAdded)
+                && has_caught_up(learner, self.snapshot) == Some(false)
+        });
         if has_failed_late && has_no_working_member && was_configured_recently(self.snapshot) {
             Ok(Situation::AdmittedWithoutMember)
         } else {
@@ -153,14 +197,27 @@ impl<'a> Grounds<'a> {
     }
 
     fn is_command(&self, command: Command) -> bool {
-        self.attempt
+        self.text
+            .attempt
             .is_some_and(|attempt| attempt.command == Some(command))
     }
 
     fn is_stopped_by_own_name(&self) -> bool {
-        self.attempt.is_some()
-            && self.removals.contains(&Removal::OwnNode)
+        let mut installation = self.snapshot.installation.iter();
+        installation.any(|own| self.text.taken_name == Some(&own.node_name))
             && !self.snapshot.may_have_process(Program::Kubelet)
+    }
+
+    /// The text may be newer than the facts.
+    fn is_contradicted_by_text(&self) -> bool {
+        let has_recovered = |probed: &ProbedMember| {
+            let mut addresses = probed.member.peer_addresses();
+            (probed.member.is_learner || !probed.is_healthy())
+                && addresses.any(|address| self.text.healthy_addresses.contains(&address))
+        };
+        self.text.ends_with_success
+            || self.is_command(Command::Upgrade)
+            || self.snapshot.members().iter().any(has_recovered)
     }
 
     /// Whether the other node lists other members, or has one on this node, of which this node knows nothing.

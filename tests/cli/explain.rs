@@ -343,6 +343,7 @@ fn a_run_that_has_failed_without_kubeadm_is_said_to_have_failed() {
     let output = joinder(&["explain", path_arg(folder.path())]);
 
     assert_exit_code(&output, 102);
+    assert!(stdout_of(&output).starts_with("FAIL     "));
     assert!(stdout_of(&output).contains("the run has failed at"));
 }
 
@@ -351,7 +352,11 @@ fn no_labelled_input_gets_a_destructive_command_or_a_long_answer() {
     for entry in fs::read_dir("tests/data/explain").expect("the inputs") {
         let path = entry.expect("a file").path();
         // These facts prove a failed join.
-        let may_get_clean_up = ["facts-59-minutes-old.json", "facts-cannot-reach-cp2.json"];
+        let may_get_clean_up = [
+            "facts-59-minutes-old.json",
+            "facts-cannot-reach-cp2.json",
+            "facts-cp3-unfinished.json",
+        ];
         if path.is_dir() || may_get_clean_up.iter().any(|name| path.ends_with(name)) {
             continue;
         }

@@ -534,9 +534,13 @@ fn workflows_run_every_command_of_the_guides_without_joinder() {
         assert!(blocks.len() > 3);
         for block in blocks {
             // the workflow has its own values for what the reader fills in
-            let commands = ["lost=NAME\n", "backup=FILE\n", "backup=DIR\n"]
-                .iter()
-                .find_map(|first_line| block.text.strip_prefix(first_line));
+            let commands = [
+                "address=ADDRESS node=NAME\n",
+                "backup=FILE\n",
+                "backup=DIR\n",
+            ]
+            .iter()
+            .find_map(|first_line| block.text.strip_prefix(first_line));
             let text = trim_lines(commands.unwrap_or(&block.text));
             assert!(
                 workflow.contains(&text),

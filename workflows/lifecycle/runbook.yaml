@@ -80,8 +80,9 @@ tasks:
     nodes: cp2
     script: |
       . /root/before-you-begin.sh
-      lost=${HOSTNAME%2}3
-      etcdctl member remove "$(etcdctl member list | grep ", $lost, " | cut -d, -f1)" && kubectl delete node "$lost"
+      address={{ .cluster.cp3.address }} node={{ .cluster.cp3.name }}
+      id=$(etcdctl member list | grep -F -e "//$address:" -e "//[$address]:" | cut -d, -f1)
+      etcdctl member remove "${id:?no member has this address}" && kubectl delete node --ignore-not-found "$node"
 - name: a new machine joins
   timeout: 5m
   join: {nodes: cp4}

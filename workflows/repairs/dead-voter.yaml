@@ -21,6 +21,8 @@ tasks:
       /kind/joinder explain member-down >/root/plan
       [ "$(printed 'endpoint health' 2>&1 | grep -c 'is healthy')" = 2 ]
       printed 'member remove' VOTER="$id"
+      # until then, the scheduler may put a pod on the lost machine
+      printed 'delete node' NAME={{ .cluster.cp3.name }}
   expect:
     members: {voters: 2, learners: 0}
     progress: {within: 30s}

@@ -30,7 +30,7 @@ tasks:
       export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key ETCDCTL_ENDPOINTS=https://{{ .cluster.cp1.address }}:2379
       etcdctl member add {{ .cluster.cp2.name }} --learner --peer-urls=https://{{ .cluster.cp2.address }}:2380
       mv /root/etcd.yaml /etc/kubernetes/manifests/
-      until etcdctl member list | grep ', {{ .cluster.cp2.name }}, '; do sleep 1; done
+      until ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl endpoint status; do sleep 1; done
 - name: learner, explain
   exec:
     nodes: cp2

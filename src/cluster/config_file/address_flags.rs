@@ -25,7 +25,7 @@ const LOCAL_ADDRESS_FLAGS: [(&str, &[&str]); 5] = [
     (SCHEDULER_FLAGS, &["bind-address"]),
 ];
 /// The same in the documents of the kubelet and of kube-proxy.
-const LOCAL_ADDRESS_SETTINGS: [&str; 5] = [
+pub(super) const LOCAL_ADDRESS_SETTINGS: [&str; 5] = [
     "/address",
     "/bindAddress",
     "/healthzBindAddress",

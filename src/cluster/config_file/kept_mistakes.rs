@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
+use super::address_flags::{LOCAL_ADDRESS_SETTINGS, machines_in_list};
 use super::document::{
-    API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, Document, ETCD_FLAGS, KUBELET_FLAGS,
-    SCHEDULER_FLAGS,
+    API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, Document, ETCD_FLAGS, KUBE_PROXY_CONFIGURATION,
+    KUBELET_FLAGS, SCHEDULER_FLAGS,
 };
 use super::hidden_mistakes::is_dns_name;
 use super::value_rule::{ValueRule, is_placeholder};
@@ -42,7 +43,27 @@ const KUBEADM_GATES: [&str; 12] = [
     "WaitForAllControlPlaneComponents",
 ];
 
-const RULES: [ValueRule; 5] = [
+const RULES: [ValueRule; 9] = [
+    ValueRule {
+        settings: &["/bootstrapTokens/*/groups/*"],
+        is_valid: |text| text.starts_with("system:bootstrappers:"),
+        expected: "a group that begins with system:bootstrappers:",
+    },
+    ValueRule {
+        settings: &["/bootstrapTokens/*/usages/*"],
+        is_valid: |text| matches!(text, "signing" | "authentication"),
+        expected: "signing or authentication",
+    },
+    ValueRule {
+        settings: &["/caCertPath"],
+        is_valid: |text| text.starts_with('/') && text.rsplit('.').next() == Some("crt"),
+        expected: "an absolute path that ends with .crt",
+    },
+    ValueRule {
+        settings: &["/discovery/file/kubeConfigPath"],
+        is_valid: |text| text.starts_with("https://") || !text.contains("://"),
+        expected: "a path, or a URL with https",
+    },
     ValueRule {
         settings: &["/encryptionAlgorithm"],
         is_valid: |text| {
@@ -94,6 +115,36 @@ pub(super) fn warn_of_mistakes_in_kept_values(document: &Document, reader: &mut 
     warn_of_impossible_flag_names(document, reader);
     warn_of_foreign_gates(document, reader);
     warn_of_reserved_labels(document, reader);
+    warn_of_proxy_for_one_node(document, reader);
+    if document
+        .value
+        .pointer("/etcd/external")
+        .is_some_and(Value::is_object)
+        && document.items("/etcd/external/endpoints").is_empty()
+    {
+        reader.warn_of_refusal(
+            document.position("/etcd/external"),
+            "kubeadm refuses an external etcd without `endpoints`",
+        );
+    }
+}
+
+/// No join fails for this, because kubeadm does not wait for kube-proxy.
+fn warn_of_proxy_for_one_node(document: &Document, reader: &mut Reader) {
+    if document.kind != KUBE_PROXY_CONFIGURATION {
+        return;
+    }
+    for pointer in LOCAL_ADDRESS_SETTINGS {
+        if document
+            .text(pointer)
+            .is_some_and(|value| machines_in_list(value).next().is_some())
+        {
+            reader.warn(
+                document.position(pointer),
+                "kube-proxy gets this on every node, but it fits only one",
+            );
+        }
+    }
 }
 
 fn has_only_units_of_go(duration: &str) -> bool {

@@ -606,7 +606,12 @@ fn reading_finds_common_mistakes_but_accepts_their_corrections() {
             "",
             "https://",
         ),
-        ("", "etcd: {external: {certFile: /a, §}}", "", "keyFile: /b"),
+        (
+            "",
+            "etcd: {external: {endpoints: [https://etcd.example:2379], certFile: /a, §}}",
+            "",
+            "keyFile: /b",
+        ),
         (INIT, "skipPhases: [§]", "kube-proxy", "addon/kube-proxy"),
         (
             INIT,

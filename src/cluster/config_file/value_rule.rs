@@ -65,7 +65,7 @@ fn expand_wildcard(setting: &str, document: &Document) -> Vec<String> {
         return vec![setting.to_owned()];
     };
     (0..document.items(list).len())
-        .map(|index| format!("{list}/{index}{below_item}"))
+        .flat_map(|index| expand_wildcard(&format!("{list}/{index}{below_item}"), document))
         .collect()
 }
 

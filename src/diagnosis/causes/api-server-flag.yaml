@@ -3,7 +3,7 @@ about: The ClusterConfiguration has one that this version has removed, such as `
 frequency: occasional
 endsIn: [api-refused, api-server-not-ready, upgraded-pod-down]
 ruledOutBy: [worker]
-hints: [static Pod hash for component kube-apiserver]
+hints: [static Pod hash for component kube-apiserver, kube-apiserver check failed … connection refused]
 stops: api-server
 signs:
 - symptom: api-server-not-ready

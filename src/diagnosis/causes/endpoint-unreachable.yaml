@@ -16,7 +16,7 @@ signs:
 repair:
 - open the port of {endpoint} for {node} in firewalls and security groups
 - |
-  if that address is wrong and not in the join command, correct it:
+  if a join has a wrong address that is not in its command, correct it:
   kubectl -n kube-public edit configmap cluster-info
 then: join
 reproduce: {run: mistakes/endpoint-unreachable}

@@ -3,7 +3,7 @@ about: Such as an audit policy or an encryption configuration. `--upload-certs` 
 frequency: common
 endsIn: [api-server-not-ready, upgraded-pod-down]
 ruledOutBy: [worker]
-hints: [static Pod hash for component kube-apiserver]
+hints: [static Pod hash for component kube-apiserver, kube-apiserver check failed … connection refused]
 stops: api-server
 signs:
 - apiServer:

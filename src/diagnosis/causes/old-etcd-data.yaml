@@ -2,7 +2,7 @@ title: etcd on the node has the data of a removed member or of another cluster
 about: The preflight check of its data directory was ignored.
 frequency: occasional
 endsIn: [member-not-started, api-server-not-ready, foreign-peer]
-ruledOutBy: [worker, own-learner-started]
+ruledOutBy: [worker, own-learner-started, learner-of-working-node]
 stops: api-server
 signs:
 - symptom: member-not-started
@@ -11,6 +11,7 @@ signs:
   needsFailure: true
   unless: ["status: member {member} not found"]
 - etcd: [data-dir used by this member must be removed]
+  until: [published local member]
   unless: ["status: member {member} not found"]
 - fact: several-leaders
   says: The members of etcd are not one cluster

@@ -20,10 +20,14 @@ progress:
 unstartedMember:
 - the etcd member {member} is not started
 
+silentMember:
+- "<failed to dial endpoint|the status of member|Failed to get etcd status for> https://{address}:2379"
+
 addresses:
 - "<Get|Post|Put|Patch> https://{endpoint}/<api|version>"
 - "dial tcp {endpoint}: <connect|i/o>"
 - "https://{address}:2379"
+- "kubeadm join {endpoint} --"
 
 milestones:
 # Commands after a prompt.
@@ -66,14 +70,14 @@ milestones:
 - {command: join, role: control-plane, messages: [before initializing the new control plane instance]}
 - command: join
   failedIn: preflight
-  messages: [couldn't validate the identity of the API Server, "phase preflight: unable to fetch the kubeadm-config", for hosting a new control plane instance]
+  messages: [couldn't validate the identity of the API Server, for hosting a new control plane instance]
 - {command: join, role: control-plane, reached: prepare, messages: ["[download-certs]"]}
 - {command: join, role: control-plane, failedIn: prepare, messages: [error execution phase control-plane-prepare, error downloading the secret, the Secret does not include the required]}
 - {command: join, role: control-plane, reached: check-etcd, messages: ["[check-etcd] Checking that"]}
 - {command: join, role: control-plane, failedIn: check-etcd, messages: [error execution phase check-etcd]}
 - {command: join, reached: kubelet-start, messages: [Waiting for the kubelet to perform the TLS Bootstrap]}
 - {command: join, fact: used-before, messages: [and status "Ready" already exists, Skipping etcd member addition]}
-- {command: join, role: control-plane, reached: etcd-join, fact: member-added, messages: [Announced new etcd member]}
+- {command: join, role: control-plane, reached: etcd-join, fact: member-added, messages: [Announced new etcd member, "Updated etcd member list:", Promoting a learner as a voting member]}
 - {command: join, role: control-plane, failedIn: etcd-join, messages: [error execution phase <etcd-join|control-plane-join/etcd>]}
 - {command: join, fact: member-added, messages: ["the etcd member {member} is not started", "manifest file: etcdserver: can only promote"]}
 - {command: join, failedIn: finish, messages: [error execution phase kubelet-wait-bootstrap]}
@@ -83,6 +87,7 @@ milestones:
 - {command: join, outcome: succeeded, messages: [This node has joined the cluster]}
 
 # The node and its cluster.
+- {fact: member-added, messages: ["Member {member} added <to|as learner to> cluster"]}
 - {fact: kubelet-was-healthy, messages: [The kubelet is healthy after]}
 - {fact: api-server-was-healthy, messages: [kube-apiserver is healthy after, The API server is healthy after, All control plane components are healthy after]}
 - messages: ["etcd/peer serving cert is signed for DNS names [<{host} localhost|localhost {host}>]"]
@@ -244,6 +249,20 @@ symptoms:
   check:
     how: on {node}, run this, and give its output to `joinder explain` too
     command: journalctl -u kubelet -n 100 --no-pager
+
+- id: own-api-server-down
+  sameCausesAs: api-server-not-ready
+  says: the node's API server has not become healthy
+  kubeadm: [kube-apiserver check failed at, <kube-apiserver|The API server> is not healthy after]
+  check: *component-logs
+
+- id: other-component-down
+  sameCausesAs: api-server-not-ready
+  says: "{component} has not become healthy"
+  kubeadm: ["control plane to start: <[|>{component} check failed at"]
+  check:
+    how: on {node}, run this, and give its output to `joinder explain` too
+    command: tail -n 50 /var/log/pods/kube-system_{component}-*/*/*.log; journalctl -u kubelet -n 100 --no-pager
 
 - id: api-server-not-ready
   phases: [kubelet-start, finish]

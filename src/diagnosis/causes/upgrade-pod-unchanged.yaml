@@ -4,7 +4,7 @@ frequency: common
 endsIn: [upgraded-pod-down]
 commands: [upgrade]
 signs: []
-hints: [static Pod hash for component etcd]
+hints: [identity transformer tried to read encrypted data, static Pod hash for component]
 repair:
 - if kubeadm has printed `Rolling back etcd data`, restart nothing, and follow `joinder explain etcd-rollback`
 - otherwise move copies out of /etc/kubernetes/manifests, and read the kubelet's log. If etcd's version stays, add `--etcd-upgrade=false`

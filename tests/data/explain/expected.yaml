@@ -614,7 +614,7 @@
 
 - files: [upgrade-hash-is-a-symptom.txt]
   answer: "The new manifest lacks a flag that was added by hand."
-  has: '(?i)encrypt|extraArgs|upgrade diff|kube-system_kube-apiserver'
+  has: '(?s)upgrade diff.*added by hand .hint: identity transformer'
   lacks: '--etcd-upgrade=false|(?m)^cause .*hash'
 
 - files: [upgrade-hash-of-scheduler.txt]
@@ -770,3 +770,157 @@
   answer: Text that only qualifies a message does not make a configuration the output of a cluster.
   has: 'nothing in this configuration'
   exitCode: 0
+
+- files: [facts-learner-behind.json, too-many-learners-of-any-node.txt]
+  answer: "The output may be that of a fourth node."
+  has: 'do not reset cp3'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-member-being-replaced.json, too-many-learners-of-any-node.txt]
+  answer: "The same while somebody replaces the member of cp3."
+  has: 'do not reset cp3'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-w9.json, name-of-other-node-taken.txt]
+  answer: "The error is not about the Node of w9."
+  has: 'do not reset w9'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv |delete'
+
+- files: [facts-new-cp2.json, facts-w9.json, old-data-on-any-node.txt]
+  answer: "Either node may have the data."
+  has: 'another of these nodes'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-old-files-with-learner.json]
+  answer: "Its files are 21 months old."
+  has: 'more than a week old'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-61-minutes-old.json, member-added.txt]
+  answer: "A refusal does not replace the warning."
+  has: 'stays in etcd'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-cp3-unfinished.json, cp3-has-joined.txt]
+  answer: "cp3 has joined since its facts were saved."
+  has: 'do not reset cp3'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-cp3-unfinished.json, all-members-healthy.txt]
+  answer: "Its member has been promoted since."
+  has: 'do not reset cp3'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-cp3-unfinished.json, upgrade-on-cp3.txt]
+  answer: "A node that is upgraded has joined."
+  has: 'do not reset cp3'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-cannot-reach-cp2.json, all-members-healthy.txt]
+  answer: "etcdctl on cp1 finds cp2 healthy."
+  has: 'do not reset cp4'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv |(?m)^cause .*is down'
+
+- files: [facts-cannot-reach-cp2.json, all-members-healthy-table.txt]
+  answer: "The same as a table."
+  has: 'do not reset cp4'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [facts-cp9.json, old-data-next-to-lost-quorum.txt, facts-no-quorum.json]
+  answer: "A cluster without a quorum may need that data."
+  has: 'recovery'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+
+- files: [member-added-then-token.txt]
+  answer: "The first attempt has left a member."
+  has: '(?s)token.*stays in etcd'
+
+- files: [member-added-on-other-node.txt]
+  answer: "So has the join of master2."
+  has: 'stays in etcd'
+
+- files: [member-added-verbose.txt]
+  answer: "Only the lines of --v=5 show it."
+  has: 'stays in etcd'
+
+- files: [member-added-by-hand.txt]
+  answer: "etcdctl has added it."
+  has: 'stays in etcd'
+
+- files: [members-half-unstarted.txt]
+  answer: "The quorum is lost already."
+  has: '(?s)none can be removed.*recovery'
+
+- files: [upgrade-unauthorized.txt]
+  answer: "An upgrade uses no token."
+  has: '(?m)^undecided'
+  lacks: 'token|join again'
+
+- files: [upgrade-no-route.txt]
+  answer: "The upgrade is repeated."
+  has: 'upgrade command again'
+  lacks: 'join again'
+
+- files: [member-silent-but-healthy.txt]
+  answer: "Only m3 cannot reach the member."
+  has: '(?s)curl .*10\.0\.0\.12:2379.*firewall'
+  lacks: 'is down, or is gone'
+
+- files: [init-scheduler-down.txt]
+  answer: "Only the scheduler is not healthy."
+  has: '(?s)undecided kube-scheduler .*kube-system_kube-scheduler-'
+
+- files: [init-api-server-down.txt]
+  answer: "Only the API server is not."
+  has: '(?s)undecided the node''s API server.*because of a flag'
+
+- files: [endpoint-only-in-command.txt]
+  answer: "The check has the endpoint of the command."
+  has: 'curl .*172\.31\.5\.10:6443'
+
+- files: ["/var/lib/etcd is not empty"]
+  answer: "A part of a message may begin with a path."
+  has: 'etcd-data-folder-not-empty'
+
+- files: [NOSPACE]
+  answer: "It may be one word."
+  has: 'etcd-no-space'
+
+- files: [token-group.yaml]
+  answer: "kubeadm refuses this value."
+  has: 'system:bootstrappers:'
+  lacks: 'nothing in this'
+  exitCode: 100
+
+- files: [token-usage.yaml]
+  answer: "kubeadm refuses this value."
+  has: 'signing or authentication'
+  lacks: 'nothing in this'
+  exitCode: 100
+
+- files: [external-etcd-without-endpoints.yaml]
+  answer: "kubeadm refuses this value."
+  has: 'without `endpoints`'
+  lacks: 'nothing in this'
+  exitCode: 100
+
+- files: [join-paths.yaml]
+  answer: "kubeadm refuses this value."
+  has: '(?s)ends with .crt.*https'
+  lacks: 'nothing in this'
+  exitCode: 100
+
+- files: [proxy-address-of-one-node.yaml]
+  answer: "Every kube-proxy gets one node's address."
+  has: 'fits only one'
+  lacks: 'nothing in this'
+  exitCode: 0
+
+- files: [issue-of-joinder.md]
+  answer: "The text of --issue is no log."
+  has: 'is a report of joinder'
+  lacks: '(?m)^cause'
+
+- files: [member-replaced.txt]
+  answer: A new member has taken the place of the removed one.
+  has: '(?m)^no cause'

@@ -9,12 +9,15 @@ use serde_json::json;
 
 use super::input_files::LogsAndConfigs;
 use super::live_node::{inspect_this_node, save_snapshot};
-use super::recorded_run::RecordedRun;
+use super::recorded_run::{RecordedRun, RunAnswer};
 use super::topics::{all_topics, read_topic};
 use crate::cli::args::WatchOutput;
 use crate::cli::{CommandResult, Exit, Failure, UsageError, schema, stderr, stdout};
 use joinder_cluster::config_file::ConfigFile;
-use joinder_diagnosis::{Diagnosis, Finding, NodeReport, Row, combine_with_snapshots, diagnose};
+use joinder_diagnosis::{
+    Diagnosis, Finding, NodeReport, Row, combine_with_snapshots, describe_messages_containing,
+    diagnose,
+};
 use joinder_model::event::node_snapshot::NodeSnapshot;
 use joinder_model::text::make_printable;
 use joinder_model::workflow::closest_name;
@@ -60,7 +63,10 @@ pub(in crate::cli) async fn explain(args: &ExplainArgs) -> CommandResult {
     }
 
     let Inputs {
-        run_diagnoses: mut diagnoses,
+        runs: RunAnswer {
+            mut diagnoses,
+            accounts,
+        },
         files,
     } = read_inputs(args).await?;
     for mistakes in &files.config_mistakes {
@@ -96,7 +102,8 @@ pub(in crate::cli) async fn explain(args: &ExplainArgs) -> CommandResult {
 
     let nodes: Vec<NodeReport> = files.snapshots.iter().map(NodeReport::new).collect();
     let text = if has_read_file || has_runs {
-        describe_diagnoses(&diagnoses, &nodes, args.verbose)
+        let accounts = accounts.iter().map(|account| account.to_text() + "\n\n");
+        accounts.collect::<String>() + &describe_diagnoses(&diagnoses, &nodes, args.verbose)
     } else {
         "no cause  the input has no text to read\n".to_owned()
     };
@@ -118,7 +125,7 @@ pub(in crate::cli) async fn explain(args: &ExplainArgs) -> CommandResult {
 /// What was found in the files and folders on the command line.
 #[derive(Default)]
 struct Inputs {
-    run_diagnoses: Vec<Diagnosis>,
+    runs: RunAnswer,
     /// Everything that is not a recorded run.
     files: LogsAndConfigs,
 }
@@ -127,7 +134,7 @@ async fn read_inputs(args: &ExplainArgs) -> Result<Inputs, Failure> {
     let mut inputs = Inputs::default();
     for path in input_paths(args)? {
         match RecordedRun::find(&path) {
-            Some(run) => inputs.run_diagnoses.extend(run.diagnose()?),
+            Some(run) => run.explain(&mut inputs.runs)?,
             None if is_message(&path) => inputs.files.read_message(&path.to_string_lossy())?,
             None => inputs
                 .files
@@ -173,8 +180,14 @@ fn is_message(argument: &Path) -> bool {
     let has_punctuation = text.contains([':', '[', '\n']);
     let may_be_file = text.starts_with(['/', '.', '~']) || argument.extension().is_some();
 
+    // A word in lower case is more likely a misspelt cause.
+    let is_known_part = text.contains(|c: char| c == ' ' || c.is_uppercase())
+        && !schema::is_workflow_key(&text)
+        && !describe_messages_containing(&text).is_empty();
+
     match text.split_whitespace().count() {
         _ if argument.exists() => false,
+        _ if is_known_part => true,
         0 | 1 => has_punctuation && !may_be_file,
         2..=4 => has_punctuation || !may_be_file,
         _ => true,

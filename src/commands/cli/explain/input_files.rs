@@ -28,6 +28,13 @@ const REPORT_FILES: [&str; 4] = [
     "qualify.md",
 ];
 
+/// How a page, a JUnit file and the text of `--issue` begin, and what else they have.
+const REPORT_MARKS: [(&str, &str); 3] = [
+    ("<!doctype html>", " – joinder</title>"),
+    ("<?xml", r#"<property name="repeat" value="joinder "#),
+    ("#### What happened?", "FAIL     "),
+];
+
 /// What has been read so far.
 #[derive(Default)]
 pub(super) struct LogsAndConfigs {
@@ -205,7 +212,9 @@ pub(super) fn sorted_entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
 fn is_report_of_joinder(path: &Path, head: &str) -> bool {
     let has_name_of_report = REPORT_FILES.iter().any(|name| path.ends_with(name));
     has_name_of_report
-        || (head.starts_with("<!doctype html>") && head.contains(" – joinder</title>"))
+        || REPORT_MARKS
+            .iter()
+            .any(|(start, mark)| head.starts_with(start) && head.contains(mark))
 }
 
 fn is_yaml_file(path: &Path) -> bool {

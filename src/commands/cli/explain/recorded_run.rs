@@ -5,15 +5,24 @@ use std::path::{Path, PathBuf};
 use super::node_logs::diagnose_node_logs;
 use crate::cli::stderr;
 use joinder_diagnosis::{
-    Clues, Diagnosis, diagnose, diagnose_case, diagnose_unavailable_components,
+    Clues, Diagnosis, Finding, diagnose, diagnose_case, diagnose_unavailable_components,
 };
 use joinder_model::record::{EndEvent, RecordError, events_file, find_run_of_case, read_events};
 use joinder_model::state::{Case, KubeadmCommand, RunState};
+use joinder_model::text::Account;
+use joinder_report::account_of;
 
 pub(super) struct RecordedRun {
     folder: PathBuf,
     /// The directory of the only case that is asked about.
     case_folder: Option<PathBuf>,
+}
+
+#[derive(Default)]
+pub(super) struct RunAnswer {
+    pub(super) diagnoses: Vec<Diagnosis>,
+    /// Those of the cases that have failed without an error of kubeadm or a cause.
+    pub(super) accounts: Vec<Account>,
 }
 
 impl RecordedRun {
@@ -34,8 +43,8 @@ impl RecordedRun {
         })
     }
 
-    /// Returns at least one diagnosis for each case that has failed, and one for the run if nothing has.
-    pub(super) fn diagnose(&self) -> Result<Vec<Diagnosis>, RecordError> {
+    /// Adds at least one diagnosis for each case that has failed, and one for the run if nothing has.
+    pub(super) fn explain(&self, answer: &mut RunAnswer) -> Result<(), RecordError> {
         let mut run = RunState::default();
         let warnings = read_events(&self.folder, |entry| drop(run.apply(entry)))?;
         // A record that lacks the run's last event gets a warning too.
@@ -45,15 +54,23 @@ impl RecordedRun {
             .cases()
             .filter(|case| self.is_asked_about(case))
             .collect();
-        let mut diagnoses: Vec<Diagnosis> = cases
-            .iter()
-            .flat_map(|case| self.diagnose_one(case))
-            .collect();
+        let mut diagnoses = Vec::new();
+        for case in &cases {
+            let of_case = self.diagnose_one(case);
+            if of_case
+                .iter()
+                .all(|diagnosis| matches!(diagnosis.finding, Finding::NoFailure { .. }))
+            {
+                answer.accounts.extend(account_of(case));
+            }
+            diagnoses.extend(of_case);
+        }
         if diagnoses.is_empty() {
             let has_succeeded = cases.iter().any(|case| has_successful_command(case));
             diagnoses.push(Diagnosis::of_run_without_error(has_succeeded, None));
         }
-        Ok(diagnoses)
+        answer.diagnoses.extend(diagnoses);
+        Ok(())
     }
 
     fn is_asked_about(&self, case: &Case) -> bool {

@@ -1,0 +1,5 @@
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: v1.33.1
+controlPlaneEndpoint: lb.corp:6443
+etcd: {external: {endpoints: []}}
