@@ -260,8 +260,9 @@ fn assert_only_the_nine_voters_failed(output: &Output) {
         .filter(|line| line.starts_with("FAIL "))
         .collect();
     assert_eq!(failures.len(), 1, "{failures:?}");
-    assert_contains(failures[0], "wanted voters 9");
-    assert_contains(failures[0], "saw voters 3, learners 0, started 3");
+    assert_contains(failures[0], "etcd has 3 voters and no learner");
+    assert_contains(&printed, "members: voters 9");
+    assert!(!printed.contains("\nalso "), "{printed}");
 }
 
 /// One test for many things, because a cluster takes minutes to create. `--retain` keeps it although an expectation fails.

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::assertions::assert_contains;
-use crate::{assert_exit_code, capacity, combined_output, joinder, leftovers, run_workflow};
+use crate::{assert_exit_code, capacity, combined_output, joinder, leftovers, run, run_workflow};
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
@@ -129,10 +129,14 @@ fn a_reset_that_costs_the_quorum_ends_the_task_and_is_its_cause() {
 
     assert_exit_code(&output, 100);
     let text = combined_output(&output);
-    assert_contains(&text, "habits.sh has cost etcd its quorum");
+    assert_contains(&text, "etcd has lost its quorum: kubeadm reset has wiped");
     assert_contains(
         &text,
         "The installer has reset a node before its etcd member",
     );
-    assert_contains(&text, "only then let it reset the failed node");
+    let explanation = run(&["explain", artifacts.path().to_str().expect("UTF-8")]);
+    assert_contains(
+        &combined_output(&explanation),
+        "only then let it reset the failed node",
+    );
 }

@@ -47,7 +47,7 @@ pub struct Account {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AccountEvent {
     pub seconds: f64,
-    /// Its number in `events.jsonl`; `None` for a task.
+    /// Its number in `events.jsonl`; `None` for a task or a check.
     pub seq: Option<u64>,
     pub text: String,
 }
@@ -76,7 +76,11 @@ impl Account {
     pub fn lines(&self) -> Vec<AccountLine> {
         let mut layout = Layout::default();
         layout.add_wrapped(Self::HEADLINE_LABEL, &[self.title()]);
-        layout.add_wrapped("", &self.details);
+        layout.add_row(
+            "",
+            self.details.iter().flat_map(|detail| wrap_detail(detail)),
+            false,
+        );
         layout.add_row(
             "",
             self.events.iter().flat_map(AccountEvent::to_lines),
@@ -193,6 +197,22 @@ fn cut(text: &str) -> String {
         &make_printable(&text.replace(['\n', '\t'], " ")),
         TEXT_WIDTH,
     )
+}
+
+/// The reason often comes last, behind a URL. So long words are shortened before the end is cut off.
+fn wrap_detail(detail: &str) -> Vec<String> {
+    const MAX_LINES: usize = 3;
+    const MAX_WORD_WIDTH: usize = 50;
+
+    let whole = wrap(detail, usize::MAX);
+    if whole.len() <= MAX_LINES_OF_TEXT {
+        return whole;
+    }
+    let words: Vec<String> = detail
+        .split_whitespace()
+        .map(|word| truncate_to_width(word, MAX_WORD_WIDTH))
+        .collect();
+    wrap(&words.join(" "), MAX_LINES)
 }
 
 fn wrap(text: &str, max_lines: usize) -> Vec<String> {

@@ -82,6 +82,8 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
             .is_some_and(|check| check.judgement.name.expectation_key().is_some())
         {
             (account.check, account.location) = describe_requirement(loss);
+            // That advice is about the other check.
+            account.next.clear();
         }
         others = rest;
     }
@@ -119,7 +121,7 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
     if let (Some(task), None, None) = (first.task, first.check, command) {
         add_output(&mut account, case, task);
     }
-    if command.is_some() || has_unavailable_component {
+    if command.is_some() || has_unavailable_component || !case.installer_mistakes.is_empty() {
         add_cause(&mut account, case, first, command);
     }
 

@@ -27,7 +27,11 @@ pub(super) fn add_cause(
     let error = command.and_then(|command| command.failure()?.error.as_deref());
     account.error = error.map(quote_error).unwrap_or_default();
 
-    let diagnoses = collect_diagnoses(case, failure, command, error);
+    let mut diagnoses = diagnose_installer(case, failure);
+    let has_installer_erred = !diagnoses.is_empty();
+    if !has_installer_erred {
+        diagnoses = collect_diagnoses(case, failure, command, error);
+    }
     let causes = distinct_causes(&diagnoses);
     account.cause = causes
         .iter()
@@ -56,7 +60,9 @@ pub(super) fn add_cause(
     let may_matter = |node: &str| {
         causes.is_empty() || find_nodes(node).iter().all(|node| mentioned.contains(node))
     };
-    if let Some(disturbance) = describe_own_disturbance(case, failure, may_matter) {
+    if let Some(disturbance) =
+        describe_own_disturbance(case, failure, may_matter).filter(|_| !has_installer_erred)
+    {
         // The workflow has asked for it, so there is nothing to repair.
         match account.cause.first_mut() {
             Some(cause) => *cause = format!("after {disturbance}: {cause}"),
@@ -116,6 +122,14 @@ pub(super) fn describe_components(
             )
         })
         .collect()
+}
+
+/// An installer has to cope with a fault, so its mistakes are the cause even after one.
+fn diagnose_installer(case: &Case, failure: Failure<'_>) -> Vec<Diagnosis> {
+    let mistakes = &case.installer_mistakes;
+    diagnose_case(case, |time| {
+        time <= failure.last_relevant_time() && mistakes.iter().any(|mistake| mistake.time == time)
+    })
 }
 
 /// Those of kubeadm's failures come first. Components that are down often only follow from them.

@@ -1,17 +1,20 @@
 //! Chooses the events that came before a failure. The same rules serve all checks, and claim no cause.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use super::failures::Failure;
 use super::node_names::find_nodes;
-use super::sentence::{mention_phase, name_command};
+use super::sentence::{describe_failed_check, mention_phase, name_command};
 use crate::case_queries::was_running_at;
-use joinder_model::event::{MemberMilestone, TaskRole};
+use joinder_model::event::{MemberMilestone, TaskRole, Verdict};
 use joinder_model::state::{Case, ChangeKind, ClusterChange, KubeadmCommand, TaskRecord};
 use joinder_model::text::AccountEvent;
-use joinder_system::clock::Stamp;
+use joinder_system::clock::{Stamp, human_duration};
 
 const MAX_EVENTS: usize = 5;
+/// A restart, and the start of a new member, take less.
+const MIN_OUTAGE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
@@ -44,6 +47,7 @@ impl EventSelector<'_> {
     pub(super) fn select(&self) -> Vec<AccountEvent> {
         let history = &self.case.history;
         let mut candidates = self.describe_actions();
+        candidates.extend(self.describe_earlier_violations());
         candidates.extend(
             history
                 .commands
@@ -274,9 +278,17 @@ impl EventSelector<'_> {
                 (ordinary, format!("the workflow stopped etcd on {node}"))
             }
             ChangeKind::NewLeader => (ordinary, format!("{node} became etcd's leader")),
-            ChangeKind::EtcdStoppedResponding if !self.has_responded_since(change) => {
-                (ordinary, format!("etcd on {node} stopped responding"))
-            }
+            ChangeKind::EtcdStoppedResponding => match self.length_of_outage(change) {
+                None => (ordinary, format!("etcd on {node} stopped responding")),
+                Some(length) if length < MIN_OUTAGE => return None,
+                Some(length) => (
+                    ordinary,
+                    format!(
+                        "etcd on {node} gave no response for {}",
+                        human_duration(length)
+                    ),
+                ),
+            },
             ChangeKind::Member { milestone, .. } => match milestone {
                 MemberMilestone::Announced => {
                     (ordinary, format!("{node} was added to etcd as a learner"))
@@ -296,7 +308,6 @@ impl EventSelector<'_> {
             },
             ChangeKind::FaultHealed { .. }
             | ChangeKind::EtcdStartedByStep
-            | ChangeKind::EtcdStoppedResponding
             | ChangeKind::EtcdRespondsAgain => return None,
         };
         Some(Candidate {
@@ -307,13 +318,37 @@ impl EventSelector<'_> {
         })
     }
 
-    fn has_responded_since(&self, stop: &ClusterChange) -> bool {
-        self.case.history.changes.iter().any(|change| {
+    /// `None` if it has lasted until the failure.
+    fn length_of_outage(&self, stop: &ClusterChange) -> Option<Duration> {
+        let end = self.case.history.changes.iter().find(|change| {
             change.kind == ChangeKind::EtcdRespondsAgain
                 && change.node == stop.node
                 && change.seq > stop.seq
-                && self.is_before_failure(change.time)
-        })
+        })?;
+        self.is_before_failure(end.time)
+            .then(|| end.time.since(stop.time))
+    }
+
+    /// Damage is named first even if another invariant was violated earlier, which may have stopped the task.
+    fn describe_earlier_violations(&self) -> impl Iterator<Item = Candidate> {
+        let violations = self
+            .case
+            .invariants_with(Verdict::Fail)
+            .map(|check| Failure::of_invariant(self.case, check));
+        violations
+            .filter(|other| self.failure.damage().is_some() && other.damage().is_none())
+            .filter_map(|other| {
+                let judgement = &other.check?.judgement;
+                Some(Candidate {
+                    time: other.time,
+                    seq: None,
+                    weight: Weight::Disruption,
+                    text: format!(
+                        "a check failed: {}",
+                        describe_failed_check(judgement).headline
+                    ),
+                })
+            })
     }
 
     /// Whether the change is about a member with which a cluster has begun.
