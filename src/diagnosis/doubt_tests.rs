@@ -36,7 +36,7 @@ fn members_of(node: &mut NodeSnapshot) -> &mut Vec<ProbedMember> {
     }
 }
 
-/// A node before, in or after its join, in a cluster whose other members may have trouble.
+/// A node before, in or after its join, in a cluster whose other members may be down or unreachable.
 fn random_node(rng: &mut Rng) -> NodeSnapshot {
     let peers: Vec<Ports> = (0..rng.usize(..5))
         .map(|_| {

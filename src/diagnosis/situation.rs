@@ -157,7 +157,7 @@ impl<'a> Grounds<'a> {
         if !self.text.names_node && !self.others.iter().all(is_joined) {
             return Err(Refusal::OutputOfUnknownNode);
         }
-        // The data may be what a cluster in trouble needs.
+        // A cluster with an unhealthy voter may have to be restored from this data.
         if self
             .others
             .iter()

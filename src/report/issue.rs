@@ -313,15 +313,15 @@ impl Failure<'_> {
     fn write_what_was_expected(&self, text: &mut String) {
         text.push_str("\n#### What did you expect to happen?\n\n");
 
-        let mut wishes = Vec::new();
+        let mut requirements = Vec::new();
         for failure in list_failures(self.case) {
-            let wish = match failure.check {
+            let requirement = match failure.check {
                 Some(_) => describe_briefly(self.case, failure).check,
                 None => "every command succeeds".to_owned(),
             };
-            if !wishes.contains(&wish) {
-                let _ = writeln!(text, "- {}", escape_markdown(&wish));
-                wishes.push(wish);
+            if !requirements.contains(&requirement) {
+                let _ = writeln!(text, "- {}", escape_markdown(&requirement));
+                requirements.push(requirement);
             }
         }
     }

@@ -14,7 +14,7 @@ use crate::runner::{
 };
 use crate::split::Durations;
 use joinder_containers::image::PublishedImages;
-use joinder_model::text::style::display_width;
+use joinder_model::text::style::wrap_words;
 use joinder_system::packed::PackedFile;
 
 /// These come first in the list of all examples. None needs more than the published node images.
@@ -167,19 +167,6 @@ fn format_legend(examples: &[Example]) -> String {
         legend += "\njoinder downloads the releases of Kubernetes and etcd that an example needs.";
     }
     legend
-}
-
-fn wrap_words(text: &str, width: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split(' ') {
-        match lines.last_mut() {
-            Some(line) if display_width(line) + display_width(word) < width => {
-                line.extend([" ", word]);
-            }
-            _ => lines.push(word.to_owned()),
-        }
-    }
-    lines
 }
 
 /// Plans each example workflow, to find out how long it takes, and which images it needs that are not published.

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::style::{display_width, make_printable, truncate_to_width};
+use super::style::{display_width, make_printable, truncate_to_width, wrap_words};
 
 /// With a label of up to 12 columns and a space, a line has 100.
 const TEXT_WIDTH: usize = 87;
@@ -221,18 +221,16 @@ fn wrap(text: &str, max_lines: usize) -> Vec<String> {
 
 /// Breaks a text between its words. What does not fit into `max_lines` is cut off.
 fn wrap_at(width: usize, text: &str, max_lines: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in make_printable(text).split_whitespace() {
-        let is_last_line = lines.len() == max_lines;
-        match lines.last_mut() {
-            Some(line) if is_last_line && display_width(line) > width => break,
-            Some(line)
-                if is_last_line || display_width(line) + 1 + display_width(word) <= width =>
-            {
-                line.extend([" ", word]);
-            }
-            _ => lines.push(word.to_owned()),
-        }
+    let text = make_printable(text);
+    let words: Vec<&str> = text.split_whitespace().collect();
+    if words.is_empty() {
+        return Vec::new();
+    }
+
+    let mut lines = wrap_words(&words.join(" "), width);
+    if lines.len() > max_lines {
+        let rest = lines.split_off(max_lines - 1).join(" ");
+        lines.push(rest);
     }
     lines
         .iter()

@@ -142,6 +142,20 @@ pub fn truncate_to_width(text: &str, columns: usize) -> String {
     console::truncate_str(text, columns, ellipsis).into_owned()
 }
 
+/// Breaks a text at its spaces. A word that is wider than `width` stays whole.
+pub fn wrap_words(text: &str, width: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if display_width(line) + display_width(word) < width => {
+                line.extend([" ", word]);
+            }
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines
+}
+
 /// Shortens a plain text, or pads it with spaces, so that it takes exactly `columns` terminal columns.
 pub fn fit_to_width(text: &str, columns: usize) -> String {
     let text = truncate_to_width(text, columns);

@@ -184,7 +184,7 @@ fn describe_requirement(failure: Failure<'_>) -> (String, Option<String>) {
             .task?
             .verdicts
             .iter()
-            .find(|check| is_unmet_wish_to_fail(check))
+            .find(|check| is_unmet_expectation_of_failure(check))
     });
     let lines = failure.task.map(|task| &task.plan.lines);
 
@@ -209,7 +209,7 @@ fn describe_requirement(failure: Failure<'_>) -> (String, Option<String>) {
     }
 }
 
-fn is_unmet_wish_to_fail(check: &ExplainedVerdict) -> bool {
+fn is_unmet_expectation_of_failure(check: &ExplainedVerdict) -> bool {
     let name = &check.judgement.name;
     check.judgement.verdict == Verdict::Fail
         && (name.is_expectation(ExpectationKey::Joins) || matches!(name, CheckId::KnownBad { .. }))
@@ -223,7 +223,7 @@ fn name_other_problems(case: &Case, first: Failure<'_>, others: &[Failure<'_>]) 
         .and_then(|task| {
             task.verdicts
                 .iter()
-                .find(|check| is_unmet_wish_to_fail(check))
+                .find(|check| is_unmet_expectation_of_failure(check))
         });
 
     let mut names = Vec::new();

@@ -9,6 +9,7 @@
 mod badge;
 mod case_outcome;
 mod case_page;
+mod cluster_lanes;
 mod comparison_page;
 mod css_class;
 mod findings;
