@@ -1,6 +1,6 @@
 //! Compiles binaries from Go modules. The module that is built here only has the commands as tools.
 //!
-//! Each Kubernetes release is compiled with the Go version it names. Since Go 1.26 `net/url` rejects an IPv4 address in
+//! Each Kubernetes release is compiled with the Go version it names, but at least 1.24. Since Go 1.26 `net/url` rejects an IPv4 address in
 //! brackets, so kubeadm 1.34.0 fails in preflight if it is compiled with it.
 
 use std::fs;
@@ -19,6 +19,8 @@ use joinder_system::stop::Stop;
 
 /// How many of the available versions an error shows.
 const MAX_LISTED_VERSIONS: usize = 12;
+/// An older Go does not know the directive `tool` in the generated `go.mod`.
+const OLDEST_TOOLCHAIN: &str = "1.24.6";
 /// The file in a finished stage with the date of its version.
 const DATE_FILE: &str = "date";
 const FALLBACK_DATE: &str = "1970-01-01T00:00:01Z";
@@ -224,14 +226,9 @@ async fn required_toolchain(
     let Ok(required) = fs::read_to_string(source_dir.join(".go-version")) else {
         return Ok(None);
     };
-    let required = required.trim();
 
     let installed = installed_go_version(working_dir, stop).await?;
-    if requires_other_minor(required, &installed) {
-        Ok(Some(format!("go{required}")))
-    } else {
-        Ok(None)
-    }
+    Ok(choose_toolchain(required.trim(), &installed))
 }
 
 /// The version of this machine's Go, such as `go1.26.8`.
@@ -244,17 +241,23 @@ async fn installed_go_version(working_dir: &Path, stop: &Stop) -> Result<String,
     Ok(output.trim().to_owned())
 }
 
-fn requires_other_minor(required: &str, installed: &str) -> bool {
-    !required.is_empty() && major_and_minor(required) != major_and_minor(installed)
+fn choose_toolchain(required: &str, installed: &str) -> Option<String> {
+    let required_minor = parse_minor(required)?;
+    let chosen = if Some(required_minor) < parse_minor(OLDEST_TOOLCHAIN) {
+        OLDEST_TOOLCHAIN
+    } else {
+        required
+    };
+    (parse_minor(chosen) != parse_minor(installed)).then(|| format!("go{chosen}"))
 }
 
-/// Returns the first two numbers of a Go version such as `1.24.6` or `go1.26.8`.
-fn major_and_minor(go_version: &str) -> Vec<&str> {
-    go_version
-        .trim_start_matches("go")
-        .split('.')
-        .take(2)
-        .collect()
+/// The second number of a Go version such as `1.24.6` or `go1.27rc1`.
+fn parse_minor(go_version: &str) -> Option<u32> {
+    let (_major, rest) = go_version.split_once('.')?;
+    rest.split(|c: char| !c.is_ascii_digit())
+        .next()?
+        .parse()
+        .ok()
 }
 
 /// Returns the release date of the programs in `bin_dir`, which [`build_component`] has saved in a file next to that
@@ -349,13 +352,15 @@ mod tests {
     #[test]
     fn a_release_gets_the_go_that_it_was_made_with() {
         for (required, installed, expected) in [
-            ("1.24.6", "go1.26.8", true),
-            ("1.26.5", "go1.26.8", false),
-            ("1.26.5", "go1.27-rc1", true),
-            ("", "go1.26.8", false),
+            ("1.24.6", "go1.26.8", Some("go1.24.6")),
+            ("1.26.5", "go1.26.8", None),
+            ("1.26.5", "go1.27-rc1", Some("go1.26.5")),
+            ("1.23.3", "go1.26.8", Some("go1.24.6")),
+            ("1.21", "go1.24.1", None),
+            ("", "go1.26.8", None),
         ] {
             assert_eq!(
-                requires_other_minor(required, installed),
+                choose_toolchain(required, installed).as_deref(),
                 expected,
                 "{required} {installed}"
             );

@@ -7,9 +7,10 @@ use std::{fs, io};
 use super::component::ETCD_PROGRAMS;
 use super::image_archive::{ImageArchive, ImageConfig};
 use super::layer::{Layer, LayerWriter, Packing};
-use super::rootfs::{CATATONIT_FILE, KUBE_PROXY_TOOLS_DIR};
+use super::rootfs::{C_LIBRARY_DIR, CATATONIT_FILE, KUBE_PROXY_TOOLS_DIR};
 use super::stage::StageDirs;
 use crate::image::error::ImageError;
+use crate::image::host::binaries::is_dynamic;
 use crate::image::name::last_path_part;
 use crate::image::version::Version;
 
@@ -119,10 +120,13 @@ pub(super) fn plan_pod_images(dirs: &StageDirs, names: &PodImageNames) -> Vec<Po
 
 impl PodImage {
     /// The image of a control plane component or of kube-proxy. It has only that program, except that kube-proxy also
-    /// needs iptables and other tools.
+    /// needs iptables and other tools, and a distribution's build may need the C library.
     fn kubernetes(component: &str, dirs: &StageDirs, names: &PodImageNames) -> Self {
         let base_tree = match component {
             "kube-proxy" => Some(dirs.rootfs.join(KUBE_PROXY_TOOLS_DIR)),
+            _ if is_dynamic(&dirs.kubernetes.join(component)) => {
+                Some(dirs.rootfs.join(C_LIBRARY_DIR))
+            }
             _ => None,
         };
         Self {

@@ -10,6 +10,7 @@ use super::libraries::{copy_between_roots, libraries_in_ldd_output};
 use crate::image::default_versions::DEBIAN_RELEASE;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::host;
+use crate::image::host::binaries::C_LIBRARIES;
 use crate::image::host::command::HostCommand;
 use crate::image::host::files::{list_names, read_text, run_blocking};
 use joinder_system::stop::Stop;
@@ -18,6 +19,7 @@ use joinder_system::stop::Stop;
 const LAYER_FILE: &str = "base.tar";
 const DIFF_ID_FILE: &str = "base.diff";
 pub(super) const KUBE_PROXY_TOOLS_DIR: &str = "kube-proxy";
+pub(super) const C_LIBRARY_DIR: &str = "libc";
 pub(super) const CATATONIT_FILE: &str = "pause";
 
 /// Increased when this file changes what is built, so that older stages are not reused.
@@ -57,14 +59,9 @@ const KUBE_PROXY_TOOLS: &[&str] = &[
     "/usr/sbin/nft",
     "/usr/sbin/conntrack",
 ];
-const IPTABLES_COMMANDS: &[&str] = &[
-    "iptables",
-    "iptables-save",
-    "iptables-restore",
-    "ip6tables",
-    "ip6tables-save",
-    "ip6tables-restore",
-];
+/// kube-proxy calls those with `nft` since 1.38.
+const IPTABLES_COMMANDS: &[&str] = &["iptables", "ip6tables", "iptables-nft", "ip6tables-nft"];
+const IPTABLES_SUFFIXES: &[&str] = &["", "-save", "-restore"];
 /// Folders whose contents are left out: caches, and files that are created at boot.
 const EMPTIED_DIRS: &[&str] = &[
     "dev",
@@ -96,6 +93,8 @@ pub(super) fn key_input() -> String {
         PACKAGES,
         KUBE_PROXY_TOOLS,
         IPTABLES_COMMANDS,
+        IPTABLES_SUFFIXES,
+        C_LIBRARIES,
         EMPTIED_DIRS,
         DOCUMENTATION_DIRS,
     ];
@@ -104,8 +103,8 @@ pub(super) fn key_input() -> String {
 
 /// Builds a node's root file system from a Debian mirror, and packs it as an image layer in `stage_dir`.
 ///
-/// Also copies the Debian programs that two pod images need into `stage_dir`: the network tools for kube-proxy, and
-/// `catatonit`, a minimal init process, for the pause image.
+/// Also copies what pod images need from Debian into `stage_dir`: the network tools for kube-proxy, the C library for
+/// components that are linked with it, and `catatonit`, a minimal init process, for the pause image.
 pub(super) async fn build_stage(
     mirror: &str,
     stage_dir: &Path,
@@ -115,6 +114,9 @@ pub(super) async fn build_stage(
     run_debootstrap(mirror, &root, stop).await?;
 
     copy_kube_proxy_tools(&root, &stage_dir.join(KUBE_PROXY_TOOLS_DIR), stop).await?;
+    for dir in [KUBE_PROXY_TOOLS_DIR, C_LIBRARY_DIR] {
+        copy_c_library(&root, &stage_dir.join(dir), stop).await?;
+    }
     let catatonit = root.join("usr/bin/catatonit");
     fs::copy(&catatonit, stage_dir.join(CATATONIT_FILE)).path_context("copy", &catatonit)?;
 
@@ -174,9 +176,24 @@ async fn copy_kube_proxy_tools(
     copy_with_libraries(&extensions, root, destination, stop).await
 }
 
+async fn copy_c_library(root: &Path, destination: &Path, stop: &Stop) -> Result<(), ImageError> {
+    let dir = format!("/lib/{}-linux-gnu", std::env::consts::ARCH);
+    let paths: Vec<String> = C_LIBRARIES
+        .iter()
+        .map(|name| format!("{dir}/{name}"))
+        .collect();
+    let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
+    copy_with_libraries(&paths, root, destination, stop).await
+}
+
 fn create_kube_proxy_links_and_dirs(root: &Path) -> io::Result<()> {
     for command in IPTABLES_COMMANDS {
-        symlink("xtables-nft-multi", root.join("usr/sbin").join(command))?;
+        for suffix in IPTABLES_SUFFIXES {
+            symlink(
+                "xtables-nft-multi",
+                root.join(format!("usr/sbin/{command}{suffix}")),
+            )?;
+        }
     }
     for dir in ["run", "tmp", "etc"] {
         fs::create_dir_all(root.join(dir))?;

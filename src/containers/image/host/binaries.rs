@@ -12,14 +12,24 @@ use crate::image::checksum::Algorithm;
 use crate::image::error::{ImageError, PathContext};
 use crate::image::version::Version;
 
+/// The parts of the C library that a Go program can be linked with. The images of Kubernetes' components have no other library.
+pub(crate) const C_LIBRARIES: &[&str] = &[
+    "libc.so.6",
+    "libdl.so.2",
+    "libm.so.6",
+    "libpthread.so.0",
+    "libresolv.so.2",
+];
+
 /// The binaries that a folder must have to be the source of a product.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BinarySet {
     product: &'static str,
     pub(crate) required: &'static [&'static str],
     optional: &'static [&'static str],
-    /// These run in an image without libraries.
-    must_be_static: &'static [&'static str],
+    /// These run in an image of their own, which has only the `libraries`.
+    in_own_image: &'static [&'static str],
+    libraries: &'static [&'static str],
     /// Binaries with the arguments that print their version.
     version_commands: &'static [(&'static str, &'static [&'static str])],
 }
@@ -37,7 +47,8 @@ pub(crate) const KUBERNETES_BINARIES: BinarySet = BinarySet {
         "kubelet",
     ],
     optional: &[],
-    must_be_static: &[
+    libraries: C_LIBRARIES,
+    in_own_image: &[
         "kube-apiserver",
         "kube-controller-manager",
         "kube-proxy",
@@ -58,7 +69,8 @@ pub(crate) const ETCD_BINARIES: BinarySet = BinarySet {
     product: "etcd",
     required: &["etcd", "etcdctl"],
     optional: &["etcdutl"],
-    must_be_static: &["etcd", "etcdctl"],
+    in_own_image: &["etcd", "etcdctl"],
+    libraries: &[],
     version_commands: &[("etcd", &["--version"]), ("etcdctl", &["version"])],
 };
 
@@ -199,9 +211,9 @@ impl BinarySet {
     }
 
     /// Returns whether the folder contains an image archive such as `kube-apiserver.tar`, as a downloaded release
-    /// does. The statically linked binaries are the ones that run in images, so their names are tried.
+    /// does.
     fn has_image_archives(&self, dir: &Path) -> bool {
-        self.must_be_static
+        self.in_own_image
             .iter()
             .any(|name| dir.join(format!("{name}.tar")).exists())
     }
@@ -223,12 +235,27 @@ impl BinarySet {
                 host_arch()
             ));
         }
-        if elf.is_dynamic && self.must_be_static.contains(&name) {
-            return Some(format!(
-                "{name} needs shared libraries, which its image does not have: build it with CGO_ENABLED=0"
-            ));
+        if !elf.is_dynamic || !self.in_own_image.contains(&name) {
+            return None;
         }
-        None
+
+        let missing = self.describe_missing_libraries(&run_ldd(file))?;
+        Some(format!(
+            "{name} needs {missing}, which its image does not have: build it with CGO_ENABLED=0"
+        ))
+    }
+
+    /// `None` if the image has each library that `ldd` has listed, in lines such as `libc.so.6 => /lib/libc.so.6 (0x7f3a)`.
+    fn describe_missing_libraries(&self, ldd_output: &str) -> Option<String> {
+        if self.libraries.is_empty() {
+            return Some("shared libraries".to_owned());
+        }
+        let needed: Vec<&str> = ldd_output
+            .lines()
+            .filter_map(|line| Some(line.split_once(" => ")?.0.trim()))
+            .filter(|name| !self.libraries.contains(name))
+            .collect();
+        (!needed.is_empty()).then(|| needed.join(" and "))
     }
 
     /// Runs the binaries in a folder to ask for their versions.
@@ -256,6 +283,18 @@ impl BinarySet {
         }
         Ok(binaries)
     }
+}
+
+/// False if the file cannot be read.
+pub(crate) fn is_dynamic(file: &Path) -> bool {
+    Elf::read(file).is_ok_and(|elf| elf.is_dynamic)
+}
+
+/// Empty if it fails.
+fn run_ldd(file: &Path) -> String {
+    let output = Command::new("ldd").arg(file).output();
+    let stdout = output.map(|output| output.stdout).unwrap_or_default();
+    String::from_utf8_lossy(&stdout).into_owned()
 }
 
 /// The absolute path of a folder.
@@ -348,6 +387,23 @@ mod tests {
 
         assert!(error.contains("etcd is for a"), "{error}");
         assert!(error.contains("chmod +x"), "{error}");
+    }
+
+    #[test]
+    fn a_component_of_kubernetes_may_need_the_c_library_and_no_other() {
+        let c_library = "\tlinux-vdso.so.1 (0x7f)\n\tlibresolv.so.2 => /lib/libresolv.so.2 (0x7f)\n\tlibc.so.6 => /lib/libc.so.6 (0x7f)\n";
+        let with_ssl = format!("{c_library}\tlibssl.so.3 => not found\n");
+
+        for (binaries, ldd_output, expected) in [
+            (KUBERNETES_BINARIES, c_library, None),
+            (KUBERNETES_BINARIES, &with_ssl, Some("libssl.so.3")),
+            // A position-independent program needs only the loader.
+            (KUBERNETES_BINARIES, "\tstatically linked\n", None),
+            (ETCD_BINARIES, c_library, Some("shared libraries")),
+        ] {
+            let missing = binaries.describe_missing_libraries(ldd_output);
+            assert_eq!(missing.as_deref(), expected);
+        }
     }
 
     #[test]
