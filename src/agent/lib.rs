@@ -45,7 +45,9 @@ pub use etcd::EtcdAccess;
 pub use etcd::MemberChange;
 pub use init_process::run_init_process;
 pub use inspect::take_snapshot;
-pub use inspect::{InspectOptions, Probe, fingerprint_key, parse_first_certificate};
+pub use inspect::{
+    InspectOptions, Probe, fingerprint_key, name_key_algorithm, parse_first_certificate,
+};
 pub use load::{LoadClient, LoadSpec};
 pub use load_balancer::{BACKENDS_FILE, HealthCheck, run_load_balancer};
 pub use main_loop::serve;

@@ -174,8 +174,19 @@ fn key_type(certificate: &X509Certificate<'_>) -> String {
     match certificate.public_key().parsed() {
         Ok(PublicKey::RSA(key)) => format!("RSA-{}", key.key_size()),
         Ok(PublicKey::EC(key)) => format!("ECDSA-P{}", key.key_size()),
-        _ => certificate.public_key().algorithm.algorithm.to_id_string(),
+        _ => name_key_algorithm(&certificate.public_key().algorithm.algorithm.to_id_string()),
     }
+}
+
+/// kubeadm's name of the algorithm with this OID (RFC 9881), or else the OID.
+pub fn name_key_algorithm(oid: &str) -> String {
+    let name = match oid {
+        "2.16.840.1.101.3.4.3.17" => "ML-DSA-44",
+        "2.16.840.1.101.3.4.3.18" => "ML-DSA-65",
+        "2.16.840.1.101.3.4.3.19" => "ML-DSA-87",
+        other => other,
+    };
+    name.to_owned()
 }
 
 fn attribute_texts<'a>(

@@ -20,7 +20,7 @@ mod retry;
 mod single_probe;
 
 pub(super) use advertised_urls::reach_neighbour;
-pub use certificate::{fingerprint_key, parse_first_certificate};
+pub use certificate::{fingerprint_key, name_key_algorithm, parse_first_certificate};
 pub use control_plane::InspectOptions;
 pub(super) use control_plane::inspect_node;
 pub(super) use failure_facts::collect_node_facts;

@@ -1,11 +1,14 @@
 //! Certificates, signing requests and keys as data that holds no secret.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
-use joinder_agent::{fingerprint_key, parse_first_certificate};
+use joinder_agent::{fingerprint_key, name_key_algorithm, parse_first_certificate};
 use joinder_model::event::snapshot::Fields;
 use serde_json::{Value, json};
+use x509_parser::der_parser::parse_der;
 use x509_parser::pem::Pem;
-use x509_parser::prelude::{FromDer, ParsedExtension, X509CertificationRequest};
+use x509_parser::prelude::{FromDer, ParsedExtension, X509Certificate, X509CertificationRequest};
 
 /// The fields whose value identifies the key of their file.
 pub const OWN_KEY_FIELDS: [&str; 2] = ["publicKey", "keyId"];
@@ -76,10 +79,25 @@ fn describe_block(block: &[u8]) -> Option<Value> {
     match pem.label.as_str() {
         "CERTIFICATE" => describe_certificate(block, &pem),
         "CERTIFICATE REQUEST" => describe_request(&pem),
-        label => {
-            Some(json!({"format": label, "publicKey": mark_fingerprint(&fingerprint_key(block)?)}))
-        }
+        label => match fingerprint_key(block) {
+            Some(key) => Some(json!({"format": label, "publicKey": mark_fingerprint(&key)})),
+            None => describe_unsupported_key(&pem),
+        },
     }
+}
+
+/// PKCS #8 names the algorithm, also of a key whose public part joinder cannot derive.
+fn describe_unsupported_key(pem: &Pem) -> Option<Value> {
+    let (_, key) = parse_der(&pem.contents).ok()?;
+    let algorithm = key
+        .as_sequence()
+        .ok()?
+        .get(1)?
+        .as_sequence()
+        .ok()?
+        .first()?;
+    let name = name_key_algorithm(&algorithm.as_oid().ok()?.to_id_string());
+    Some(json!({"format": pem.label, "keyType": name}))
 }
 
 fn describe_certificate(block: &[u8], pem: &Pem) -> Option<Value> {
@@ -90,6 +108,7 @@ fn describe_certificate(block: &[u8], pem: &Pem) -> Option<Value> {
         "commonName": certificate.common_name,
         "organizations": certificate.organizations,
         "altNames": certificate.alt_names,
+        "repeatedNames": list_repeated_names(&x509),
         "usages": certificate.usages,
         "keyUsage": x509.key_usage().ok()?.map(|usage| usage.value.to_string()),
         "keyType": certificate.key_type,
@@ -101,6 +120,28 @@ fn describe_certificate(block: &[u8], pem: &Pem) -> Option<Value> {
         "notBefore": certificate.not_before,
         "notAfter": certificate.not_after,
     }))
+}
+
+/// The organizations and alternative names that it has more than once, which their sets do not show. `None` if there are none.
+fn list_repeated_names(certificate: &X509Certificate<'_>) -> Option<Vec<String>> {
+    let organizations = certificate.subject().iter_organization();
+    let mut names: Vec<String> = organizations
+        .filter_map(|attribute| Some(attribute.as_str().ok()?.to_owned()))
+        .collect();
+    if let Ok(Some(extension)) = certificate.subject_alternative_name() {
+        names.extend(
+            extension
+                .value
+                .general_names
+                .iter()
+                .map(ToString::to_string),
+        );
+    }
+
+    let mut distinct = BTreeSet::new();
+    names.retain(|name| !distinct.insert(name.to_lowercase()));
+    names.sort();
+    (!names.is_empty()).then_some(names)
 }
 
 fn describe_request(pem: &Pem) -> Option<Value> {

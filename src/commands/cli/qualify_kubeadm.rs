@@ -199,7 +199,9 @@ impl KubeadmComparison<'_> {
                 Ok(())
             }
             result => {
-                comparison.set_kubeadm_report(signals.set_exit_code_on_error(result)?);
+                let mut report = signals.set_exit_code_on_error(result)?;
+                report.binary_versions = [new.binary_version, old.binary_version];
+                comparison.set_kubeadm_report(report);
                 self.store_and_print(comparison)
             }
         }
@@ -246,14 +248,17 @@ impl KubeadmComparison<'_> {
         comparison: &Comparison,
     ) -> Result<(KubeadmBuild, KubeadmBuild), Failure> {
         let signals = self.signals;
-        let new = self
+        let mut new = self
             .describe_build(runner.engine, comparison, Side::New)
             .await?;
-        let old = self
+        let mut old = self
             .describe_build(runner.engine, comparison, Side::Old)
             .await?;
-        signals.set_exit_code_on_error(runner.check_binary(&new, self.versions.new).await)?;
-        signals.set_exit_code_on_error(runner.check_binary(&old, self.versions.old).await)?;
+        for (build, kubernetes) in [(&mut new, self.versions.new), (&mut old, self.versions.old)] {
+            let version =
+                signals.set_exit_code_on_error(runner.check_binary(build, kubernetes).await)?;
+            build.binary_version = version.map(|version| format!("v{version}"));
+        }
         signals.set_exit_code_on_error(runner.check_coverage(&new).await)?;
         Ok((old, new))
     }
@@ -304,6 +309,7 @@ impl KubeadmComparison<'_> {
             id: options.fingerprint(&image, image_id.as_deref())?,
             image,
             kubeadm: options.kubeadm,
+            binary_version: None,
             kubernetes: self.images.get(side).kubernetes.clone(),
             etcd: self.images.get(side).etcd.clone(),
         })

@@ -42,9 +42,17 @@ impl Candidate {
 
     /// `v1.37.3`, `v1.37.3 (my/node:fix)` or `v1.37.3 (custom kubeadm)`.
     pub(crate) fn label(&self) -> String {
+        self.label_with_kubeadm(None)
+    }
+
+    /// `v1.37.3 (custom kubeadm v1.38.0-rc.0)`, if that version is known.
+    pub(super) fn label_with_kubeadm(&self, kubeadm_version: Option<&str>) -> String {
         let mut own_parts = Vec::from_iter(self.cluster.image.clone());
         for (name, _path) in self.cluster.replaced_programs() {
-            own_parts.push(format!("custom {name}"));
+            own_parts.push(match kubeadm_version.filter(|_| name == "kubeadm") {
+                Some(version) => format!("custom {name} {version}"),
+                None => format!("custom {name}"),
+            });
         }
 
         if own_parts.is_empty() {

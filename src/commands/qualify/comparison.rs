@@ -165,6 +165,16 @@ impl Comparison {
         Side::BOTH.map(|side| self.candidates.image_id(side))
     }
 
+    /// How the page names the new and the old side.
+    pub(super) fn name_sides(&self) -> [String; 2] {
+        let [new, old] = match self.kubeadm.report() {
+            Some(report) => report.binary_versions.each_ref().map(Option::as_deref),
+            None => [None, None],
+        };
+        [(Side::New, new), (Side::Old, old)]
+            .map(|(side, version)| self.candidate(side).label_with_kubeadm(version))
+    }
+
     pub(super) fn identity(&self) -> Identity {
         Side::BOTH
             .map(|side| self.candidate(side))

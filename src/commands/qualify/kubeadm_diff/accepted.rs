@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use joinder_system::file::write_atomic;
 use joinder_system::input;
 
+use super::block_header::BlockHeader;
+use super::change_diff::parse_subjects;
 use super::changes::Change;
 use super::example::{Example, ScenarioId};
 
@@ -26,65 +28,6 @@ pub(crate) enum AcceptedFileError {
     MergeConflict { path: PathBuf, line: usize },
     #[error("{} is not a file of accepted changes, so --accept does not write to it; name another one with --accepted", path.display())]
     OtherFile { path: PathBuf },
-}
-
-/// The first line of a block: `@@ ID @@ in COUNT of the scenarios, set HASH`. joinder 0.4 wrote no hash.
-#[derive(Clone, Debug)]
-struct BlockHeader {
-    id: String,
-    scenario_count: Option<usize>,
-    /// A hash of the scenarios' names.
-    scenario_set: Option<String>,
-}
-
-impl BlockHeader {
-    fn parse(block: &str) -> Option<Self> {
-        let words: Vec<&str> = block
-            .lines()
-            .next()?
-            .strip_prefix("@@")?
-            .split_whitespace()
-            .collect();
-        let id = words
-            .first()
-            .filter(|id| id.chars().all(|c| c.is_ascii_hexdigit()))?;
-        let word_after = |label| {
-            words
-                .iter()
-                .skip_while(|word| **word != label)
-                .nth(1)
-                .copied()
-        };
-        Some(Self {
-            id: (*id).to_owned(),
-            // A damaged number accepts nothing.
-            scenario_count: word_after("in").map(|count| count.parse().unwrap_or(0)),
-            scenario_set: word_after("set").map(str::to_owned),
-        })
-    }
-
-    /// The header that the change has today, by the rules of the joinder that has written this one.
-    fn find_current(&self, change: &Change) -> Option<Self> {
-        let in_0_4 = change
-            .header_in_0_4
-            .iter()
-            .filter(|_| self.scenario_set.is_none());
-        in_0_4
-            .chain([&change.diff])
-            .filter_map(|text| Self::parse(text))
-            .find(|current| current.id == self.id)
-    }
-
-    /// A block accepts what it shows, and not the same change in further scenarios.
-    fn accepts(&self, change: &Change) -> bool {
-        let Some(current) = self.find_current(change) else {
-            return false;
-        };
-        match (&self.scenario_set, &current.scenario_set) {
-            (Some(accepted), Some(current)) => accepted == current,
-            _ => self.scenario_count.is_none() || current.scenario_count <= self.scenario_count,
-        }
-    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -153,14 +96,39 @@ impl AcceptedChanges {
     }
 
     pub(super) fn accepts(&self, change: &Change) -> bool {
-        self.blocks()
-            .any(|(header, text)| header.accepts(change) && change.has_exposed_keys_shown_in(text))
+        self.has_all_blocks(change, BlockHeader::accepts)
     }
 
-    /// Whether a block has more scenarios than the change, but no more than have given no result, and shows its edits.
+    /// Whether it might accept the change, had each scenario given a result.
     pub(super) fn may_accept(&self, change: &Change, undecided_count: usize) -> bool {
-        self.blocks()
-            .any(|(header, text)| is_rest_of_block(change, &header, text, undecided_count))
+        let may_accept = |header: &BlockHeader, current: &BlockHeader| {
+            header.accepts(current)
+                || (header.id == current.id
+                    && header.exceeds_by_undecided(current, undecided_count))
+        };
+        self.has_all_blocks(change, may_accept)
+            || self
+                .blocks()
+                .any(|(header, text)| is_rest_of_block(change, &header, text, undecided_count))
+    }
+
+    /// Whether it has a block that `fits` each header that some release of joinder gives the change.
+    fn has_all_blocks(
+        &self,
+        change: &Change,
+        fits: impl Fn(&BlockHeader, &BlockHeader) -> bool,
+    ) -> bool {
+        let blocks: Vec<(BlockHeader, &str)> = self.blocks().collect();
+        let find_blocks = |current: &BlockHeader| {
+            let fitting = blocks.iter().filter(|(header, _)| fits(header, current));
+            let text: String = fitting.map(|(_, text)| *text).collect();
+            (!text.is_empty()).then_some(text)
+        };
+
+        change.list_header_sets().iter().any(|headers| {
+            let text: Option<String> = headers.iter().map(find_blocks).collect();
+            text.is_some_and(|text| change.has_exposed_keys_shown_in(&text))
+        })
     }
 
     /// Accepts all `changes`. A block without a change is removed if its scenario was `compared`; returns the IDs of those.
@@ -174,6 +142,12 @@ impl AcceptedChanges {
             self.paragraphs.push(format!("{TITLE}, {EXPLANATION}\n"));
         }
 
+        let earlier_ids: BTreeSet<String> = changes
+            .iter()
+            .flat_map(Change::list_header_sets)
+            .flatten()
+            .map(|header| header.id)
+            .collect();
         let mut removed = Vec::new();
         for text in std::mem::take(&mut self.paragraphs) {
             let Some(header) = BlockHeader::parse(&text) else {
@@ -187,20 +161,18 @@ impl AcceptedChanges {
                 self.paragraphs.push(text);
                 continue;
             }
-            match changes
-                .iter()
-                .find(|change| header.find_current(change).is_some())
-            {
+            match changes.iter().find(|change| change.id == header.id) {
                 // It is written again below, with all of its keys.
                 Some(change) if !change.has_exposed_keys_shown_in(&text) => {}
                 Some(change) => self.paragraphs.push(with_header_of(change, &text)),
+                None if earlier_ids.contains(&header.id) => self.paragraphs.push(text),
                 None if names_any_scenario(&text, compared) => removed.push(header.id),
                 None => self.paragraphs.push(text),
             }
         }
 
         for change in changes {
-            if !self.accepts(change) && !self.may_accept(change, undecided_count) {
+            if !self.may_accept(change, undecided_count) {
                 self.paragraphs.push(change.to_block());
             }
         }
@@ -222,19 +194,14 @@ fn is_rest_of_block(
     block: &str,
     undecided_count: usize,
 ) -> bool {
-    let current_count = BlockHeader::parse(&change.diff).and_then(|current| current.scenario_count);
-    let lacks_undecided_scenarios =
-        header
-            .scenario_count
-            .zip(current_count)
-            .is_some_and(|(accepted, current)| {
-                current < accepted && accepted - current <= undecided_count
-            });
+    let lacks_undecided_scenarios = BlockHeader::parse(&change.diff)
+        .is_some_and(|current| header.exceeds_by_undecided(&current, undecided_count));
 
-    let is_shown = |line: &str| match line.strip_prefix("  ") {
-        Some(subjects) => subjects.split(", ").all(|subject| block.contains(subject)),
-        None => {
-            !line.starts_with(['-', '+']) || block.lines().any(|shown| shown == line.trim_end())
+    let is_shown = |line: &str| {
+        if line.starts_with(['-', '+']) {
+            block.lines().any(|shown| shown == line.trim_end())
+        } else {
+            parse_subjects(line).all(|subject| block.contains(subject))
         }
     };
     let shows_its_edits = change.diff.lines().all(is_shown);

@@ -8,19 +8,12 @@ use joinder_model::text::style::truncate_to_width;
 
 use super::changes::{Change, LocatedEdit};
 use super::edit::Edit;
+use super::field_path::name_field;
+use super::new_tag::{NewTag, find_new_tags, without_new_tags};
 use super::observation::Subject;
 
 const MAX_VALUE_WIDTH: usize = 70;
 const MAX_PLACES: usize = 2;
-
-/// An image that has got another tag.
-#[derive(PartialEq, Eq)]
-struct NewTag<'a> {
-    /// Without its registry, which a scenario may have set.
-    name: &'a str,
-    old: &'a str,
-    new: &'a str,
-}
 
 #[derive(Default)]
 struct Table {
@@ -28,6 +21,7 @@ struct Table {
 }
 
 struct Row {
+    change_id: String,
     /// In Markdown.
     change: String,
     places: BTreeSet<String>,
@@ -43,24 +37,26 @@ pub(super) fn tabulate_changes<'a>(changes: impl Iterator<Item = &'a Change>) ->
 
     let mut table = Table::default();
     for change in &changes {
+        if table.extend_row(change) {
+            continue;
+        }
+
         let mut others = Vec::new();
-        for located in &change.edits {
-            for tag in find_new_tags(&located.edit) {
-                table.add(describe_new_tag(&tag, &tags), &located.subjects);
+        for LocatedEdit { edit, subjects } in &change.edits {
+            for tag in find_new_tags(edit) {
+                table.add(change, &describe_new_tag(&tag, &tags), subjects);
             }
-            let edit = without_new_tags(&located.edit, &tags);
-            if !edit.removed.is_empty() || !edit.added.is_empty() {
-                others.push(LocatedEdit {
-                    edit,
-                    subjects: located.subjects.clone(),
-                });
-            }
+            others.extend(without_new_tags(edit, &tags).map(|edit| LocatedEdit {
+                edit,
+                subjects: subjects.clone(),
+            }));
         }
 
         if let Some(main) = find_main_edit(&others) {
-            table.add(describe_edits(change, main, &others), &main.subjects);
+            let subjects = collect_subjects(main, &others);
+            table.add(change, &describe_edits(change, main, &others), &subjects);
         } else if change.edits.is_empty() {
-            table.add(describe_change(change), &BTreeSet::new());
+            table.add(change, &describe_change(change), &BTreeSet::new());
         }
     }
     table.to_markdown()
@@ -71,20 +67,37 @@ pub(super) fn describe_change(change: &Change) -> String {
     let Some(main) = find_main_edit(&change.edits) else {
         return format!("see the diff {}", code_cell(&change.id));
     };
-    let places = list_places(&main.subjects.iter().map(name_place).collect());
-    format!("{places}: {}", describe_edits(change, main, &change.edits))
+    let subjects = collect_subjects(main, &change.edits);
+    format!(
+        "{}: {}",
+        list_places(&subjects.iter().map(name_place).collect()),
+        add_condition(&describe_edits(change, main, &change.edits), change)
+    )
 }
 
 impl Table {
-    fn add(&mut self, change: String, subjects: &BTreeSet<Subject>) {
+    fn add(&mut self, change: &Change, description: &str, subjects: &BTreeSet<Subject>) {
+        let description = add_condition(description, change);
         let places = subjects.iter().map(name_place);
-        match self.rows.iter_mut().find(|row| row.change == change) {
+        match self.rows.iter_mut().find(|row| row.change == description) {
             Some(row) => row.places.extend(places),
             None => self.rows.push(Row {
-                change,
+                change_id: change.id.clone(),
+                change: description,
                 places: places.collect(),
             }),
         }
+    }
+
+    /// Returns whether the change only adds files to a row.
+    fn extend_row(&mut self, change: &Change) -> bool {
+        let mut rows = self.rows.iter_mut();
+        let Some(row) = rows.find(|row| change.extends.as_ref() == Some(&row.change_id)) else {
+            return false;
+        };
+        let subjects = change.edits.iter().flat_map(|located| &located.subjects);
+        row.places.extend(subjects.map(name_place));
+        true
     }
 
     fn to_markdown(&self) -> String {
@@ -99,17 +112,39 @@ impl Table {
     }
 }
 
-/// An exposed key must not hide behind another edit of the same field.
+fn add_condition(description: &str, change: &Change) -> String {
+    match &change.condition {
+        Some(condition) => format!("{description}, {}", condition.replace('|', "\\|")),
+        None => description.to_owned(),
+    }
+}
+
+/// An exposed key must not hide behind another edit of the same field. A new item says more than one of its fields.
 fn find_main_edit(edits: &[LocatedEdit]) -> Option<&LocatedEdit> {
     edits.iter().min_by_key(|LocatedEdit { edit, subjects }| {
-        !subjects
+        let exposes_key = subjects
             .iter()
-            .any(|subject| edit.exposes_private_key_in(subject))
+            .any(|subject| edit.exposes_private_key_in(subject));
+        (!exposes_key, edit.whole_item().is_none())
     })
 }
 
+/// The subjects of the edits that make the replacement of the `main` one.
+fn collect_subjects(main: &LocatedEdit, all: &[LocatedEdit]) -> BTreeSet<Subject> {
+    let replacement = main.edit.to_replacement();
+    all.iter()
+        .filter(|other| other.edit.to_replacement() == replacement)
+        .flat_map(|other| other.subjects.iter().cloned())
+        .collect()
+}
+
 fn describe_edits(change: &Change, main: &LocatedEdit, all: &[LocatedEdit]) -> String {
-    let mut text = describe_edit(&main.edit);
+    let is_of_checks = main.subjects.contains(&Subject::Preflight);
+    let mut text = if is_of_checks {
+        describe_edit(&combine_values(all))
+    } else {
+        describe_edit(&main.edit)
+    };
     // An exit code, or that a file is written, means nothing without the command.
     if let Some(example) = change
         .example
@@ -118,17 +153,35 @@ fn describe_edits(change: &Change, main: &LocatedEdit, all: &[LocatedEdit]) -> S
     {
         text = format!("{}: {text}", code_cell(example.command_without_flags()));
     }
-    match all
+    let replacements: BTreeSet<_> = all
         .iter()
-        .filter(|other| !other.edit.replaces_like(&main.edit))
-        .count()
-    {
+        .map(|other| other.edit.to_replacement())
+        .collect();
+    match replacements.len() - 1 {
         0 => text,
+        _ if is_of_checks => text,
         count => format!("{text}, and {count} more in the diff"),
     }
 }
 
+fn combine_values(edits: &[LocatedEdit]) -> Edit {
+    let collect = |select: fn(&Edit) -> &Vec<String>| {
+        let values = edits.iter().flat_map(|located| select(&located.edit));
+        Vec::from_iter(values.cloned().collect::<BTreeSet<_>>())
+    };
+    Edit {
+        field: String::new(),
+        removed: collect(|edit| &edit.removed),
+        added: collect(|edit| &edit.added),
+    }
+}
+
 fn describe_edit(edit: &Edit) -> String {
+    if let Some((item, is_new)) = edit.whole_item() {
+        let state = if is_new { "new" } else { "gone" };
+        return format!("{} is {state}", code_cell(name_field(item)));
+    }
+
     let [old, new] = shown_values(edit);
     let values = match (&edit.removed[..], &edit.added[..]) {
         ([], _) => format!("{new} is new"),
@@ -157,25 +210,12 @@ fn shown_values(edit: &Edit) -> [String; 2] {
     shown.map(|text| code_cell(&truncate_to_width(&text, MAX_VALUE_WIDTH)))
 }
 
-/// The last part of a path, because one setting has different paths in a file, an object and kubeadm's output.
-fn name_field(path: &str) -> &str {
-    let mut depth = 0;
-    let last_dot = path.rfind(|c| {
-        depth += i32::from(c == ']') - i32::from(c == '[');
-        c == '.' && depth == 0
-    });
-    last_dot.map_or(path, |position| &path[position + 1..])
-}
-
 /// Dry runs and backups have the same files in other directories.
 fn name_place(subject: &Subject) -> String {
-    match subject {
-        Subject::File(path) => {
-            let name = path.trim_end_matches('/').rsplit('/').next();
-            code_cell(name.unwrap_or(path))
-        }
-        Subject::Object(name) => code_cell(name),
-        _ => escape_markdown(&subject.to_string()),
+    if subject.is_stored() {
+        code_cell(&subject.short_name())
+    } else {
+        escape_markdown(&subject.to_string())
     }
 }
 
@@ -185,51 +225,6 @@ fn list_places(places: &BTreeSet<String>) -> String {
         names.push(format!("and {} more", places.len() - MAX_PLACES));
     }
     names.join(", ")
-}
-
-/// Splits `registry/etcd:3.6.8-0` into its repository and its tag.
-fn split_image(value: &str) -> Option<(&str, &str)> {
-    let (repository, tag) = value.rsplit_once(':')?;
-    let is_image = repository.contains('/')
-        && !value.contains([' ', '='])
-        && !value.contains("://")
-        && !tag.contains('/');
-    is_image.then_some((repository, tag))
-}
-
-fn find_new_tags(edit: &Edit) -> impl Iterator<Item = NewTag<'_>> {
-    edit.removed.iter().filter_map(|value| {
-        let (repository, old) = split_image(value)?;
-        let new = find_tag(&edit.added, repository)?;
-        let name = repository.rsplit('/').next()?;
-        Some(NewTag { name, old, new })
-    })
-}
-
-fn find_tag<'a>(values: &'a [String], repository: &str) -> Option<&'a str> {
-    let mut images = values.iter().filter_map(|value| split_image(value));
-    images
-        .find(|(other, _)| *other == repository)
-        .map(|(_, tag)| tag)
-}
-
-/// What is left of an edit without the new versions of images. The plan of an upgrade has them too, among other words.
-fn without_new_tags(edit: &Edit, tags: &[NewTag<'_>]) -> Edit {
-    let mut rest = edit.clone();
-    for tag in tags {
-        if !edit.added.iter().any(|value| value.contains(tag.new)) {
-            continue;
-        }
-        for value in &mut rest.removed {
-            *value = value.replace(tag.old, tag.new);
-        }
-    }
-    if rest.removed != edit.removed {
-        let updated = rest.removed.clone();
-        rest.removed.retain(|value| !edit.added.contains(value));
-        rest.added.retain(|value| !updated.contains(value));
-    }
-    rest
 }
 
 /// Images that share their old and their new tag, as those of Kubernetes do, share a row.

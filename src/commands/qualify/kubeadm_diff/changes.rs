@@ -1,29 +1,26 @@
 //! What differs between the observations of two builds. Each change is reported once, however many scenarios show it.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 
-use joinder_containers::image::cache_key;
 use joinder_system::terminal::make_printable;
 use serde::{Deserialize, Serialize};
 
-use super::edit::{Edit, compare, plain_words};
+use super::block_header::{BlockHeader, EarlierHeaders};
+use super::change_diff::{list_shown_mode_edits, write_diff};
+use super::condition::describe_condition;
+use super::difference::{Difference, collect_variants, list_differences};
+use super::edit::{Edit, compare};
 use super::example::Example;
-use super::observation::{Observation, Observations, Outcome, Subject, smallest_first};
-
-const ID_DIGITS: usize = 12;
-const SCENARIO_SET_DIGITS: usize = 8;
-const MAX_SHOWN_VARIANTS: usize = 3;
-const MAX_SHOWN_SUBJECTS: usize = 4;
-const MAX_MESSAGE_CHARS: usize = 400;
-/// A change that appears in fewer of the scenarios of another one probably has a different cause.
-const MIN_SHARED_PERCENT: usize = 25;
+use super::grouping::{Part, group_by_edit, is_large_share};
+use super::observation::{Observations, Outcome, Subject};
+use super::release::Release;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Change {
-    /// A hash of all its edits and their subjects, also of those that `diff` has no room for.
+    /// That of its header.
     pub(super) id: String,
+    /// Begins with its header.
     pub(super) diff: String,
     /// Without secrets.
     #[serde(default)]
@@ -31,10 +28,18 @@ pub(super) struct Change {
     /// The scenario under which the page lists it. Changes that appear together have the same one. Absent in the results of joinder 0.4.
     #[serde(default)]
     pub(super) example: Option<Example>,
-    /// The first line that `diff` would have with only the scenarios of joinder 0.4, whose files of accepted changes name it so.
-    /// `None` if the newer scenarios show other edits.
+    /// "seen only if …", in Markdown.
     #[serde(default)]
-    pub(super) header_in_0_4: Option<String>,
+    pub(super) condition: Option<String>,
+    /// The ID of the change that has the same edit, if this one only adds the files of a real cluster to that.
+    #[serde(default)]
+    pub(super) extends: Option<String>,
+    /// For each earlier release of joinder that could accept it, the blocks that this takes.
+    #[serde(default)]
+    earlier_headers: Vec<BTreeSet<BlockHeader>>,
+    /// What the results of joinder 0.5 have in place of `earlier_headers`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    header_in_0_4: Option<String>,
     /// What the example must still show if it is made smaller.
     #[serde(skip)]
     pub(super) shown_edits: Vec<Edit>,
@@ -60,22 +65,28 @@ impl Change {
         }
     }
 
-    /// Whether the `listed` changes make each of its edits to the same files and objects.
-    pub(super) fn repeats(&self, listed: &[Self]) -> bool {
-        self.edits.iter().all(|own| {
-            let same_edits = listed
-                .iter()
-                .flat_map(|change| &change.edits)
-                .filter(|other| other.edit == own.edit);
-            let subjects: BTreeSet<&Subject> =
-                same_edits.flat_map(|other| &other.subjects).collect();
-            // An edit of a whole file or command says too little to be taken for an earlier one.
-            !own.edit.field.is_empty()
-                && own
-                    .subjects
-                    .iter()
-                    .all(|subject| subjects.contains(subject))
-        })
+    /// The sets of blocks that accept it: its own block, and those of earlier releases.
+    pub(super) fn list_header_sets(&self) -> Vec<BTreeSet<BlockHeader>> {
+        let in_0_4 = self.header_in_0_4.as_deref().and_then(BlockHeader::parse);
+        let in_0_4 = in_0_4.map(|header| BlockHeader {
+            scenario_set: None,
+            ..header
+        });
+
+        let single_blocks = BlockHeader::parse(&self.diff).into_iter().chain(in_0_4);
+        let mut sets: Vec<_> = single_blocks.map(|header| [header].into()).collect();
+        sets.extend_from_slice(&self.earlier_headers);
+        sets
+    }
+
+    /// The files and objects to which it makes this edit.
+    fn list_subjects_of(&self, edit: &Edit) -> impl Iterator<Item = &Subject> {
+        // An edit of a whole file or command says too little to be taken for an earlier one.
+        let replacement = (!edit.field.is_empty()).then(|| edit.without_secrets().to_replacement());
+        self.edits
+            .iter()
+            .filter(move |own| Some(own.edit.to_replacement()) == replacement)
+            .flat_map(|own| &own.subjects)
     }
 
     /// Whether it lets others read a private key.
@@ -114,85 +125,68 @@ impl Change {
     }
 }
 
-/// Reads back the edits of modes that a diff shows, each with one file. Its user may have edited it, so any other line is skipped.
-fn list_shown_mode_edits(diff: &str) -> Vec<(Subject, Edit)> {
-    let lines: Vec<&str> = diff.lines().filter(|line| !line.starts_with('#')).collect();
-    let mut edits = Vec::new();
-    for variant in lines.chunk_by(|_, next| next.starts_with(['-', '+'])) {
-        let Some(edit) = Edit::parse_mode(&variant[1..]) else {
-            continue;
-        };
-        for file in variant[0].trim().split(", ") {
-            edits.push((Subject::File(file.to_owned()), edit.clone()));
-        }
-    }
-    edits
-}
-
-/// One edit, wherever it appears.
-struct Variant<'a> {
-    edit: Edit,
-    subjects: BTreeSet<Subject>,
-    /// The smallest first.
-    scenarios: Vec<&'a str>,
-    message: &'a str,
-}
-
-/// The edits of one field.
-#[derive(Default)]
-struct Group<'a> {
-    variants: Vec<Variant<'a>>,
-    scenarios: BTreeSet<&'a str>,
-}
-
-/// What the edits of one change have in common.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum GroupKey {
-    /// The words of the error that has appeared or gone.
-    Error(Subject, BTreeSet<String>),
-    /// The command, and whether it touches other files or objects, or else has another list as its result.
-    Command(String, bool),
-    Field(String),
-}
-
 /// The change in the most scenarios comes first, followed by those that appear together with it.
-pub(super) fn find_changes(old: &Observations, new: &Observations) -> Vec<Change> {
-    let groups_in_0_4 = group_edits(old, new, |observation| !observation.is_newer_than_0_4);
-    let mut remaining = Vec::from_iter(group_edits(old, new, |_| true));
-    remaining.sort_by_key(|(_, group)| Reverse(group.scenarios.len()));
+///
+/// What the `listed` changes already have is left out.
+pub(super) fn find_changes(
+    old: &Observations,
+    new: &Observations,
+    listed: &[Change],
+) -> Vec<Change> {
+    let mut differences = list_differences(old, new);
+    let builder = ChangeBuilder {
+        old,
+        new,
+        listed,
+        earlier: [Release::V0_4, Release::V0_5]
+            .map(|release| EarlierHeaders::new(&differences, release)),
+    };
+    differences.retain(|difference| !is_listed(difference, listed));
+
+    let mut remaining: Vec<Group<'_>> = group_by_edit(&differences)
+        .into_iter()
+        .map(Group::new)
+        .collect();
+    remaining.sort_by_key(|group| Reverse(group.scenarios.len()));
 
     let mut changes = Vec::new();
-    while let Some(example) = choose_example(remaining.iter().map(|(_, group)| group), new) {
-        let together: Vec<_> = remaining
-            .extract_if(.., |(_, group)| group.scenarios.contains(example))
-            .collect();
-        for (key, group) in together {
-            let header_in_0_4 = groups_in_0_4
-                .get(&key)
-                .and_then(|older| older.header_for(&group));
-            changes.push(group.to_change(example, new, header_in_0_4.clone()));
-
-            for (key, echo) in remaining.extract_if(.., |(_, other)| other.only_echoes(&group)) {
-                let own_header = groups_in_0_4
-                    .get(&key)
-                    .and_then(|older| older.header_for(&echo));
-                changes.push(echo.to_change(example, new, own_header.or(header_in_0_4.clone())));
-            }
-        }
+    while let Some(example) = choose_example(&remaining, new) {
+        let together = remaining.extract_if(.., |group| group.scenarios.contains(example));
+        changes.extend(together.map(|group| builder.build(&group, example)));
     }
     changes
 }
 
+fn is_listed(difference: &Difference<'_>, listed: &[Change]) -> bool {
+    let subject = difference.subject.without_node();
+    listed
+        .iter()
+        .flat_map(|change| change.list_subjects_of(&difference.edit))
+        .any(|other| *other == subject)
+}
+
+/// The differences of one change.
+struct Group<'a> {
+    parts: Vec<Part<'a>>,
+    scenarios: BTreeSet<&'a str>,
+}
+
+impl<'a> Group<'a> {
+    fn new(parts: Vec<Part<'a>>) -> Self {
+        Self {
+            scenarios: parts.iter().map(|part| part.difference.scenario).collect(),
+            parts,
+        }
+    }
+}
+
 /// The smallest scenario that shows the first group, and with it the groups that appear in many of its scenarios.
-fn choose_example<'a: 'b, 'b>(
-    mut groups: impl Iterator<Item = &'b Group<'a>>,
-    new: &Observations,
-) -> Option<&'a str> {
-    let first = groups.next()?;
+fn choose_example<'a>(groups: &[Group<'a>], new: &Observations) -> Option<&'a str> {
+    let (first, others) = groups.split_first()?;
     let mut candidates = first.scenarios.clone();
-    for group in groups {
+    for group in others {
         let shared = &candidates & &group.scenarios;
-        if shared.len() * 100 >= first.scenarios.len() * MIN_SHARED_PERCENT {
+        if is_large_share(shared.len(), first.scenarios.len()) {
             candidates = shared;
         }
     }
@@ -201,190 +195,76 @@ fn choose_example<'a: 'b, 'b>(
         .min_by_key(|name| new[*name].scenario_size)
 }
 
-fn group_edits<'a>(
+struct ChangeBuilder<'a> {
     old: &'a Observations,
     new: &'a Observations,
-    is_included: fn(&Observation) -> bool,
-) -> BTreeMap<GroupKey, Group<'a>> {
-    let mut groups: BTreeMap<GroupKey, Group<'_>> = BTreeMap::new();
-    for (scenario, new) in smallest_first(new) {
-        let Some(old) = old.get(scenario).filter(|_| is_included(new)) else {
-            continue;
-        };
-        for (subject, edit) in compare(old, new) {
-            let mut message = "";
-            let key = if matches!(subject, Subject::Exit(_)) {
-                message = if new.has_succeeded() {
-                    &old.message
-                } else {
-                    &new.message
-                };
-                GroupKey::Error(subject.clone(), plain_words(message))
-            } else if edit.field.is_empty() {
-                GroupKey::Command(new.command.clone(), subject.is_stored())
-            } else {
-                GroupKey::Field(edit.field.clone())
-            };
-            groups.entry(key).or_default().add(Variant {
-                edit,
-                subjects: [subject].into(),
-                scenarios: vec![scenario],
-                message,
-            });
-        }
-    }
-    groups
+    listed: &'a [Change],
+    earlier: [EarlierHeaders; 2],
 }
 
-impl<'a> Group<'a> {
-    fn add(&mut self, variant: Variant<'a>) {
-        self.scenarios.extend(&variant.scenarios);
-        match self
-            .variants
-            .iter_mut()
-            .find(|known| known.edit == variant.edit)
-        {
-            Some(known) => {
-                known.subjects.extend(variant.subjects);
-                known.scenarios.extend(variant.scenarios);
-            }
-            None => self.variants.push(variant),
-        }
-    }
-
-    /// Whether kubeadm only prints or pulls the values that the `other` group has changed.
-    fn only_echoes(&self, other: &Self) -> bool {
-        self.variants.iter().all(|own| {
-            own.subjects
-                .iter()
-                .all(|subject| matches!(subject, Subject::Output | Subject::Pulls))
-                && other
-                    .variants
-                    .iter()
-                    .any(|variant| variant.edit.has_values_of(&own.edit))
-        })
-    }
-
-    fn id(&self) -> String {
-        let contents: Vec<String> = self
-            .variants
+impl ChangeBuilder<'_> {
+    fn build(&self, group: &Group<'_>, example: &str) -> Change {
+        let variants = collect_variants(group.parts.iter().map(|part| &part.difference));
+        let header = BlockHeader::new(&variants, Release::V0_6);
+        let edits: Vec<LocatedEdit> = variants
             .iter()
-            .map(|variant| {
-                serde_json::json!([variant.edit, variant.subjects, variant.scenarios[0]])
-                    .to_string()
+            .map(|variant| LocatedEdit {
+                edit: variant.edit.without_secrets(),
+                subjects: variant.subjects.iter().map(Subject::without_node).collect(),
             })
             .collect();
-        cache_key(&contents)[..ID_DIGITS].to_owned()
-    }
 
-    fn header(&self) -> String {
-        let names: Vec<&str> = self.scenarios.iter().copied().collect();
-        format!(
-            "@@ {} @@ in {} of the scenarios, set {}\n",
-            self.id(),
-            names.len(),
-            &cache_key(&names)[..SCENARIO_SET_DIGITS]
-        )
-    }
-
-    /// This group's header, if a group with further scenarios makes no other edits.
-    fn header_for(&self, larger: &Self) -> Option<String> {
-        let has_edit_like = |other: &Variant<'_>| {
-            self.variants
+        let condition = describe_condition(&group.scenarios, self.old, self.new);
+        let extends = self.find_extended_change(&edits);
+        let mut lines = vec![header.to_string()];
+        lines.extend(
+            extends
                 .iter()
-                .any(|own| own.edit.replaces_like(&other.edit))
-        };
-        larger
-            .variants
-            .iter()
-            .all(has_edit_like)
-            .then(|| self.header())
-    }
-
-    fn to_change(
-        &self,
-        example: &str,
-        new: &Observations,
-        header_in_0_4: Option<String>,
-    ) -> Change {
-        let (in_example, elsewhere): (Vec<_>, Vec<_>) = self
-            .variants
-            .iter()
-            .partition(|variant| variant.scenarios.contains(&example));
-
-        let mut diff = self.header();
-        let mut hidden_count = 0;
-        for (index, variant) in in_example.iter().chain(&elsewhere).enumerate() {
-            if index >= MAX_SHOWN_VARIANTS && !variant.exposes_private_key() {
-                hidden_count += 1;
-                continue;
-            }
-            if index >= in_example.len() {
-                let name = variant.scenarios[0];
-                diff += &new[name].example(name).to_comment();
-            }
-            diff += &variant.to_diff();
-        }
-        if hidden_count > 0 {
-            let _ = writeln!(diff, "# and {hidden_count} more with other values");
-        }
-
-        Change {
-            id: self.id(),
-            example: Some(new[example].example(example)),
-            header_in_0_4,
-            shown_edits: in_example
-                .iter()
-                .map(|variant| variant.edit.clone())
-                .collect(),
-            diff: make_printable(&diff),
-            edits: self
-                .variants
-                .iter()
-                .map(|variant| LocatedEdit {
-                    edit: variant.edit.without_secrets(),
-                    subjects: variant.subjects.iter().map(Subject::without_node).collect(),
-                })
-                .collect(),
-        }
-    }
-}
-
-impl Variant<'_> {
-    fn exposes_private_key(&self) -> bool {
-        let mut subjects = self.subjects.iter();
-        subjects.any(|subject| self.edit.exposes_private_key_in(subject))
-    }
-
-    fn to_diff(&self) -> String {
-        let max_subjects = if self.exposes_private_key() {
-            usize::MAX
-        } else {
-            MAX_SHOWN_SUBJECTS
-        };
-        let mut diff = format!(
-            "  {}\n{}",
-            list_subjects(&self.subjects, max_subjects),
-            self.edit
+                .map(|id| format!("# the change {id}, in further files")),
         );
-        // If only the error differs, the edit already has it.
-        if !self.message.is_empty() && self.edit.field.is_empty() {
-            let message: String = self
-                .message
-                .replace('\n', " ")
-                .chars()
-                .take(MAX_MESSAGE_CHARS)
-                .collect();
-            let _ = writeln!(diff, "#   {message}");
-        }
-        diff
-    }
-}
+        lines.extend(
+            condition
+                .iter()
+                .map(|text| format!("# {}", text.replace('`', ""))),
+        );
+        lines.push(write_diff(variants, example, self.new));
 
-fn list_subjects(subjects: &BTreeSet<Subject>, max: usize) -> String {
-    let mut names: Vec<String> = subjects.iter().take(max).map(Subject::to_string).collect();
-    if subjects.len() > max {
-        names.push(format!("and {} more", subjects.len() - max));
+        let earlier_headers = self.earlier.iter();
+        Change {
+            id: header.id,
+            diff: make_printable(&lines.join("\n")),
+            edits,
+            example: Some(self.new[example].example(example)),
+            condition,
+            extends,
+            earlier_headers: earlier_headers
+                .filter_map(|headers| headers.select(&group.parts))
+                .collect(),
+            header_in_0_4: None,
+            shown_edits: self.list_edits_in(example, group),
+        }
     }
-    names.join(", ")
+
+    fn find_extended_change(&self, edits: &[LocatedEdit]) -> Option<String> {
+        let extended = self.listed.iter().find(|change| {
+            let mut edits = edits.iter();
+            edits.all(|own| change.list_subjects_of(&own.edit).next().is_some())
+        });
+        extended.map(|change| change.id.clone())
+    }
+
+    /// The whole edits of which the group has a part in this scenario.
+    fn list_edits_in(&self, scenario: &str, group: &Group<'_>) -> Vec<Edit> {
+        let own = group.parts.iter().map(|part| &part.difference);
+        let fields: BTreeSet<(&Subject, &str)> = own
+            .filter(|difference| difference.scenario == scenario)
+            .map(|difference| (&difference.subject, difference.edit.field.as_str()))
+            .collect();
+
+        compare(&self.old[scenario], &self.new[scenario])
+            .into_iter()
+            .filter(|(subject, edit)| fields.contains(&(subject, edit.field.as_str())))
+            .map(|(_, edit)| edit)
+            .collect()
+    }
 }

@@ -200,8 +200,8 @@ mod tests {
             "--initial-cluster=one-1=10.0.1.1:2380,one-2=10.0.1.2:2379",
         );
 
-        assert!(find_changes(&old, &same).is_empty());
-        let diff = find_changes(&old, &other)[0].to_block();
+        assert!(find_changes(&old, &same, &[]).is_empty());
+        let diff = find_changes(&old, &other, &[])[0].to_block();
         assert!(
             diff.contains("# test; task: join\n  cp2:/etcd.yaml\n"),
             "{diff}"
@@ -238,6 +238,45 @@ mod tests {
 
         report.add_steps("third", &old, &lost);
         assert_eq!(report.conclusion(), Conclusion::Inconclusive);
+    }
+
+    #[test]
+    fn the_same_edit_in_a_further_file_is_listed_but_is_no_further_change() {
+        let directory = tempfile::tempdir().unwrap();
+        let [old, new] = ["old", "new"].map(|run| steps_path(directory.path(), run));
+        let observe = |file: &str, user: &str, usage: &str| {
+            let field = format!("users[{user}].user.client-certificate-data.keyUsage");
+            let fields = Fields::from([(field, vec![usage.to_owned()])]);
+            let observation = Observation {
+                outcome: Outcome::Exited(0),
+                documents: vec![(Subject::File(file.to_owned()), fields)],
+                ..Observation::default()
+            };
+            BuildResults {
+                observations: [("init".to_owned(), observation)].into(),
+                ..BuildResults::default()
+            }
+        };
+        let mut report = DiffReport::new(
+            &observe("/a.conf", "a", "x y"),
+            &observe("/a.conf", "a", "x"),
+        );
+        report.require_acceptance("");
+        report.accept_all();
+
+        for (file, expected) in [
+            ("cp1:/a.conf", Conclusion::Passed),
+            ("cp1:/b.conf", Conclusion::Failed),
+        ] {
+            store::save(&old, &observe(file, "cp1", "x y").observations).unwrap();
+            store::save(&new, &observe(file, "cp1", "x").observations).unwrap();
+            report.add_steps("test", &old, &new);
+            assert_eq!(report.conclusion(), expected, "{file}");
+        }
+
+        report.require_acceptance("");
+        assert!(report.summary().contains("changes: 1;"));
+        assert!(report.findings().contains(" | `a.conf`, `b.conf` |\n"));
     }
 
     #[test]

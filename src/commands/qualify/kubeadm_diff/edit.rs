@@ -1,26 +1,40 @@
 //! How two observations differ, field by field.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use joinder_model::event::upstream::timeout::reports_timeout;
 use joinder_system::secret::{MASK, is_secret_name, mask};
 use serde::{Deserialize, Serialize};
 
+use super::field_path::{generalize, strip_item_name};
+use super::minor_versions::align_minor_versions;
 use super::observation::{Fields, Observation, Outcome, Subject};
 use super::requests::deletion;
 use super::scenario::flag_name;
 
 const MODE_FIELD: &str = "(mode)";
+const ERROR_FIELD: &str = "error";
+const NOT_TOUCHED: &str = "not touched";
+const DELETED: &str = "deleted";
+const WRITTEN: &str = "written";
 const READ_BY_GROUP_AND_OTHERS: u32 = 0o044;
 
 /// How one field differs.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Edit {
     /// Empty for the subject as a whole.
     pub(super) field: String,
     pub(super) removed: Vec<String>,
     pub(super) added: Vec<String>,
+}
+
+/// What an edit does, whatever the rest of its values is, and whichever document has its field.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Replacement {
+    general_field: String,
+    /// What is gone, and what is new.
+    words: [Vec<String>; 2],
 }
 
 /// If the outcomes differ, that is the only edit: all others follow from it.
@@ -48,7 +62,8 @@ pub(super) fn compare(old: &Observation, new: &Observation) -> Vec<(Subject, Edi
             edits.push((Subject::Output, compare_validity(old, new)));
             continue;
         }
-        for edit in compare_documents(subject, old.document(subject), new.document(subject)) {
+        let [before, after] = align_minor_versions(subject, old, new);
+        for edit in compare_documents(subject, before.as_deref(), after.as_deref()) {
             edits.push((subject.clone(), edit));
         }
     }
@@ -89,14 +104,14 @@ fn compare_errors(old: &str, new: &str) -> Option<Edit> {
 
     let [removed, added] = [old, new].map(|error| vec![without_variable_parts(error)]);
     Some(Edit {
-        field: "error".to_owned(),
+        field: ERROR_FIELD.to_owned(),
         removed,
         added,
     })
 }
 
 /// Temporary paths and ports would give the change another ID in each run.
-fn without_variable_parts(error: &str) -> String {
+pub(super) fn without_variable_parts(error: &str) -> String {
     let words = error.split_whitespace().map(|word| {
         if word.contains(|c: char| c.is_ascii_digit() || c == '/') {
             "…"
@@ -134,9 +149,9 @@ fn values_of<'a>(document: Option<&'a Fields>, path: &str) -> &'a [String] {
 
 fn describe_action(document: Option<&Fields>) -> &'static str {
     match document {
-        None => "not touched",
-        Some(fields) if *fields == deletion() => "deleted",
-        Some(_) => "written",
+        None => NOT_TOUCHED,
+        Some(fields) if *fields == deletion() => DELETED,
+        Some(_) => WRITTEN,
     }
 }
 
@@ -170,24 +185,62 @@ fn compare_values(path: &str, old: &[String], new: &[String]) -> Vec<Edit> {
 }
 
 impl Edit {
-    pub(super) fn has_values_of(&self, other: &Self) -> bool {
-        self.removed == other.removed && self.added == other.added
+    pub(super) const WORD_SEPARATORS: [char; 5] = [' ', '/', ':', '=', ','];
+
+    /// The same for `a/etcd:1` to `a/etcd:2`, and for `b/etcd:1` to `b/etcd:2`.
+    pub(super) fn to_replacement(&self) -> Replacement {
+        // An error also has the names of its scenario.
+        let counts =
+            |word: &&str| self.field != ERROR_FIELD || word.chars().all(char::is_alphabetic);
+        let mut words: [Vec<String>; 2] = self.replaced_words().map(|words| {
+            words
+                .into_iter()
+                .filter(counts)
+                .map(str::to_owned)
+                .collect()
+        });
+        if words.iter().all(Vec::is_empty) {
+            words = [self.removed.clone(), self.added.clone()];
+        }
+        Replacement {
+            general_field: generalize(&self.field),
+            words,
+        }
     }
 
-    /// Whether both make the same replacement, in values that may otherwise differ: `a/etcd:1` to `a/etcd:2`, and `b/etcd:1` to `b/etcd:2`.
-    pub(super) fn replaces_like(&self, other: &Self) -> bool {
-        self.field == other.field && self.replaced_words() == other.replaced_words()
-    }
-
-    /// The words that only the old values have, and those that only the new ones have.
+    /// The words that the old values have more often, and those that the new ones have more often.
     pub(super) fn replaced_words(&self) -> [BTreeSet<&str>; 2] {
-        let [old, new] = [&self.removed, &self.added].map(|values| {
+        let mut growth: BTreeMap<&str, isize> = BTreeMap::new();
+        for (values, step) in [(&self.removed, -1), (&self.added, 1)] {
             let words = values
                 .iter()
-                .flat_map(|value| value.split([' ', '/', ':', '=', ',']));
-            words.collect::<BTreeSet<_>>()
-        });
-        [&old - &new, &new - &old]
+                .flat_map(|value| value.split(Self::WORD_SEPARATORS));
+            for word in words.filter(|word| !word.is_empty()) {
+                *growth.entry(word).or_default() += step;
+            }
+        }
+        [-1, 1].map(|sign| {
+            let words = growth.iter().filter(|(_, count)| count.signum() == sign);
+            words.map(|(word, _)| *word).collect()
+        })
+    }
+
+    /// The line `--- FILE` of `kubeadm upgrade diff` looks like a flag, but is not a field.
+    pub(super) fn is_of_whole_subject(&self) -> bool {
+        self.field.is_empty() || self.field.starts_with("[---")
+    }
+
+    /// Whether it says that a file or an object is written, deleted or not touched.
+    pub(super) fn is_action(&self) -> bool {
+        let mut values = self.removed.iter().chain(&self.added);
+        values.all(|value| [NOT_TOUCHED, DELETED, WRITTEN].contains(&value.as_str()))
+    }
+
+    /// If it adds or removes the name of an item of a list: the path of that item, and whether it is new.
+    pub(super) fn whole_item(&self) -> Option<(&str, bool)> {
+        let item = strip_item_name(&self.field)?;
+        (self.removed.is_empty() || self.added.is_empty())
+            .then_some((item, self.removed.is_empty()))
     }
 
     /// Whether it lets the group or everybody read a file with a private key, which they could not before.
@@ -250,7 +303,7 @@ impl Edit {
     }
 
     /// Leaves out the values that both lists have, unless only their order or number differs.
-    fn between(field: String, old: &[String], new: &[String]) -> Option<Self> {
+    pub(super) fn between(field: String, old: &[String], new: &[String]) -> Option<Self> {
         if old == new {
             return None;
         }

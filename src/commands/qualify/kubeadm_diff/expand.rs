@@ -7,7 +7,8 @@ use super::help::{CommandHelp, Commands};
 use super::host_facts::reverse_host_facts;
 use super::pairs::cover_pairs;
 use super::scenario::{EMPTY_STATE, Scenario, flag_name};
-use super::suite::{self, FILE_COUNT_IN_0_4, FlagMode, Inputs, SUITE_FILES, Suite, Variation};
+use super::settings::Settings;
+use super::suite::{self, FlagMode, Inputs, SUITE_FILES, Suite, Variation};
 
 const DEFAULT_IDLE_SECONDS: u32 = 4;
 /// A command that lacks one of these would do something else than its suite intends.
@@ -22,15 +23,13 @@ impl Expander<'_> {
     /// The scenarios of each file.
     pub(super) fn expand_built_in(&self) -> Result<Vec<Vec<Scenario>>, DiffError> {
         let mut files = Vec::new();
-        let mut names_in_0_4 = BTreeSet::new();
-        for (index, yaml) in SUITE_FILES.into_iter().enumerate() {
+        // Some scenarios are in several files.
+        let mut first_releases = BTreeMap::new();
+        for (release, yaml) in SUITE_FILES {
             let mut scenarios = self.expand_file(yaml)?;
             for scenario in &mut scenarios {
-                scenario.is_newer_than_0_4 =
-                    index >= FILE_COUNT_IN_0_4 && !names_in_0_4.contains(&scenario.name());
-                if !scenario.is_newer_than_0_4 {
-                    names_in_0_4.insert(scenario.name());
-                }
+                let since = release.max(scenario.since);
+                scenario.since = *first_releases.entry(scenario.name()).or_insert(since);
             }
             files.push(scenarios);
         }
@@ -38,11 +37,17 @@ impl Expander<'_> {
     }
 
     pub(super) fn expand_file(&self, yaml: &str) -> Result<Vec<Scenario>, DiffError> {
-        let mut scenarios = Vec::new();
+        let mut scenarios: Vec<Scenario> = Vec::new();
         for suite in suite::parse::<Vec<Suite>>(yaml)? {
+            let origin = scenarios
+                .iter()
+                .rfind(|scenario| suite.from.is_some() && scenario.saved_as == suite.from);
+            let inherited = origin.map(Scenario::lasting_settings).unwrap_or_default();
+
             for pattern in &suite.run {
                 for args in self.expand_wildcard(pattern, &suite.except) {
-                    scenarios.extend(self.expand_command(&suite, args)?);
+                    let base = self.make_base(&suite, args, inherited.clone())?;
+                    scenarios.extend(self.vary(&suite, &base)?);
                 }
             }
         }
@@ -86,7 +91,12 @@ impl Expander<'_> {
             .collect()
     }
 
-    fn make_base(&self, suite: &Suite, args: String) -> Result<Scenario, DiffError> {
+    fn make_base(
+        &self,
+        suite: &Suite,
+        args: String,
+        inherited: Settings,
+    ) -> Result<Scenario, DiffError> {
         let descriptions = &self.inputs.descriptions;
         let mut base = Scenario {
             state: suite.from.as_deref().unwrap_or(EMPTY_STATE).to_owned(),
@@ -96,6 +106,8 @@ impl Expander<'_> {
             compares_output: suite.output,
             idle_seconds: suite.idle_seconds.unwrap_or(DEFAULT_IDLE_SECONDS),
             saved_as: suite.save.clone(),
+            facts: suite.given.iter().cloned().collect(),
+            inherited,
             ..Scenario::default()
         };
         if let Some(state) = &suite.from {
@@ -112,13 +124,12 @@ impl Expander<'_> {
         Ok(base)
     }
 
-    fn expand_command(&self, suite: &Suite, args: String) -> Result<Vec<Scenario>, DiffError> {
-        let base = self.make_base(suite, args)?;
+    fn vary(&self, suite: &Suite, base: &Scenario) -> Result<Vec<Scenario>, DiffError> {
         let mut scenarios = Vec::new();
         if suite.only.is_empty() {
             scenarios.push(base.clone());
         }
-        for variation in self.list_variations(suite, &base)? {
+        for variation in self.list_variations(suite, base)? {
             let mut scenario = base.with_variation(&variation);
             if let (Some(command), Some(flag)) = (&suite.same_as, &variation.flag) {
                 let value = look_up(&self.inputs.flags.combinable, flag)?;

@@ -22,13 +22,21 @@ enum Fact {
 type Table = BTreeMap<String, BTreeMap<Fact, Vec<String>>>;
 
 pub(super) fn reverse_host_facts(command: &str) -> Result<Vec<Variation>, DiffError> {
-    let facts = suite::parse::<Table>(HOST_FACTS)?
-        .remove(command)
-        .ok_or_else(|| DiffError::Scenarios(format!("host-facts.yaml lacks `{command}`")))?;
-
     let mut variations = Vec::new();
-    for (fact, names) in facts {
-        variations.extend(names.iter().map(|name| reverse(fact, name)));
+    for (since, yaml) in HOST_FACTS {
+        let facts = suite::parse::<Table>(yaml)?.remove(command);
+        for (fact, names) in facts.unwrap_or_default() {
+            variations.extend(names.iter().map(|name| Variation {
+                since,
+                ..reverse(fact, name)
+            }));
+        }
+    }
+
+    if variations.is_empty() {
+        return Err(DiffError::Scenarios(format!(
+            "host-facts.yaml lacks `{command}`"
+        )));
     }
     Ok(variations)
 }

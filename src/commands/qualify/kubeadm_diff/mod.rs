@@ -5,18 +5,26 @@
 //! `cluster_steps.rs` adds observations from real clusters.
 
 mod accepted;
+mod block_header;
+mod change_diff;
 mod change_table;
 mod changed_lines;
 mod changes;
 mod cluster_steps;
+mod condition;
 mod coverage;
+mod difference;
 mod edit;
 mod error;
 mod example;
 mod expand;
+mod field_path;
+mod grouping;
 mod help;
 mod host_facts;
 mod kubeadm_output;
+mod minor_versions;
+mod new_tag;
 mod observation;
 mod observe;
 mod pairs;
@@ -24,6 +32,7 @@ mod placeholders;
 mod problems;
 mod record;
 mod reduce;
+mod release;
 mod repeat;
 mod report;
 mod requests;
@@ -31,6 +40,7 @@ mod run;
 mod scenario;
 mod scenario_runner;
 mod session;
+mod settings;
 mod store;
 mod suite;
 #[cfg(test)]

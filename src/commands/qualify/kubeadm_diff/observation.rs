@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::coverage::Profile;
 use super::example::Example;
+use super::release::Release;
+use super::settings::Settings;
 
 /// With these, kubeadm prints YAML for other programs to read.
 const YAML_ARGS: [&str; 5] = [
@@ -46,6 +48,17 @@ impl Subject {
             return Self::File(format!("/{path}"));
         }
         self.clone()
+    }
+
+    /// A file is named without its directory.
+    pub(super) fn short_name(&self) -> String {
+        match self {
+            Self::File(path) => {
+                let name = path.trim_end_matches('/').rsplit('/').next();
+                name.unwrap_or(path).to_owned()
+            }
+            _ => self.to_string(),
+        }
     }
 
     /// Whether it is one of kubeadm's key files, or a kubeconfig with a client's key.
@@ -115,7 +128,13 @@ pub(super) struct Observation {
     #[serde(default)]
     pub(super) description: Option<Example>,
     #[serde(default)]
-    pub(super) is_newer_than_0_4: bool,
+    pub(super) since: Release,
+    /// Also those of the cluster in which it starts.
+    #[serde(default)]
+    pub(super) settings: Settings,
+    /// That of the build; 0 for a step in a cluster.
+    #[serde(default)]
+    pub(super) minor: u64,
     pub(super) relations: Relations,
     pub(super) outcome: Outcome,
     /// Explains an outcome other than success.
@@ -133,6 +152,17 @@ impl Observation {
             command: name.to_owned(),
             ..Example::default()
         })
+    }
+
+    /// As in `kubeadm init phase certs ca`.
+    pub(super) fn subcommand(&self) -> Option<&str> {
+        Some(self.description.as_ref()?.command_without_flags())
+    }
+
+    pub(super) fn circumstances(&self) -> &[String] {
+        self.description
+            .as_ref()
+            .map_or(&[], |example| &example.circumstances)
     }
 
     pub(super) fn has_succeeded(&self) -> bool {

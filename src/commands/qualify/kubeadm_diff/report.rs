@@ -74,6 +74,9 @@ pub(crate) struct DiffReport {
     /// The IDs of the new and the old image, if they are custom builds. Absent in the results of joinder 0.4.
     #[serde(default)]
     pub(in crate::qualify) image_ids: [Option<String>; 2],
+    /// The versions of the new and the old side's binary, if the user has named one.
+    #[serde(default)]
+    pub(crate) binary_versions: [Option<String>; 2],
     /// The scenarios and steps that this process has compared.
     #[serde(skip)]
     compared_names: BTreeSet<String>,
@@ -110,7 +113,7 @@ impl DiffReport {
         Self {
             compared_count: compared_names.len(),
             compared_names,
-            changes: find_changes(&old.observations, &new.observations),
+            changes: find_changes(&old.observations, &new.observations, &[]),
             problems: find_problems(&old.observations, &new.observations),
             undecided,
             untried: new.untried.clone(),
@@ -130,8 +133,7 @@ impl DiffReport {
         self.step_count += new.len();
         self.compared_names.extend(new.keys().cloned());
 
-        let mut changes = find_changes(&old, &new);
-        changes.retain(|change| !change.repeats(&self.changes));
+        let changes = find_changes(&old, &new, &self.changes);
         let diff = self.list_changes(changes.iter().filter(|change| !self.is_accepted(change)));
         self.changes.extend(changes);
         section(&format!("Changes of kubeadm in {test}"), &diff)
@@ -174,7 +176,7 @@ impl DiffReport {
     }
 
     pub(crate) fn count_open_changes(&self) -> usize {
-        self.open_changes().count()
+        count_edits(self.open_changes())
     }
 
     /// A scenario without a result makes the comparison inconclusive, and does not revoke the acceptance of its changes.
@@ -190,7 +192,7 @@ impl DiffReport {
     }
 
     fn count_unaccepted_changes(&self) -> usize {
-        self.unaccepted_changes().count()
+        count_edits(self.unaccepted_changes())
     }
 
     /// A line of Markdown for each new problem, and for the first changes that fail the run.
@@ -236,7 +238,7 @@ impl DiffReport {
             "{} scenarios{steps} compared; new problems: {}; changes: {}",
             self.compared_count,
             self.problems_of(Affected::New).count(),
-            self.changes.len()
+            count_edits(self.changes.iter())
         );
         if self
             .changes
@@ -362,6 +364,12 @@ impl DiffReport {
         }
         text
     }
+}
+
+/// A change that only adds files to another one counts together with that.
+fn count_edits<'a>(changes: impl Iterator<Item = &'a Change>) -> usize {
+    let ids = changes.map(|change| change.extends.as_ref().unwrap_or(&change.id));
+    ids.collect::<BTreeSet<_>>().len()
 }
 
 /// The first error, if the user has given a configuration and all of its dry runs have failed.

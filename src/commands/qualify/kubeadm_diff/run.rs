@@ -28,10 +28,10 @@ use super::store;
 use super::suite::{self, HOST_FACTS, INPUTS, Inputs, OWN_CONFIG_SUITES, SUITE_FILES};
 
 /// The last version of joinder that has changed how a record becomes an observation. Stored results of older ones do not count.
-const OBSERVER_VERSION: &str = "0.5.0-dev";
+const OBSERVER_VERSION: &str = "0.6.0-dev";
 
-/// Most containers have an API server, which takes 300 MB. Two builds share these, and one alone gets one for each file.
-static CONTAINER_SLOTS: Semaphore = Semaphore::const_new(SUITE_FILES.len());
+/// Most containers have an API server, which takes 300 MB. Two builds share these.
+static CONTAINER_SLOTS: Semaphore = Semaphore::const_new(12);
 
 pub(crate) struct DiffRunner<'a> {
     pub(crate) engine: &'a dyn ContainerEngine,
@@ -97,19 +97,19 @@ impl DiffRunner<'_> {
         Profile::read(directory.path(), self.stop).await.map(drop)
     }
 
-    /// Fails if the build has a binary of the user that is no kubeadm for this version of Kubernetes.
+    /// Returns the version of the user's binary, if the build has one. Fails if that is no kubeadm for this version of Kubernetes.
     pub(crate) async fn check_binary(
         &self,
         build: &KubeadmBuild,
         kubernetes: &Version,
-    ) -> Result<(), DiffError> {
+    ) -> Result<Option<Version>, DiffError> {
         let Some(path) = build.kubeadm.clone() else {
-            return Ok(());
+            return Ok(None);
         };
         match self.session_spec(build).run(Session::read_version).await {
             Ok(version) if version.major == 0 => Err(DiffError::NoStamp { path }),
             Ok(version) => match advise_on_mismatch(&version, kubernetes, self.has_cluster) {
-                None => Ok(()),
+                None => Ok(Some(version)),
                 Some(advice) => Err(DiffError::WrongVersion {
                     path,
                     actual: version.to_string(),
@@ -197,9 +197,8 @@ impl DiffRunner<'_> {
             &engine.host.kernel,
             &engine.cgroup_version,
             INPUTS,
-            HOST_FACTS,
         ];
-        parts.extend(SUITE_FILES);
+        parts.extend(HOST_FACTS.iter().chain(&SUITE_FILES).map(|(_, yaml)| *yaml));
         parts.extend(SCRIPTS.map(|(_, script)| script));
         Ok(self
             .directory
@@ -207,7 +206,7 @@ impl DiffRunner<'_> {
     }
 }
 
-/// `None` if they fit. A build of a later minor version does while that has no release, and so no node image.
+/// `None` if they fit. In a cluster, a build of the next minor version does while that has no release, and so no node image.
 pub(super) fn advise_on_mismatch(
     kubeadm: &Version,
     kubernetes: &Version,
@@ -217,7 +216,8 @@ pub(super) fn advise_on_mismatch(
     let is_unreleased = kubeadm.patch == 0 && !kubeadm.pre.is_empty();
     match minor.checked_sub(kubernetes.minor) {
         Some(0) => None,
-        Some(distance) if is_unreleased && (distance == 1 || !has_cluster) => None,
+        Some(_) if !has_cluster => None,
+        Some(1) if is_unreleased => None,
         // kubeadm refuses to upgrade such a cluster.
         Some(_) if is_unreleased => Some(format!(
             "name release/latest-1.{}, or use --quick --no-cluster",

@@ -7,10 +7,18 @@ use serde_json::Value;
 
 use super::example::{Example, ScenarioId};
 use super::observation::Relations;
+use super::release::Release;
+use super::settings::{SettingName, Settings};
 use super::suite::{Config, Variation};
 
 /// The state of a node on which kubeadm has never run.
 pub(super) const EMPTY_STATE: &str = "empty";
+/// The documents that `kubeadm init` stores in the cluster.
+const STORED_KINDS: [&str; 3] = [
+    "ClusterConfiguration",
+    "KubeletConfiguration",
+    "KubeProxyConfiguration",
+];
 
 #[derive(Clone, Default)]
 pub(super) struct Scenario {
@@ -28,7 +36,11 @@ pub(super) struct Scenario {
     pub(super) last_setup: Option<String>,
     /// The state, the configuration and the setup, in words.
     pub(super) circumstances: Vec<String>,
-    pub(super) is_newer_than_0_4: bool,
+    /// Those of the `circumstances` that the setup brings about.
+    pub(super) facts: Vec<String>,
+    /// What the scenario that has saved the state has left in it.
+    pub(super) inherited: Settings,
+    pub(super) since: Release,
     pub(super) combination: Option<Rc<Combination>>,
 }
 
@@ -108,6 +120,8 @@ impl Scenario {
             self.set_field(path, value);
         }
         self.circumstances.extend(variation.given.clone());
+        self.facts.extend(variation.given.clone());
+        self.since = self.since.max(variation.since);
     }
 
     /// A path that ends with `+` adds to a list.
@@ -127,6 +141,40 @@ impl Scenario {
             }
             (field, _) => *field = value.clone(),
         }
+    }
+
+    pub(super) fn settings(&self) -> Settings {
+        let mut settings = self.inherited.clone();
+        for (kind, document) in &self.config {
+            add_fields(&mut settings, kind, document);
+        }
+        for argument in self.args.split(' ') {
+            if let Some(name) = flag_name(argument).filter(|name| *name != "config") {
+                let value = match argument.split_once('=') {
+                    Some((_, "true")) | None => "",
+                    Some((_, value)) => value,
+                };
+                settings
+                    .0
+                    .insert(SettingName::Flag(name.to_owned()), value.to_owned());
+            }
+        }
+        for fact in self.facts.iter().flat_map(|text| text.split("; ")) {
+            let name = SettingName::Fact(fact.replace('`', ""));
+            settings.0.insert(name, String::new());
+        }
+        settings
+    }
+
+    /// The settings that stay in force for the scenarios that start from its state.
+    pub(super) fn lasting_settings(&self) -> Settings {
+        let mut settings = self.settings();
+        settings.0.retain(|name, _| match name {
+            SettingName::Field(path) => STORED_KINDS.iter().any(|kind| path.starts_with(kind)),
+            SettingName::Flag(_) => false,
+            SettingName::Fact(_) => true,
+        });
+        settings
     }
 
     pub(super) fn is_dry_run(&self) -> bool {
@@ -176,6 +224,20 @@ impl Scenario {
             }
         }
         text
+    }
+}
+
+fn add_fields(settings: &mut Settings, path: &str, value: &Value) {
+    let name = SettingName::Field(path.to_owned());
+    match value {
+        Value::Object(map) => {
+            for (key, value) in map {
+                add_fields(settings, &format!("{path}.{key}"), value);
+            }
+        }
+        Value::Null => drop(settings.0.remove(&name)),
+        Value::String(text) => drop(settings.0.insert(name, text.clone())),
+        other => drop(settings.0.insert(name, other.to_string())),
     }
 }
 

@@ -34,6 +34,8 @@ const NAME_SUFFIX_LENGTH: usize = 8;
 pub(crate) struct KubeadmBuild {
     pub(crate) image: String,
     pub(crate) kubeadm: Option<PathBuf>,
+    /// The version of `kubeadm`, once that is checked.
+    pub(crate) binary_version: Option<String>,
     /// The versions in the image, as in `v1.36.3` and `3.6.8`.
     pub(crate) kubernetes: String,
     pub(crate) etcd: String,

@@ -7,26 +7,36 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::error::DiffError;
+use super::release::Release;
 
 pub(super) const INPUTS: &str = include_str!("scenarios/inputs.yaml");
 /// Each file runs in a container of its own, so that one can use the CPU while kubeadm sleeps in another.
-pub(super) const SUITE_FILES: [&str; 12] = [
-    include_str!("scenarios/files.yaml"),
-    include_str!("scenarios/join.yaml"),
-    include_str!("scenarios/upgrade.yaml"),
-    include_str!("scenarios/spoiled.yaml"),
-    include_str!("scenarios/unusual.yaml"),
-    include_str!("scenarios/hardened.yaml"),
-    include_str!("scenarios/hosts.yaml"),
-    include_str!("scenarios/credentials.yaml"),
-    include_str!("scenarios/lone-node.yaml"),
-    include_str!("scenarios/foreign.yaml"),
-    include_str!("scenarios/pairs.yaml"),
-    include_str!("scenarios/obstacles.yaml"),
+pub(super) const SUITE_FILES: [(Release, &str); 16] = [
+    (Release::V0_4, include_str!("scenarios/files.yaml")),
+    (Release::V0_4, include_str!("scenarios/join.yaml")),
+    (Release::V0_4, include_str!("scenarios/upgrade.yaml")),
+    (Release::V0_4, include_str!("scenarios/spoiled.yaml")),
+    (Release::V0_4, include_str!("scenarios/unusual.yaml")),
+    (Release::V0_4, include_str!("scenarios/hardened.yaml")),
+    (Release::V0_5, include_str!("scenarios/hosts.yaml")),
+    (Release::V0_5, include_str!("scenarios/credentials.yaml")),
+    (Release::V0_5, include_str!("scenarios/lone-node.yaml")),
+    (Release::V0_5, include_str!("scenarios/foreign.yaml")),
+    (Release::V0_5, include_str!("scenarios/pairs.yaml")),
+    (Release::V0_5, include_str!("scenarios/obstacles.yaml")),
+    (Release::V0_6, include_str!("scenarios/repeated.yaml")),
+    (Release::V0_6, include_str!("scenarios/labels.yaml")),
+    (Release::V0_6, include_str!("scenarios/host-files.yaml")),
+    (Release::V0_6, include_str!("scenarios/key-types.yaml")),
 ];
-/// The first files have the scenarios of joinder 0.4. They must stay as they are, because its accepted changes are identified by them.
-pub(super) const FILE_COUNT_IN_0_4: usize = 6;
-pub(super) const HOST_FACTS: &str = include_str!("scenarios/host-facts.yaml");
+/// The last one has only the facts that the others lack.
+pub(super) const HOST_FACTS: [(Release, &str); 2] = [
+    (Release::V0_5, include_str!("scenarios/host-facts.yaml")),
+    (
+        Release::V0_6,
+        include_str!("scenarios/later-host-facts.yaml"),
+    ),
+];
 pub(super) const OWN_CONFIG_SUITES: &str = include_str!("scenarios/own-config.yaml");
 
 /// The documents of a kubeadm configuration, by kind.
@@ -119,13 +129,16 @@ pub(super) struct Variation {
     /// Fields by their path, which begins with the kind without `Configuration`.
     pub(super) set: BTreeMap<String, Value>,
     pub(super) setup: Option<String>,
-    /// What `setup` does, in words.
+    /// What `setup` does, in words. A semicolon separates facts that other variations have too.
     pub(super) given: Option<String>,
     pub(super) args: Option<String>,
     /// Parts of the input that must appear in one field of the result, in this order.
     pub(super) arrives: Vec<String>,
     /// The flag that must have the same effect as `set`.
     pub(super) flag: Option<String>,
+    /// Counts if it is later than the release of the variation's file.
+    #[serde(skip)]
+    pub(super) since: Release,
 }
 
 pub(super) fn parse<T: DeserializeOwned>(yaml: &str) -> Result<T, DiffError> {

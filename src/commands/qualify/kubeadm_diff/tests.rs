@@ -1,5 +1,8 @@
 //! From records to reports. `tests/real` runs the scripts and the real kubeadm.
 
+mod conditions;
+mod one_edit;
+
 use std::fs;
 use std::path::Path;
 
@@ -12,13 +15,12 @@ use super::help::{CommandHelp, Commands};
 use super::observation::BuildResults;
 use super::observe::Observer;
 use super::record::{File, Record};
+use super::release::Release;
 use super::report::{DiffReport, Gate, GateScope};
 use super::run::advise_on_mismatch;
 use super::scenario::{EMPTY_STATE, Scenario};
 use super::store;
-use super::suite::{
-    self, FILE_COUNT_IN_0_4, INPUTS, Inputs, OWN_CONFIG_SUITES, SUITE_FILES, Suite,
-};
+use super::suite::{self, INPUTS, Inputs, OWN_CONFIG_SUITES, SUITE_FILES, Suite};
 use crate::runner::Conclusion;
 
 /// Shortened from kubeadm 1.36.3.
@@ -122,7 +124,11 @@ fn assert_finds(report: &DiffReport, text: &str) {
 
 #[test]
 fn each_built_in_scenario_starts_from_a_saved_state_and_is_valid_shell() {
-    for yaml in SUITE_FILES.into_iter().chain([OWN_CONFIG_SUITES]) {
+    for yaml in SUITE_FILES
+        .map(|(_, yaml)| yaml)
+        .into_iter()
+        .chain([OWN_CONFIG_SUITES])
+    {
         let mut states = vec![EMPTY_STATE.to_owned()];
         let mut scripts = Vec::new();
         for scenario in expand(yaml) {
@@ -704,7 +710,7 @@ fn assert_stored_change_is_accepted(directory: &Path) {
 #[test]
 fn a_change_that_0_4_has_accepted_may_also_appear_in_newer_scenarios() {
     let mut scenarios = expand("- run: [init --known, init]");
-    scenarios[1].is_newer_than_0_4 = true;
+    scenarios[1].since = Release::V0_5;
     let old = ["--a=one/etcd:1", "--a=other/etcd:1"].map(wrote_flags);
     let new = ["--a=one/etcd:2", "--a=other/etcd:2"].map(wrote_flags);
     let accepted = report(&scenarios[..1], &old, &new).accept_all().0.to_text();
@@ -730,21 +736,28 @@ fn a_change_that_0_4_has_accepted_may_also_appear_in_newer_scenarios() {
     }
 }
 
-/// Files that joinder 0.4 has accepted depend on the names and sizes.
+/// The files that a release has accepted depend on the names and sizes.
 #[test]
-fn the_scenarios_of_0_4_stay_as_they_are() {
-    let scenarios = SUITE_FILES[..FILE_COUNT_IN_0_4]
-        .iter()
-        .copied()
-        .flat_map(expand);
-    let names: Vec<String> = scenarios
-        .map(|scenario| format!("{} {}", scenario.name(), scenario.size()))
-        .collect();
+fn the_scenarios_of_earlier_releases_stay_as_they_are() {
+    let scenarios = with_expander(|expander| expander.expand_built_in().expect("valid")).concat();
 
-    assert_eq!(
-        &joinder_containers::image::cache_key(&names)[..12],
-        "01f927863b94"
-    );
+    for (release, expected) in [
+        (Release::V0_4, "01f927863b94"),
+        (Release::V0_5, "d1a89c2f53d9"),
+    ] {
+        let files = SUITE_FILES.iter().filter(|(since, _)| *since <= release);
+        let count = files.flat_map(|(_, yaml)| expand(yaml)).count();
+        let names: Vec<String> = scenarios[..count]
+            .iter()
+            .filter(|scenario| scenario.since <= release)
+            .map(|scenario| format!("{} {}", scenario.name(), scenario.size()))
+            .collect();
+
+        assert_eq!(
+            &joinder_containers::image::cache_key(&names)[..12],
+            expected
+        );
+    }
 }
 
 #[test]
@@ -774,7 +787,7 @@ fn changes_in_the_same_scenarios_share_a_block_and_the_widest_is_first() {
 fn each_variation_says_in_words_what_its_setup_does() {
     let inputs: Inputs = suite::parse(INPUTS).expect("valid");
     let mut variations: Vec<_> = inputs.variations.into_values().flatten().collect();
-    for yaml in SUITE_FILES {
+    for (_, yaml) in SUITE_FILES {
         for suite in suite::parse::<Vec<Suite>>(yaml).expect("valid") {
             variations.extend(suite.with.into_iter().chain(suite.pairs.concat()));
         }
@@ -798,7 +811,9 @@ fn a_branch_fits_the_release_that_it_follows() {
         ("1.38.0-alpha.0.5+abc", false, None),
         ("1.38.0-alpha.0.5+abc", true, Some("release/latest-1.37")),
         ("1.30.0-alpha.0.9999+abc", true, Some("git fetch --tags")),
-        ("1.37.1", false, Some("name v1.37")),
+        ("1.37.1", true, Some("name v1.37")),
+        ("1.37.1", false, None),
+        ("1.35.1", false, Some("name v1.35")),
     ] {
         let actual = advise_on_mismatch(
             &stamp.parse().expect("a version"),
@@ -818,7 +833,7 @@ fn a_branch_fits_the_release_that_it_follows() {
 #[test]
 fn the_pull_of_a_changed_image_belongs_to_that_change() {
     let mut scenarios = expand("- run: [init, join, config images pull]");
-    scenarios[2].is_newer_than_0_4 = true;
+    scenarios[2].since = Release::V0_5;
     let [old, new] = ["etcd:1", "etcd:2"].map(|image| {
         let pull = Record {
             runtime_log: format!(r#"msg="PullImage \"{image}\"""#),

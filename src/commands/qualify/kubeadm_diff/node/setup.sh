@@ -184,6 +184,49 @@ create_path() {
   esac
 }
 
+# replace_file PATH LINE...: also a file of the kernel or the engine.
+replace_file() {
+  local copy
+  copy=$(mktemp)
+  printf '%s\n' "${@:2}" >"$copy"
+  mount --bind "$copy" "$1" && undo umount "$1"
+}
+
+# edit_file PATH SED_SCRIPT
+edit_file() {
+  replace_file "$1" "$(sed -E "$2" "$1")"
+}
+
+# replace_kernel_config LINE...
+replace_kernel_config() {
+  local path
+  if [ -e /proc/config.gz ]; then
+    printf '%s\n' "$@" | gzip >/tmp/config.gz
+    mount --bind /tmp/config.gz /proc/config.gz && undo umount /proc/config.gz
+  else
+    path=/boot/config-$(uname -r)
+    create_path "$path" && printf '%s\n' "$@" >"$path"
+  fi
+}
+
+# add_interface ADDRESS: it is called eth1.
+add_interface() {
+  undo ip link del eth1
+  printf '%s\n' 'link add eth1 type veth peer name peer1' "address add $1 dev eth1" 'link set eth1 up' 'link set peer1 up' | ip -batch -
+}
+
+# mount_volume_at PATH: below the kubelet's directory.
+mount_volume_at() {
+  mkdir -p /srv/volume "/var/lib/kubelet/$1"
+  echo data >/srv/volume/file
+  undo "while umount --lazy '/var/lib/kubelet/$1'; do :; done"
+  mount --bind /srv/volume "/var/lib/kubelet/$1"
+}
+
+keep_users() {
+  cp /etc/passwd /etc/group /tmp && undo cp /tmp/passwd /tmp/group /etc
+}
+
 start_service() {
   export ACTIVE_SERVICES="${ACTIVE_SERVICES-kubelet} $1"
 }
@@ -206,6 +249,11 @@ use_openrc() {
     chmod +x "/compare/bin/$name"
     undo rm "/compare/bin/$name"
   done
+}
+
+# list_openrc_services LINE...: what `rc-update show` prints.
+list_openrc_services() {
+  printf "echo '%s'\n" "$@" >>/compare/bin/rc-update
 }
 
 # Makes the images that kubeadm tries to pull a part of the result.

@@ -312,7 +312,7 @@ variations:
     setup: default_route
   - given: the default route leads to the loopback device
     setup: default_route dev lo
-  - given: systemd-resolved and firewalld are active
+  - given: systemd-resolved is active; firewalld is active
     setup: export ACTIVE_SERVICES='systemd-resolved firewalld'
   - given: HTTPS_PROXY and no_proxy are set
     setup: export HTTPS_PROXY=http://127.0.0.1:3128 no_proxy=192.0.2.0/24,.example.test
