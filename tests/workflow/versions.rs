@@ -10,9 +10,11 @@ use joinder_tasks::plan::PlanOptions;
 use crate::files::files_below;
 
 /// Files that need one version, although they have no `knownBad`.
-const PINNED: [&str; 3] = [
+const PINNED: [&str; 4] = [
     // It turns off a feature gate that later versions do not have.
     "capi/node-before-etcd.yaml",
+    // Only kubeadm 1.31 and older can add a member as a voter.
+    "join/learner-mode.yaml",
     // These are parts of upgrades.
     "kinder/check-upgraded-tasks.yaml",
     "kinder/upgrade-artifacts-tasks.yaml",

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # regression: kubernetes/kubeadm#3287
 # good: kubernetes v1.35.4, v1.36.3, v1.37.2, v1.37.3
-# bad: kubernetes v1.34.0, v1.34.4
+# bad: kubernetes v1.31.4, v1.34.0, v1.34.4
 #
 # Before kubernetes/kubernetes#137251, kubeadm adds the address of its new learner to its client's endpoints. As soon as the learner
 # serves, every other call goes there, and is refused: "rpc not supported for learner". A quick join does not meet this, because a new

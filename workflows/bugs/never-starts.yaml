@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # regression: kubernetes/kubeadm#3269
 # good: kubernetes v1.34.4, v1.35.4, v1.36.3, v1.37.2, v1.37.3
-# bad: kubernetes v1.34.0
+# bad: kubernetes v1.31.4, v1.34.0
 #
 # The kubelet of the joining node hangs from the moment at which etcd is asked for the member, so its etcd never starts, and the join
 # has to fail. Since kubernetes/kubernetes#136014 kubeadm says that the member is not started. Before, it asks for the promotion and

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # regression: kubernetes/kubeadm#3317, kubernetes/kubeadm#3152
 # good: kubernetes v1.34.0, v1.36.3, v1.37.2, v1.37.3
-# bad: kubernetes v1.34.4, v1.35.4
+# bad: kubernetes v1.31.4, v1.34.4, v1.35.4
 #
 # etcd promotes the learner, and the answer is lost: kubeadm sees a deadline that has passed. It asks again, and etcd says that only a
 # learner can be promoted. A kubeadm that reads the member list first finds a voter and goes on. kubernetes/kubernetes#130782 added

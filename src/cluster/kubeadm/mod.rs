@@ -14,6 +14,7 @@ mod recording;
 mod transcript;
 mod unavailable_components;
 pub mod version_rules;
+pub mod versioned_settings;
 pub mod watch;
 
 pub use execution::{Kubeadm, KubeadmError};

@@ -102,6 +102,10 @@ impl VersionRules {
         }
     }
 
+    pub(super) fn minor(&self) -> u64 {
+        self.version.minor
+    }
+
     /// Is it Kubernetes 1.`minor` or newer?
     pub(super) fn is_at_least_minor(&self, minor: u64) -> bool {
         self.version.major > 1 || self.version.minor >= minor

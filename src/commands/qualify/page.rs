@@ -1,6 +1,6 @@
 //! The result of a comparison, as a page in Markdown.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use super::candidate::Side;
@@ -11,7 +11,7 @@ use super::results::{RoundFailure, find_loss};
 use super::test_definition::Test;
 use super::test_list::rules_out_upgrades;
 use crate::runner::Conclusion;
-use joinder_model::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
+use joinder_model::event::upstream::kubeadm::warn_of_untested_version;
 use joinder_model::ledger::statistics::RoundOutcome;
 use joinder_model::text::Account;
 use joinder_model::text::markdown::{code_block, code_cell, code_span, escape_markdown, folded};
@@ -52,7 +52,7 @@ impl Page {
         markdown += &folded("Times and resource use", &times);
         markdown.extend(comparison.kubeadm.report().map(DiffReport::background));
 
-        let [new, old] = Side::BOTH.map(|side| comparison.candidate(side).label());
+        let [new, old] = comparison.name_sides();
         Self {
             markdown,
             headline: writer.headline(&new, &old)
@@ -134,10 +134,11 @@ impl<'a> PageWriter<'a> {
             sections.entry(section).or_default().push(test);
         }
 
+        let [new_name, old_name] = comparison.name_sides().map(|name| escape_markdown(&name));
         Self {
             comparison,
-            new_name: escape_markdown(&comparison.candidate(Side::New).label()),
-            old_name: escape_markdown(&comparison.candidate(Side::Old).label()),
+            new_name,
+            old_name,
             sections,
         }
     }
@@ -426,11 +427,13 @@ impl<'a> PageWriter<'a> {
     /// knows, and about recorded results that were left out.
     fn warnings(&self) -> String {
         let mut text = String::new();
-        for side in Side::BOTH {
-            let version = &self.comparison.candidate(side).version;
-            if let Some(warning) = warn_of_newer_kubernetes(version) {
-                let _ = writeln!(text, "\nWarning: {warning}");
-            }
+        let versions = Side::BOTH.map(|side| self.comparison.candidate(side).version.as_str());
+        let untested: BTreeSet<String> = versions
+            .into_iter()
+            .filter_map(warn_of_untested_version)
+            .collect();
+        for warning in untested {
+            let _ = writeln!(text, "\nWarning: {warning}");
         }
         let cluster = &self.comparison.candidate(Side::New).cluster;
         if rules_out_upgrades(cluster) && !self.comparison.is_quick {
@@ -596,19 +599,4 @@ fn issue_url(issue: &str) -> String {
     let mut path = issue.replace('#', "/issues/");
     path.retain(|character| character.is_ascii_alphanumeric() || "/._-".contains(character));
     format!("https://github.com/{path}")
-}
-
-/// A warning if a version of Kubernetes, such as `v1.38.0`, is newer than any whose kubeadm output joinder can parse.
-/// `None` if it is not, or if the text is no version.
-fn warn_of_newer_kubernetes(version: &str) -> Option<String> {
-    let semver::Version { major, minor, .. } = version.trim_start_matches('v').parse().ok()?;
-    let newest_known = (1, NEWEST_KNOWN_MINOR);
-    if (major, minor) <= newest_known {
-        return None;
-    }
-
-    Some(format!(
-        "this joinder knows kubeadm's output up to 1.{NEWEST_KNOWN_MINOR}. If {major}.{minor} words it differently, tests may \
-         fail or give no result for that reason alone."
-    ))
 }

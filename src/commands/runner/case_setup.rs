@@ -1,5 +1,6 @@
 //! From a planned case to the context that its steps run in.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,6 +19,7 @@ use joinder_cluster::{ClusterImages, CreateError, ExistingCluster};
 use joinder_containers::engine::label::{self, Lifetime};
 use joinder_containers::engine::{Container, ContainerEngine, EngineInfo};
 use joinder_containers::image::ImageProvider;
+use joinder_model::event::upstream::kubeadm::warn_of_untested_version;
 use joinder_model::state::Bus;
 use joinder_system::stop::Stop;
 use joinder_system::wait::timeout;
@@ -39,6 +41,8 @@ pub(crate) struct ConnectedEngine {
     image_lock: Mutex<()>,
     /// The number of cases that this process is running.
     running_cases: AtomicUsize,
+    /// Those that a case has shown already.
+    version_warnings: Mutex<BTreeSet<String>>,
 }
 
 impl ConnectedEngine {
@@ -48,6 +52,7 @@ impl ConnectedEngine {
             info,
             image_lock: Mutex::new(()),
             running_cases: AtomicUsize::new(0),
+            version_warnings: Mutex::default(),
         }
     }
 
@@ -230,6 +235,7 @@ impl ContextBuilder<'_> {
         let provider = ImageProvider::new(runtime, self.stop, &show_progress)?;
         let mut images = provide_images(plan, self.cluster_options, &provider).await?;
         check_images_support_plan(&images, plan)?;
+        self.warn_once_of_untested_versions(&images).await;
         if plan.tasks.iter().any(Task::needs_netem) {
             self.check_netem(plan, &images).await?;
         }
@@ -246,6 +252,23 @@ impl ContextBuilder<'_> {
             images.node_copy = Some(copy);
         }
         Ok(images)
+    }
+
+    async fn warn_once_of_untested_versions(&self, images: &ClusterImages) {
+        let later_images = images
+            .upgrades
+            .values()
+            .chain(images.skewed_node_images.values());
+        let warnings = std::iter::once(images)
+            .chain(later_images)
+            .filter_map(|images| warn_of_untested_version(images.kubernetes.as_ref()?));
+
+        let mut shown = self.engine.version_warnings.lock().await;
+        for warning in warnings {
+            if shown.insert(warning.clone()) {
+                self.events.warn(warning);
+            }
+        }
     }
 
     async fn check_netem(&self, plan: &Plan, images: &ClusterImages) -> Result<(), SetupError> {

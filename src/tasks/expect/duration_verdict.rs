@@ -54,7 +54,7 @@ pub(super) fn judge_duration(
 fn judge_at_least(min: Duration, took: DurationRange, machine: Machine) -> Verdict {
     if took.max < min {
         Verdict::Fail
-    } else if took.min >= min && machine == Machine::Quiet {
+    } else if min.is_zero() || (took.min >= min && machine == Machine::Quiet) {
         Verdict::Pass
     } else {
         Verdict::Inconclusive
@@ -138,5 +138,13 @@ mod tests {
             judge_duration(&state, &at_least(seconds(5)), took, Machine::Quiet),
             Verdict::Fail
         );
+    }
+
+    #[test]
+    fn a_lower_bound_of_zero_holds_on_a_busy_machine_too() {
+        let took = DurationRange::exactly(Duration::from_secs(1));
+        let judge = |millis| judge_at_least(Duration::from_millis(millis), took, Machine::Busy);
+
+        assert_eq!([0, 1].map(judge), [Verdict::Pass, Verdict::Inconclusive]);
     }
 }

@@ -11,6 +11,7 @@ use joinder_cluster::Topology;
 use joinder_cluster::config_file::ConfigReport;
 use joinder_cluster::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use joinder_cluster::kubeadm::version_rules::VersionError;
+use joinder_cluster::kubeadm::versioned_settings::MissingSetting;
 use joinder_model::event::{TaskLines, TaskPlan};
 use joinder_model::workflow::{ClusterSpec, Load, Selector, SelectorTerm, Timeouts};
 
@@ -44,6 +45,8 @@ pub enum UnsupportedPlan {
     KubeadmDocuments(#[from] PatchError),
     #[error(transparent)]
     Version(#[from] VersionError),
+    #[error(transparent)]
+    Setting(#[from] MissingSetting),
     #[error("task {task_name:?}: {cause}")]
     StagedJoin {
         task_name: String,
@@ -176,6 +179,13 @@ impl Plan {
 
         if self.cluster.timeouts != Timeouts::default() {
             rules.check_has_timeouts()?;
+        }
+        // With a user's own file, or a failure that is expected, what kubeadm does with the setting may be the point.
+        let may_reproduce_mistake = self.config.is_some()
+            || !self.known_bad.is_empty()
+            || self.all_tasks().any(|task| task.ignore_error);
+        if !may_reproduce_mistake {
+            overrides.check_settings_exist(&rules)?;
         }
         // In a cluster without Kubernetes, it is not kubeadm that starts etcd.
         if let Some(etcd) = etcd

@@ -1,4 +1,4 @@
-//! kubeadm's output: versions 1.30 to 1.37 with `--v=5`, unless noted otherwise. Paths are below `cmd/kubeadm/app/`.
+//! kubeadm's output: versions 1.29 to 1.38 with `--v=5`, unless noted otherwise. Paths are below `cmd/kubeadm/app/`.
 
 use std::net::SocketAddr;
 
@@ -6,8 +6,9 @@ pub(crate) use super::kubeadm_error::is_source_location;
 pub use super::kubeadm_error::{failed_phase, find_error, strip_phase};
 use crate::event::SpanKind;
 
-/// The newest minor version of Kubernetes 1 whose output joinder was tested with.
-pub const NEWEST_KNOWN_MINOR: u64 = 37;
+/// The minor versions of Kubernetes 1 that joinder was tested with. `docs/reference/platforms.md` has their table.
+const OLDEST_KNOWN_MINOR: u64 = 29;
+pub const NEWEST_KNOWN_MINOR: u64 = 38;
 
 /// kubeadm is about to ask etcd to add its member (`phases/etcd/local.go`).
 pub const ADDING_MEMBER: &str = "[etcd] Adding etcd member";
@@ -43,6 +44,19 @@ const SPAN_MARKERS: [(&str, SpanKind); 8] = [
         SpanKind::KubeletCertificate,
     ),
 ];
+
+/// `None` if joinder was tested with the minor version of a Kubernetes such as `v1.38.0`, or if the text is no version.
+pub fn warn_of_untested_version(version: &str) -> Option<String> {
+    let semver::Version { major, minor, .. } = version.trim_start_matches('v').parse().ok()?;
+    let is_tested = major == 1 && (OLDEST_KNOWN_MINOR..=NEWEST_KNOWN_MINOR).contains(&minor);
+
+    (!is_tested).then(|| {
+        format!(
+            "joinder was tested with Kubernetes 1.{OLDEST_KNOWN_MINOR} to 1.{NEWEST_KNOWN_MINOR}. With {major}.{minor}, a test may \
+             fail or give no result only because kubeadm words its output differently."
+        )
+    })
+}
 
 /// The time of a join is divided into named parts, called spans. Returns the span that begins when kubeadm prints this line, if any.
 /// A few exact messages are looked for first; otherwise the phase in brackets at the start of the line decides.
@@ -124,6 +138,22 @@ pub fn describe_phase(phase: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_version_outside_the_table_gets_a_warning() {
+        for (version, is_warned_of) in [
+            ("v1.28.15", true),
+            ("v1.29.0", false),
+            ("1.38.0-rc.0", false),
+            ("v1.39.0-alpha.0.5+abc", true),
+        ] {
+            assert_eq!(
+                warn_of_untested_version(version).is_some(),
+                is_warned_of,
+                "{version}"
+            );
+        }
+    }
 
     #[test]
     fn an_error_names_the_api_server_that_was_called() {
