@@ -29,7 +29,7 @@ pub enum VersionError {
     #[error("kubeadm {0} is too old to read joinder's configuration; use Kubernetes 1.22 or newer")]
     TooOld(Version),
     #[error(
-        "kubeadm {0} has no `timeouts` in its configuration; use Kubernetes 1.31 or newer, or remove them"
+        "kubeadm {0} has no `timeouts` in its configuration; use Kubernetes 1.31 or newer, or remove them from the workflow (`joinder get workflow NAME` prints an example)"
     )]
     NoTimeouts(Version),
     #[error(

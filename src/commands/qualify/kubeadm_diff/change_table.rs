@@ -79,7 +79,13 @@ impl Table {
     fn add(&mut self, change: &Change, description: &str, subjects: &BTreeSet<Subject>) {
         let description = add_condition(description, change);
         let places = subjects.iter().map(name_place);
-        match self.rows.iter_mut().find(|row| row.change == description) {
+        // That a file is written says nothing without the file.
+        let may_share_row = !change.edits.iter().any(|located| located.edit.is_action());
+        match self
+            .rows
+            .iter_mut()
+            .find(|row| may_share_row && row.change == description)
+        {
             Some(row) => row.places.extend(places),
             None => self.rows.push(Row {
                 change_id: change.id.clone(),
@@ -145,11 +151,11 @@ fn describe_edits(change: &Change, main: &LocatedEdit, all: &[LocatedEdit]) -> S
     } else {
         describe_edit(&main.edit)
     };
-    // An exit code, or that a file is written, means nothing without the command.
+    // An exit code, a flag, or that a file is written, means nothing without the command.
     if let Some(example) = change
         .example
         .as_ref()
-        .filter(|_| main.edit.field.is_empty())
+        .filter(|_| main.edit.field.is_empty() || main.subjects.contains(&Subject::Help))
     {
         text = format!("{}: {text}", code_cell(example.command_without_flags()));
     }

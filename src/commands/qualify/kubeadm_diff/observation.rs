@@ -53,9 +53,8 @@ impl Subject {
     /// A file is named without its directory.
     pub(super) fn short_name(&self) -> String {
         match self {
-            Self::File(path) => {
-                let name = path.trim_end_matches('/').rsplit('/').next();
-                name.unwrap_or(path).to_owned()
+            Self::File(path) if !path.ends_with('/') => {
+                path.rsplit('/').next().unwrap_or(path).to_owned()
             }
             _ => self.to_string(),
         }

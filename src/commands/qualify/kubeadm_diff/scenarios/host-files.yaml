@@ -11,7 +11,7 @@
   - {given: /etc/hosts has the host name at 127.0.1.1, setup: "replace_file /etc/hosts '127.0.0.1 localhost' '127.0.1.1 first'"}
   - {given: IP forwarding has the value 2, setup: replace_file /proc/sys/net/ipv4/ip_forward 2}
   - {given: OpenRC has enabled the kubelet, setup: "use_openrc && list_openrc_services 'kubelet | default'"}
-  - {given: OpenRC has only enabled a service with a longer name, setup: "use_openrc && list_openrc_services 'kubelet-monitor | default' 'kubelet |'"}
+  - {given: OpenRC has enabled kubelet-monitor and not the kubelet, setup: "use_openrc && list_openrc_services 'kubelet-monitor | default' 'kubelet |'"}
 - config: plain
   run: [init phase preflight --config=$CONFIG --dry-run]
   with:
