@@ -122,7 +122,7 @@ fn describe_certificate(block: &[u8], pem: &Pem) -> Option<Value> {
     }))
 }
 
-/// The organizations and alternative names that it has more than once, which their sets do not show. `None` if there are none.
+/// The organizations and alternative names that it has more than once, which their sets do not show. `None` without any.
 fn list_repeated_names(certificate: &X509Certificate<'_>) -> Option<Vec<String>> {
     let organizations = certificate.subject().iter_organization();
     let mut names: Vec<String> = organizations
