@@ -582,7 +582,7 @@ fn only_a_result_of_every_test_rules_out_a_new_problem() {
 #[test]
 fn a_minor_version_that_joinder_does_not_know_is_named() {
     let unknown = Comparison::new(release("v1.99.0-rc.0"), release(OLD), Vec::new());
-    assert_contains(&Page::render(&unknown), "If 1.99 words it differently");
+    assert_contains(&Page::render(&unknown), "With 1.99, a test may fail");
 
     let known = Comparison::new(release(NEW), release(OLD), Vec::new());
     assert_lacks(&Page::render(&known), "Warning");
