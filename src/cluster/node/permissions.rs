@@ -24,7 +24,7 @@ pub const CAPABILITIES: &[&str] = &[
 
 /// Gives a container the permissions and mounts that systemd, containerd and the kubelet need.
 pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &EngineHost) {
-    // no seccomp, AppArmor or masked paths, because the node runs containers itself
+    // no seccomp, AppArmor, SELinux or masked paths, because the node runs containers itself
     spec.unconfined = true;
     spec.capabilities = CAPABILITIES.iter().copied().map(str::to_owned).collect();
 

@@ -83,7 +83,7 @@ pub struct ContainerSpec {
     pub labels: Labels,
     /// Linux capabilities to add, without the `CAP_` prefix.
     pub capabilities: Vec<String>,
-    /// Run without seccomp, `AppArmor`, masked and read-only paths, with all devices allowed and a private cgroup
+    /// Run without seccomp, `AppArmor`, `SELinux`, masked and read-only paths, with all devices allowed and a private cgroup
     /// namespace. Still not `--privileged`.
     pub unconfined: bool,
     /// Device nodes to pass in, same path inside.

@@ -1,5 +1,6 @@
 //! Docker's API. Only this file and those in `docker/` use bollard.
 
+mod api_version;
 mod classify_error;
 mod endpoint;
 mod exec;
@@ -89,10 +90,7 @@ impl DockerEngine {
         let listener_pid = peer_pid(&stream);
         drop(stream);
 
-        let client = create_api_client(socket_path)
-            .map_err(with_action(CONNECT_ACTION, &endpoint.address))?;
-        let api = client
-            .negotiate_version()
+        let api = create_api_client(socket_path)
             .await
             .map_err(with_action(CONNECT_ACTION, &endpoint.address))?;
         let version = api.client_version();
@@ -119,13 +117,18 @@ impl DockerEngine {
     }
 }
 
-fn create_api_client(socket_path: &str) -> Result<Docker, ApiError> {
+async fn create_api_client(socket_path: &str) -> Result<Docker, ApiError> {
     let client = Docker::connect_with_unix(
         socket_path,
         REQUEST_TIMEOUT_SECONDS,
         bollard::API_DEFAULT_VERSION,
     )?;
-    Ok(client.with_request_modifier(login::correct_auth_header))
+    let client = client.negotiate_version().await?;
+
+    let version = client.client_version();
+    Ok(client.with_request_modifier(move |request| {
+        api_version::add_version_prefix(login::correct_auth_header(request), version)
+    }))
 }
 
 /// Converts the error of a failed build, and appends the end of the build's output. The engine's own message only names

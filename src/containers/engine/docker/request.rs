@@ -109,10 +109,11 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
 /// The settings that systemd and containerd need in order to run inside a container, without `--privileged`.
 fn unconfined_host_config() -> HostConfig {
     HostConfig {
-        // The default seccomp profile forbids mount, unshare and keyctl, and the default AppArmor profile forbids mounts.
+        // The default seccomp profile forbids mount, unshare and keyctl. AppArmor's profile and SELinux's label forbid mounts.
         security_opt: Some(vec![
             "seccomp=unconfined".into(),
             "apparmor=unconfined".into(),
+            "label=disable".into(),
         ]),
         // By default, Docker hides parts of /proc and /sys or makes them read-only. Empty lists turn that off.
         masked_paths: Some(Vec::new()),
@@ -259,6 +260,22 @@ mod tests {
             let options = endpoint.unwrap().driver_opts.unwrap();
             assert_eq!(options["com.docker.network.endpoint.ifname"], name);
         }
+    }
+
+    #[test]
+    fn no_security_module_confines_a_node() {
+        let spec = ContainerSpec {
+            unconfined: true,
+            ..Default::default()
+        };
+
+        let options = host_config(&spec).security_opt.unwrap();
+
+        assert_eq!(
+            options,
+            ["seccomp=unconfined", "apparmor=unconfined", "label=disable"]
+        );
+        assert_eq!(host_config(&ContainerSpec::default()).security_opt, None);
     }
 
     #[test]
