@@ -18,7 +18,7 @@ use super::{
 use crate::expect::KnownBad;
 use crate::fault::Fault;
 use crate::invariant::{Invariant, Invariants};
-use crate::step::kubernetes_minor;
+use crate::step::{Cmd, kubernetes_minor};
 use joinder_cluster::Topology;
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_containers::image::version::VersionRequest;
@@ -148,7 +148,7 @@ pub(super) fn plan_case(
         .iter()
         .any(|(name, value)| name == "KUBECONFIG" && !value.is_empty())
     {
-        warn_of_foreign_cluster(&workflow.tasks, &KeyPath::default(), &mut findings);
+        warn_of_local_commands(&workflow.tasks, &KeyPath::default(), &mut findings);
     }
     cluster_checks::warn_of_missing_mount_sources(&mut topology);
     cluster_checks::warn_of_shared_hostnames(&mut topology);
@@ -267,19 +267,24 @@ fn warn_of_lost_upgrade(workflow: &Workflow, planned: &ClusterSpec, findings: &m
     }
 }
 
-fn warn_of_foreign_cluster(tasks: &[Task], parent: &KeyPath, findings: &mut Findings<'_>) {
+fn warn_of_local_commands(tasks: &[Task], parent: &KeyPath, findings: &mut Findings<'_>) {
     for (index, task) in tasks.iter().enumerate() {
         let path = parent.key("tasks").index(index);
-        if let Step::Cmd(cmd) = &task.step
-            && let Some(client) = cmd.find_client_without_kubeconfig()
-        {
-            let message = format!(
-                "this {client} names no kubeconfig, so it reaches your own cluster; for the test cluster, give it the argument \
-                 \"--kubeconfig={ARTIFACTS_PLACEHOLDER}/kubeconfig\""
-            );
-            findings.warn(&path.key("cmd"), message);
+        if let Step::Cmd(cmd) = &task.step {
+            warn_of_foreign_cluster(cmd, &path.key("cmd"), findings);
+            cmd.warn_of_unexpanded_variables(&path.key("args"), findings);
         }
-        warn_of_foreign_cluster(task.group_tasks(), &path.key("group"), findings);
+        warn_of_local_commands(task.group_tasks(), &path.key("group"), findings);
+    }
+}
+
+fn warn_of_foreign_cluster(cmd: &Cmd, path: &KeyPath, findings: &mut Findings<'_>) {
+    if let Some(client) = cmd.find_client_without_kubeconfig() {
+        let message = format!(
+            "this {client} names no kubeconfig, so it reaches your own cluster; for the test cluster, give it the argument \
+             \"--kubeconfig={ARTIFACTS_PLACEHOLDER}/kubeconfig\""
+        );
+        findings.warn(path, message);
     }
 }
 

@@ -95,14 +95,13 @@ impl Cmd {
         format!("{} {}", self.program, self.args.join(" "))
     }
 
+    pub(super) fn words(&self) -> Words {
+        let words = std::iter::once(&self.program).chain(&self.args);
+        words.cloned().collect()
+    }
+
     pub(super) fn simple_commands(&self) -> Vec<Words> {
-        split_commands(
-            [&self.program]
-                .into_iter()
-                .chain(&self.args)
-                .cloned()
-                .collect(),
-        )
+        split_commands(self.words())
     }
 
     /// `kubectl` or `helm`, if the command calls it on this machine without naming a kubeconfig.

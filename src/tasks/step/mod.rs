@@ -37,6 +37,7 @@ mod scale;
 mod selected_nodes;
 mod shell_words;
 mod step_trait;
+mod unexpanded_variables;
 mod upgrade;
 mod versions;
 mod wait;

@@ -21,12 +21,7 @@ pub(super) fn split_commands(words: Words) -> Vec<Words> {
 }
 
 fn expand_scripts(words: Words, launcher_length: usize, depth: usize) -> Vec<Words> {
-    let is_script_flag =
-        |word: &str| word.starts_with('-') && !word.starts_with("--") && word.contains('c');
-    let mut from_flag = (launcher_length..words.len())
-        .skip_while(|index| !SHELLS.contains(&program_name(&words[*index])))
-        .skip_while(|index| !is_script_flag(&words[*index]));
-    let Some(script) = from_flag.nth(1).filter(|_| depth > 0) else {
+    let Some(script) = find_script(&words, launcher_length).filter(|_| depth > 0) else {
         return vec![words];
     };
 
@@ -36,6 +31,16 @@ fn expand_scripts(words: Words, launcher_length: usize, depth: usize) -> Vec<Wor
             expand_scripts([&words[..script], &command].concat(), script, depth - 1)
         })
         .collect()
+}
+
+/// The index of SCRIPT in the first `sh -c SCRIPT` after the launcher.
+pub(super) fn find_script(words: &[String], launcher_length: usize) -> Option<usize> {
+    let is_script_flag =
+        |word: &str| word.starts_with('-') && !word.starts_with("--") && word.contains('c');
+    (launcher_length..words.len())
+        .skip_while(|index| !SHELLS.contains(&program_name(&words[*index])))
+        .skip_while(|index| !is_script_flag(&words[*index]))
+        .nth(1)
 }
 
 /// Reads up to `end`, which closes a command substitution.

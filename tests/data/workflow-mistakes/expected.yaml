@@ -101,6 +101,19 @@
   has: '(?s)FILE:13: this kubectl names no kubeconfig.*FILE:14: this helm.*FILE:15: this kubectl.*FILE:16: this kubectl'
   exitCode: 0
 
+- files: [unexpanded.yaml]
+  command: lint
+  answer: The programs would get the names of the variables.
+  has: '(?s)FILE:4: no shell expands \$CLUSTER_ENDPOINT.*\.cluster\.endpoint\.address.*FILE:5: no shell expands \$CLUSTER_CONTROL_PLANES.*FILE:6: no shell expands \$ARTIFACTS.*FILE:7: no shell expands \$SUFFIX'
+  exitCode: 0
+
+- files: [expanded.yaml]
+  command: lint
+  answer: Something expands each of them, or it is not a variable.
+  has: '1 case'
+  lacks: 'warning'
+  exitCode: 0
+
 - files: [lifecycle/upgrade]
   command: run --dry-run --kubernetes v1.37
   answer: Nothing is left of the upgrade.

@@ -93,6 +93,8 @@ impl RunStep for Install {
             );
         }
         check_command_line(&self.command(), path, findings);
+        self.command()
+            .warn_of_unexpanded_variables(&path.key("args"), findings);
         self.inventory_settings()
             .check(path, &cluster.topology, findings);
         cluster.advance_to(Stage::Initialized);
