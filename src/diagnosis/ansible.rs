@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 /// Precedes a result, as in `fatal: [cp2]: FAILED! => {`.
-const RESULT_START: &str = " => {";
+pub(super) const RESULT_START: &str = " => {";
 /// Precedes the results of a task, by host, in the output of the callback `json`.
 const HOSTS_START: &str = "\"hosts\": {";
 const MAX_RESULT_BYTES: usize = 8 << 20;

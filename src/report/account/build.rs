@@ -12,6 +12,7 @@ use super::sentence::{
 };
 use crate::case_queries::{all_verdicts, task_timeout};
 use crate::task_names::log_file_name;
+use joinder_diagnosis::describe_playbook_failure;
 use joinder_model::event::failure::{Program, UnavailableComponent};
 use joinder_model::event::{CheckId, DamageKind, ExpectationKey, Verdict};
 use joinder_model::state::{Case, CaseStatus, ExplainedVerdict, KubeadmCommand, TaskRecord};
@@ -309,16 +310,16 @@ fn find_related_command<'a>(
 }
 
 fn add_output(account: &mut Account, case: &Case, task: &TaskRecord) {
-    let lines = task
-        .last_lines
+    let all_lines = task.last_lines.iter().map(String::as_str);
+    let lines: Vec<&str> = all_lines.filter(|line| !line.trim().is_empty()).collect();
+    let output = describe_playbook_failure(&lines).unwrap_or_else(|| {
+        let end = &lines[lines.len().saturating_sub(MAX_OUTPUT_LINES)..];
+        end.iter().copied().map(str::to_owned).collect()
+    });
+    account.output = output
         .iter()
-        .rev()
-        .filter(|line| !line.trim().is_empty());
-    account.output = lines
-        .take(MAX_OUTPUT_LINES)
         .map(|line| case.strip_cluster_name(line))
         .collect();
-    account.output.reverse();
 
     if task.last_lines.len() > MAX_OUTPUT_LINES {
         let log = log_file_name(task.plan.index, &task.plan.name);
