@@ -446,6 +446,20 @@ fn an_error_that_a_component_has_got_over_is_no_cause() {
 }
 
 #[test]
+fn an_address_that_etcd_knows_does_not_prove_lost_data() {
+    for phase in ["control-plane-join/etcd", "etcd-join"] {
+        let finding = explain(&format!(
+            "error execution phase {phase}: error creating local etcd static pod manifest file: etcdserver: Peer URLs already exists"
+        ));
+
+        let Finding::Proven { causes } = finding else {
+            panic!("{finding:?}");
+        };
+        assert!(causes[0].cause.starts_with("etcd already has a member"));
+    }
+}
+
+#[test]
 fn the_two_refusals_of_a_promotion_are_told_apart() {
     let error = "error execution phase etcd-join: error creating local etcd static pod manifest file: etcdserver: can only promote a learner member";
 

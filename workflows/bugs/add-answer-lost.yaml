@@ -1,9 +1,10 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# guard: kubernetes/kubeadm#3111
+# regression: kubernetes/kubeadm#3111
 # good: kubernetes v1.34.0, v1.34.4, v1.35.4, v1.36.3, v1.37.2, v1.37.3
+# bad: kubernetes v1.29.4
 #
 # etcd adds the learner, and the answer is lost. kubeadm must find its own address in the member list and go on. Before
-# kubernetes/kubernetes#127491 (1.31.2) it asks again, and gets "Peer URLs already exists" until its time is up.
+# kubernetes/kubernetes#127491 it asks again, and gets "Peer URLs already exists" until its time is up.
 version: 2
 summary: A control plane joins, and etcd's answer to MemberAdd is lost
 vars: {kubernetes: "{{ resolve `default` }}"}
@@ -12,6 +13,12 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
+# the known failure leaves a learner that never starts
+invariants: {off: [started]}
+knownBad:
+- kubeadm: {"1.29": "<1.29.10", "1.30": "<1.30.6", "1.31": "<1.31.2"}
+  issue: kubernetes/kubeadm#3111
+  fails: {step: join, error: Peer URLs already exists, residue: unnamed-learner, also: [members]}
 tasks:
 - name: init
   timeout: 4m
@@ -23,7 +30,7 @@ tasks:
   - {id: lost, on: {call: MemberAdd, node: cp2}, do: {dropAnswer: {times: 1}}}
   expect:
     joins: ok
-    members: {voters: 2, learners: 0}
+    members: {voters: 2, learners: 0, started: 2}
 - name: delete
   force: true
   delete: {}

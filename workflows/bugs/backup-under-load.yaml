@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # regression: kubernetes/kubeadm#3324
 # good: kubernetes v1.37.3
-# bad: kubernetes v1.37.2
+# bad: kubernetes v1.31.4, v1.37.2
 #
 # Before kubeadm upgrades etcd, it copies the data while etcd runs. When etcd has filled a file of its log, it renames the next one, which `cp`
 # may have seen under its old name. The more is written and the slower the disk, the more often this happens. Here `cp` is stopped until etcd

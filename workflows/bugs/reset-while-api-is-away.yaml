@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # open: kubernetes/kubeadm#3225 reports the same deletion, with external etcd
-# bad: kubernetes v1.36.3
+# bad: kubernetes v1.29.4, v1.36.3
 #
 # `kubeadm reset` tries for 350 ms to read its configuration from the API server. Without it, kubeadm only warns: it removes no member from etcd,
 # deletes the member's data all the same, and exits with 0. Of two voters one is left, so etcd has lost its quorum for good.
@@ -17,6 +17,7 @@ cluster:
 invariants: {off: [write-gap, stable-leader], aliveAtEnd: true}
 knownBad:
 - kubeadm:
+    "1.29": ">=1.29.0"
     "1.30": ">=1.30.0"
     "1.31": ">=1.31.0"
     "1.32": ">=1.32.0"

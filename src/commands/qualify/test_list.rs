@@ -150,7 +150,7 @@ pub(crate) fn load_tests(
             if versions.is_some_and(|versions| !applies_to(versions, plan, setup, since)) {
                 continue;
             }
-            let test = test_from_plan(file, plan, durations);
+            let test = test_from_plan(file, plan, versions, durations);
             tests.push(match setup {
                 OldToNew => from_old_to_new(test, plan, versions),
                 EachVersion | OpenBug => test,
@@ -180,7 +180,7 @@ pub(crate) fn load_quick_tests(
     let mut tests = Vec::new();
     for file in load_workflows(&[PathBuf::from(QUICK_TEST)], &cluster.plan_options(&[])?)? {
         for plan in &file.contents.plans {
-            tests.push(test_from_plan(&file, plan, durations));
+            tests.push(test_from_plan(&file, plan, None, durations));
         }
     }
     Ok(tests)
@@ -213,6 +213,14 @@ fn applies_to(versions: VersionPair<'_>, plan: &Plan, setup: Setup, since: Joind
     }
 }
 
+/// A bug that only other minor versions have gives the two nothing to compare.
+fn may_have_known_bug(plan: &Plan, versions: Option<VersionPair<'_>>) -> bool {
+    match versions {
+        Some(versions) => lists_minor(plan, versions.old) || lists_minor(plan, versions.new),
+        None => !plan.known_bad.is_empty(),
+    }
+}
+
 fn lists_minor(plan: &Plan, version: &Version) -> bool {
     let minor = format!("{}.{}", version.major, version.minor);
     plan.known_bad
@@ -239,7 +247,12 @@ fn from_old_to_new(test: Test, plan: &Plan, versions: Option<VersionPair<'_>>) -
 }
 
 /// Builds the test for one case of a workflow file, that is, for one set of values from its matrix.
-fn test_from_plan(file: &WorkflowFile, plan: &Plan, durations: &Durations) -> Test {
+fn test_from_plan(
+    file: &WorkflowFile,
+    plan: &Plan,
+    versions: Option<VersionPair<'_>>,
+    durations: &Durations,
+) -> Test {
     let workflow = file.path.display().to_string();
     let is_timed = workflow == TIMED_TEST;
     let has_upgrade_step = plan
@@ -248,7 +261,7 @@ fn test_from_plan(file: &WorkflowFile, plan: &Plan, durations: &Durations) -> Te
         .any(|task| matches!(&task.step, Step::Upgrade(upgrade) if upgrade.installs_release()));
     let compared = if plan.tasks.iter().any(|task| task.expect.changes.is_some()) {
         Compared::Steps
-    } else if is_timed || !plan.known_bad.is_empty() {
+    } else if is_timed || may_have_known_bug(plan, versions) {
         Compared::Results
     } else {
         Compared::Failures
@@ -329,6 +342,34 @@ mod tests {
             }
         }
         assert_eq!(targets, ["v1.37.9"; 5]);
+    }
+
+    #[test]
+    fn the_old_version_runs_a_fixed_bug_only_if_its_minor_version_had_it() {
+        for (workflow, old_minor, is_needed) in [
+            ("bugs/add-answer-lost", 31, true),
+            ("bugs/add-answer-lost", 36, false),
+            ("bugs/promote-answer-lost", 36, true),
+            ("bugs/promote-answer-lost", 37, false),
+        ] {
+            let versions = VersionPair {
+                new: &Version::new(1, old_minor + 1, 0),
+                old: &Version::new(1, old_minor, 0),
+            };
+
+            let tests = load_tests(
+                Some(versions),
+                &ClusterOptions::default(),
+                &Durations::default(),
+            )
+            .expect("valid");
+
+            let test = tests
+                .iter()
+                .find(|test| test.workflow == workflow)
+                .expect("listed");
+            assert_eq!(test.needs_old_result(), is_needed, "{workflow} {old_minor}");
+        }
     }
 
     #[test]
