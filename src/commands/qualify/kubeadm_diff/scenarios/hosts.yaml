@@ -40,7 +40,8 @@
   then: follow_manifests
   hostFacts: upgrade
   with: [*no-route, *two-runtimes]
-  idleSeconds: 20
+  # Without etcd's data, kubeadm gives up after 30 s. With less time, the machine's load would decide whether it gets that far.
+  idleSeconds: 40
 - from: initialized
   config: upgrade
   setup: record_pulls

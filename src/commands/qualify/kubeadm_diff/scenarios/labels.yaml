@@ -7,7 +7,7 @@
   - set: {Cluster.kubernetesVersion: null}
   - set: {Cluster.kubernetesVersion: stable-1.$MINOR}
   - set: {Cluster.kubernetesVersion: ci/latest}
-  - set: {Cluster.kubernetesVersion: ci/$VERSION-rc.0.5+abc}
+  - set: {Cluster.kubernetesVersion: ci/v1.$MINOR.97-rc.0.5+abc}
   - set: {Cluster.kubernetesVersion: release/latest-1.$MINOR}
   - set: {Cluster.kubernetesVersion: "${VERSION#v}"}
 - config: plain
@@ -44,7 +44,7 @@
   with: &stored
   - set: {Cluster.kubernetesVersion: stable-1.$MINOR}
   - set: {Cluster.kubernetesVersion: ci/latest}
-  - set: {Cluster.kubernetesVersion: ci/$VERSION-rc.0.5+abc}
+  - set: {Cluster.kubernetesVersion: ci/v1.$MINOR.97-rc.0.5+abc}
 - from: initialized
   config: all-commands
   given: the command runs on a new node, a server has the labels of Kubernetes' releases, and kubeadm-config has the ClusterConfiguration of kubeadm.yaml
