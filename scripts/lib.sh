@@ -146,6 +146,19 @@ keep_traffic_in() {
 }
 release_traffic() { iptables --delete "${TRAFFIC_RULE[@]}" 2>/dev/null || true; }
 
+# apt_mirror NAME: the address in this machine's sources that ends with /NAME
+# shellcheck disable=SC2016 # apt expands it
+apt_mirror() { apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -E "/$1/?$" | sed -n 1p; }
+
+# Writes a root file system with Debian's required packages, as its container image has them. It needs root.
+debian_archive() { # RELEASE ARCHIVE
+  local mirror; mirror=$(apt_mirror debian) || fail "apt has no Debian mirror here"
+  # all recent releases use the script of sid, also those whose names this debootstrap does not know
+  unshare --mount debootstrap --variant=minbase "$1" "$2.root" "$mirror" /usr/share/debootstrap/scripts/sid
+  tar -C "$2.root" --exclude '*.deb' --exclude './dev/*' --numeric-owner -cf "$2" .
+  rm -rf "$2.root"
+}
+
 # Where scripts/support/with-empty-engine serves the stand-ins, in its own network namespace.
 export STAND_IN_REGISTRY=127.0.0.1:5000
 

@@ -10,6 +10,12 @@ swapoff -a
 sed -i /swap/d /etc/fstab
 sed -i "1i $1 $2" /etc/hosts
 hostnamectl set-hostname "$2"
+timedatectl show
+# as a package starts its service
+printf '[Service]\nExecStart=sleep infinity\n[Install]\nWantedBy=multi-user.target\n' >/etc/systemd/system/agent.service
+systemctl enable agent.service
+deb-systemd-invoke start agent.service
+systemctl is-active agent.service
 containerd config default | sed 's/SystemdCgroup = false/SystemdCgroup = true/' >/etc/containerd/config.toml
 systemctl restart containerd
 END
