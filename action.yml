@@ -32,6 +32,13 @@ runs:
         sh "$RUNNER_TEMP/joinder-installer.sh"
       fi
       echo "$HOME/.local/bin" >>"$GITHUB_PATH"
+  - name: Raise the inotify limit
+    shell: bash
+    # The usual 128 instances are too few for three nodes. If sudo is not allowed, joinder reports a limit that is too low.
+    run: |
+      if [ "$(cat /proc/sys/fs/inotify/max_user_instances)" -lt 8192 ]; then
+        sudo --non-interactive sysctl -w fs.inotify.max_user_instances=8192 || true
+      fi
   - name: Run the workflow
     if: inputs.workflow
     shell: bash

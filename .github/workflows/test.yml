@@ -88,6 +88,18 @@ jobs:
         name: logs
         path: _artifacts/logs
 
+  # What the action's users get: the newest Ubuntu and Docker, without any preparation.
+  action:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+    - uses: actions/checkout@v7
+      with:
+        persist-credentials: false
+    - uses: ./
+      with:
+        workflow: join/first
+
   readme:
     strategy:
       fail-fast: false
