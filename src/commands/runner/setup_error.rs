@@ -50,14 +50,14 @@ pub(crate) enum SetupError {
         target: String,
     },
     #[error(
-        "{file} has the fault slowNetwork, which nodes cannot use here: {reason}\nhint: run `sudo modprobe sch_netem` on the engine's machine, or use `bandwidth`"
+        "{file} has the fault slowNetwork, which nodes cannot use here: {reason}\nhint: run `sudo modprobe sch_netem` on the engine's machine, or use `bandwidth`. The module may be in the package linux-modules-extra-$(uname -r) on Ubuntu, or kernel-modules-extra on Fedora and RHEL"
     )]
     NoNetem { file: String, reason: String },
     #[error("{file} runs only etcd; remove --kubeadm and --kubelet")]
     KubernetesProgramForEtcd { file: String },
     #[error("cannot read {}", path.display())]
     UnreadableProgram { path: PathBuf, source: io::Error },
-    #[error("{} is not a Linux binary", path.display())]
+    #[error("{} is not a Linux binary\nhint: on Apple silicon, `make WHAT=cmd/kubeadm KUBE_BUILD_PLATFORMS=linux/arm64` builds one in _output/local/bin/linux/arm64", path.display())]
     NotLinuxProgram { path: PathBuf },
     #[error("{} is a directory, not a binary\nhint: in a checkout of Kubernetes, `make WHAT=cmd/kubeadm` builds _output/bin/kubeadm", path.display())]
     DirectoryAsProgram { path: PathBuf },
