@@ -150,11 +150,17 @@ release_traffic() { iptables --delete "${TRAFFIC_RULE[@]}" 2>/dev/null || true; 
 # shellcheck disable=SC2016 # apt expands it
 apt_mirror() { apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -E "/$1/?$" | sed -n 1p; }
 
-# Writes a root file system with Debian's required packages, as its container image has them. It needs root.
-debian_archive() { # RELEASE ARCHIVE
-  local mirror; mirror=$(apt_mirror debian) || fail "apt has no Debian mirror here"
+debian_mirror() { apt_mirror debian || fail "apt has no Debian mirror here"; }
+
+# Installs Debian's required packages into a new directory, as its container image has them. It needs root.
+debian_root() { # RELEASE DIR [DEBOOTSTRAP_OPTION...]
+  local mirror; mirror=$(debian_mirror)
   # all recent releases use the script of sid, also those whose names this debootstrap does not know
-  unshare --mount debootstrap --variant=minbase "$1" "$2.root" "$mirror" /usr/share/debootstrap/scripts/sid
+  unshare --mount debootstrap --variant=minbase "${@:3}" "$1" "$2" "$mirror" /usr/share/debootstrap/scripts/sid
+}
+
+debian_archive() { # RELEASE ARCHIVE [DEBOOTSTRAP_OPTION...]
+  debian_root "$1" "$2.root" "${@:3}"
   tar -C "$2.root" --exclude '*.deb' --exclude './dev/*' --numeric-owner -cf "$2" .
   rm -rf "$2.root"
 }

@@ -42,6 +42,7 @@ jobs:
         - kubespray
         - long-tests
         - machines
+        - pod
         - release
         - setups
     runs-on: ubuntu-24.04
@@ -81,7 +82,7 @@ jobs:
       run: |
         # The scripts need root on Debian, and start an engine there. Engines and image builds cannot mount on the container's overlay.
         docker run --rm --init --privileged --cgroupns host --env CHECK --env ROUNDS=1 --env KUBEADM_CHECKOUT=target/kubeadm \
-          --env KUBESPRAY_CHECKOUT=target/kubespray \
+          --env KUBESPRAY_CHECKOUT=target/kubespray --tmpfs /dev/shm:exec,size=12g \
           --volume "$PWD:/joinder" --workdir /joinder --volume "$(go env GOROOT):/usr/local/go:ro" --volume /lib/modules:/lib/modules:ro \
           --volume /var/lib/docker --volume /tmp --volume /root/.cache rust:1.95-bookworm sh -ec '
             git config --global --add safe.directory "*"

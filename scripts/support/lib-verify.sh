@@ -31,6 +31,17 @@ provide_joinder() {
 # For the verifiers that cannot use a published image.
 provide_node_image() { step quiet "node image" "" "$joinder" build node-image; }
 
+expect_exit() { # CODE COMMAND...
+  local expected=$1 code=0; shift
+  "$@" || code=$?
+  [ "$code" = "$expected" ] || fail "exit code $code in place of $expected: $*"
+}
+
+# The table of a run's ledger, without times and the run's id. A round that is there twice gives a warning, which is a difference too.
+table_of() {
+  "$joinder" report --rounds "$1/rounds.jsonl" 2>&1 | cut -d'|' -f1-7,10 | sed -E 's/\(run [a-z0-9]+ /(/; s/ (after|at|for|in) [0-9.]+m?s//g' | sort
+}
+
 passed_count=0
 failed_parts=()
 
