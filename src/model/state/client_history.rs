@@ -14,8 +14,8 @@ use joinder_system::time_range::TimeRange;
 
 /// Maximum number of writes, and of acknowledged unique keys, that are kept.
 const MAX_WRITES: usize = 1 << 17;
-/// Maximum number of calls kept of each register: checking more would take too long.
-const MAX_REGISTER_CALLS: usize = 4_096;
+/// Maximum number of calls kept of each register: those of more than two hours at the default rates.
+const MAX_REGISTER_CALLS: usize = 1 << 15;
 const MAX_FAILED_CALLS: usize = 1 << 14;
 /// How far the number of a write can be above the last reported one: the numbers that a restarted writer skips, and its calls in flight.
 const MAX_UNREPORTED_NUMBERS: u64 = 2 * write_ids::MAX_CALLS_IN_FLIGHT;
@@ -539,7 +539,7 @@ mod tests {
     fn hours_fit_and_keep_their_gaps() {
         let mut history = ClientHistory::default();
         let mut millis = 0;
-        for number in 0..400_000 {
+        for number in 0..700_000 {
             millis += if number == 1_000 { 3_000 } else { 10 };
             history.record_call(number, &write_call(number, millis, CallOutcome::Ok));
         }

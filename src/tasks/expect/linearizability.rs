@@ -8,8 +8,8 @@ use std::ops::ControlFlow;
 use joinder_model::event::CallKind;
 
 const MAX_SEARCH_STEPS: usize = 2_000_000;
-/// A visited state takes one bit per call.
-const MAX_VISITED_STATES: usize = 100_000;
+/// For the visited states. A history without overlapping calls needs about 50 bytes for each call.
+const MAX_SEARCH_BYTES: usize = 32 << 20;
 
 /// A call; its times can have any unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -212,6 +212,20 @@ impl BoundaryList {
         self.links[start].next
     }
 
+    /// Returns the calls that start before the first end in the list. These few identify all calls that were removed:
+    /// they are the other ones that start before that end.
+    fn candidates(&self) -> Vec<usize> {
+        let mut call_indexes = Vec::new();
+        let mut position = self.first_position();
+        while let Some(boundary) = self.get(position)
+            && boundary.kind == BoundaryKind::Start
+        {
+            call_indexes.push(boundary.call_index);
+            position = self.links[position].next;
+        }
+        call_indexes
+    }
+
     /// Unlinks the start and the end of a call from the list. The two keep their own links, so that
     /// [`Self::restore`] can put them back.
     fn remove(&mut self, call_index: usize) {
@@ -235,22 +249,11 @@ impl BoundaryList {
     }
 }
 
-/// A set of calls, with one bit for each index.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct CallSet(Vec<u64>);
-
-impl CallSet {
-    fn with_capacity(calls: usize) -> Self {
-        Self(vec![0; calls.div_ceil(64)])
-    }
-
-    fn insert(&mut self, call_index: usize) {
-        self.0[call_index / 64] |= 1 << (call_index % 64);
-    }
-
-    fn remove(&mut self, call_index: usize) {
-        self.0[call_index / 64] &= !(1 << (call_index % 64));
-    }
+/// Two orders that lead to the same one of these have the same continuations.
+#[derive(PartialEq, Eq, Hash)]
+struct SearchState {
+    candidates: Vec<usize>,
+    key_value: RegisterState,
 }
 
 struct PlacedCall {
@@ -276,12 +279,10 @@ struct Searcher<'a> {
     /// If no order exists, the user is told the call at which the longest attempt has failed.
     deepest_dead_end: DeadEnd,
     order: Vec<PlacedCall>,
-    /// The calls in `order`.
-    placed_calls: CallSet,
     /// The register after the calls in `order`.
     key_value: RegisterState,
-    /// Two orders of the same calls that lead to the same state have the same continuations.
-    visited: HashSet<(CallSet, RegisterState)>,
+    visited: HashSet<SearchState>,
+    visited_bytes: usize,
 }
 
 impl<'a> Searcher<'a> {
@@ -296,9 +297,9 @@ impl<'a> Searcher<'a> {
             unplaced,
             deepest_dead_end: DeadEnd::default(),
             order: Vec::new(),
-            placed_calls: CallSet::with_capacity(calls.len()),
             key_value: initial,
             visited: HashSet::new(),
+            visited_bytes: 0,
         }
     }
 
@@ -347,7 +348,7 @@ impl<'a> Searcher<'a> {
         }
 
         // `try_place` remembers every combination that it has tried, which takes memory.
-        if self.visited.len() > MAX_VISITED_STATES {
+        if self.visited_bytes > MAX_SEARCH_BYTES {
             return ControlFlow::Break(OrderSearch::TooLarge);
         }
         ControlFlow::Continue(())
@@ -381,11 +382,14 @@ impl<'a> Searcher<'a> {
             return false;
         };
 
-        let mut next_placed_calls = self.placed_calls.clone();
-        next_placed_calls.insert(call_index);
-        let is_first_visit = self.visited.insert((next_placed_calls, next_value));
+        self.unplaced.remove(call_index);
+        let is_first_visit = self.visit(SearchState {
+            candidates: self.unplaced.candidates(),
+            key_value: next_value,
+        });
         if !is_first_visit {
             // Another order of the same calls has left the key with the same value, and was a dead end.
+            self.unplaced.restore(call_index);
             return false;
         }
 
@@ -394,9 +398,17 @@ impl<'a> Searcher<'a> {
             value_before: self.key_value,
         });
         self.key_value = next_value;
-        self.placed_calls.insert(call_index);
-        self.unplaced.remove(call_index);
         true
+    }
+
+    /// Remembers a state, and returns whether it is new.
+    fn visit(&mut self, state: SearchState) -> bool {
+        let bytes = size_of::<SearchState>() + size_of_val(state.candidates.as_slice());
+        let is_new = self.visited.insert(state);
+        if is_new {
+            self.visited_bytes += bytes;
+        }
+        is_new
     }
 
     /// Takes the last call out of the order that is being built, and returns its index. Returns
@@ -407,7 +419,6 @@ impl<'a> Searcher<'a> {
             value_before,
         } = self.order.pop()?;
         self.key_value = value_before;
-        self.placed_calls.remove(call_index);
         self.unplaced.restore(call_index);
         Some(call_index)
     }

@@ -305,10 +305,7 @@ impl<'a> ReadAudit<'a> {
         calls: &[&RegisterCall],
     ) -> Vec<Call> {
         let mut writes = Vec::new();
-        for value in values_read_by(calls) {
-            if has_write_of(key_history, value) {
-                continue;
-            }
+        for &value in values_read_by(calls).difference(&values_written_to(key_history)) {
             if let Some(began) = self.history.earliest_unreported_write(key, value) {
                 // The write may have taken effect at any time after its earliest possible start, so it has no end.
                 writes.push(Call {
@@ -476,11 +473,13 @@ fn find_linearization(
     search_order(&calls, initial_state)
 }
 
-fn has_write_of(register: &RegisterHistory, value: u64) -> bool {
+fn values_written_to(register: &RegisterHistory) -> BTreeSet<u64> {
     register
         .calls
         .iter()
-        .any(|call| call.kind == CallKind::Write && call.value == Some(value))
+        .filter(|call| call.kind == CallKind::Write)
+        .filter_map(|call| call.value)
+        .collect()
 }
 
 fn to_linearizability_call(call: &RegisterCall) -> Call {
@@ -554,6 +553,10 @@ mod tests {
     }
 
     fn judge(calls: &[ClientCall], time_scope: TimeScope) -> Judgement {
+        judge_until(calls, time_scope, 9_000)
+    }
+
+    fn judge_until(calls: &[ClientCall], time_scope: TimeScope, end_ms: u64) -> Judgement {
         let mut state = ClusterState::default();
         for (seq, call) in (0..).zip(calls) {
             state.client_history.record_call(seq, call);
@@ -564,7 +567,7 @@ mod tests {
             time_scope,
             when: None,
         };
-        judge_first(&expected, &state, between_ms(1_000, 9_000), &[])
+        judge_first(&expected, &state, between_ms(1_000, end_ms), &[])
     }
 
     /// Judges the valid history, followed by these calls.
@@ -717,17 +720,40 @@ mod tests {
     }
 
     #[test]
+    fn the_calls_of_two_hours_are_checked_even_if_their_order_must_be_searched() {
+        let mut calls = Vec::new();
+        for number in 1..=14_000 {
+            let ms = number * 500;
+            calls.push(read(number - 1, ms - 10, ms + 10));
+            calls.push(write(number, ms, ms + 40));
+        }
+        let end = 14_001 * 500;
+        let read_of_unreported_write = read(14_002, end, end + 10);
+        calls.push(read_of_unreported_write);
+        let judge_run = |calls: &[ClientCall]| judge_until(calls, TimeScope::Run, end + 1_000);
+        assert_judgement(
+            &judge_run(&calls),
+            Verdict::Pass,
+            "0 of 14001 reads of 1 registers",
+        );
+
+        calls.push(read(14_000, end + 20, end + 30));
+        assert_eq!(judge_run(&calls).verdict, Verdict::Fail);
+    }
+
+    #[test]
     fn is_inconclusive_without_reads_or_with_forgotten_calls() {
         assert_eq!(
             judge(&[write(1, 2_000, 2_010)], TimeScope::Step).verdict,
             Verdict::Inconclusive
         );
 
-        let many: Vec<ClientCall> = (0..5_000).map(|ms| read(0, ms, ms + 1)).collect();
+        let start_times = (0..33_000).map(|index| index / 10);
+        let many: Vec<ClientCall> = start_times.map(|ms| read(0, ms, ms + 1)).collect();
         assert_judgement(
             &judge(&many, TimeScope::Run),
             Verdict::Inconclusive,
-            "0 of 4096 reads of 1 registers; register/0: not all of its calls were recorded",
+            "0 of 32768 reads of 1 registers; register/0: not all of its calls were recorded",
         );
         assert_eq!(
             judge(&many, TimeScope::Step).verdict,
