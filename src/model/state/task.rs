@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::bounded_queue::push_bounded;
-use super::{ExplainedVerdict, OpenTimeRange};
+use super::{ExplainedVerdict, OpenTimeRange, PlaybookLog};
 use crate::event::upstream::kubeadm::is_source_location;
 use crate::event::{Outcome, TaskPlan, Verdict};
 use joinder_system::clock::Stamp;
@@ -19,6 +19,8 @@ pub struct TaskRecord {
     pub verdicts: Vec<ExplainedVerdict>,
     /// The end of its output.
     pub last_lines: VecDeque<String>,
+    /// What has failed, if its output is Ansible's.
+    pub playbook: PlaybookLog,
     /// When it began and ended, if known.
     pub run_time: Option<OpenTimeRange>,
 }
@@ -44,6 +46,7 @@ impl TaskRecord {
             state: TaskState::Waiting,
             verdicts: Vec::new(),
             last_lines: VecDeque::new(),
+            playbook: PlaybookLog::default(),
             run_time: None,
         }
     }
@@ -113,6 +116,8 @@ impl TaskRecord {
 
     /// Keeps a line of the task's output, prefixed with the node that wrote it. `node` is empty for a process on this machine.
     pub(super) fn record_output(&mut self, node: &str, line: &str) {
+        self.playbook.record_line(line);
+
         // A stack trace would push out kubeadm's error. Each of its locations follows the name of a function.
         if is_source_location(line) {
             if let Some(function) = self

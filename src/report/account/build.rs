@@ -312,7 +312,7 @@ fn find_related_command<'a>(
 fn add_output(account: &mut Account, case: &Case, task: &TaskRecord) {
     let all_lines = task.last_lines.iter().map(String::as_str);
     let lines: Vec<&str> = all_lines.filter(|line| !line.trim().is_empty()).collect();
-    let output = describe_playbook_failure(&lines).unwrap_or_else(|| {
+    let output = describe_playbook_failure(&task.playbook).unwrap_or_else(|| {
         let end = &lines[lines.len().saturating_sub(MAX_OUTPUT_LINES)..];
         end.iter().copied().map(str::to_owned).collect()
     });
