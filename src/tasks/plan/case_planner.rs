@@ -143,13 +143,16 @@ pub(super) fn plan_case(
     }
     warn_of_other_version_in_image(&workflow.cluster, &topology.spec, &mut findings);
     warn_of_lost_upgrade(&workflow, &topology.spec, &mut findings);
-    if !inputs
+    let sets_kubeconfig = inputs
         .env
         .iter()
-        .any(|(name, value)| name == "KUBECONFIG" && !value.is_empty())
-    {
-        warn_of_local_commands(&workflow.tasks, &KeyPath::default(), &mut findings);
-    }
+        .any(|(name, value)| name == "KUBECONFIG" && !value.is_empty());
+    warn_of_local_commands(
+        &workflow.tasks,
+        &KeyPath::default(),
+        sets_kubeconfig,
+        &mut findings,
+    );
     cluster_checks::warn_of_missing_mount_sources(&mut topology);
     cluster_checks::warn_of_shared_hostnames(&mut topology);
 
@@ -267,14 +270,26 @@ fn warn_of_lost_upgrade(workflow: &Workflow, planned: &ClusterSpec, findings: &m
     }
 }
 
-fn warn_of_local_commands(tasks: &[Task], parent: &KeyPath, findings: &mut Findings<'_>) {
+fn warn_of_local_commands(
+    tasks: &[Task],
+    parent: &KeyPath,
+    sets_kubeconfig: bool,
+    findings: &mut Findings<'_>,
+) {
     for (index, task) in tasks.iter().enumerate() {
         let path = parent.key("tasks").index(index);
         if let Step::Cmd(cmd) = &task.step {
-            warn_of_foreign_cluster(cmd, &path.key("cmd"), findings);
+            if !sets_kubeconfig {
+                warn_of_foreign_cluster(cmd, &path.key("cmd"), findings);
+            }
             cmd.warn_of_unexpanded_variables(&path.key("args"), findings);
         }
-        warn_of_local_commands(task.group_tasks(), &path.key("group"), findings);
+        warn_of_local_commands(
+            task.group_tasks(),
+            &path.key("group"),
+            sets_kubeconfig,
+            findings,
+        );
     }
 }
 

@@ -6,3 +6,4 @@ tasks:
 - {name: shell on a node, cmd: ssh, args: [node, 'echo $HOSTNAME']}
 - {name: variables of awk, cmd: awk, args: ['{print $1, $NF}', file]}
 - {name: no variables, cmd: grep, args: [-e, 'Ready$', -e, 'a$BC', -e, '\$HOME', -e, '$5', -e, '$$PID', file]}
+- {name: launched, cmd: timeout, args: [5s, awk, '{print $NF}', file]}

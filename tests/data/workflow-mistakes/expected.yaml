@@ -104,7 +104,7 @@
 - files: [unexpanded.yaml]
   command: lint
   answer: The programs would get the names of the variables.
-  has: '(?s)FILE:4: no shell expands \$CLUSTER_ENDPOINT.*\.cluster\.endpoint\.address.*FILE:5: no shell expands \$CLUSTER_CONTROL_PLANES.*FILE:6: no shell expands \$ARTIFACTS.*FILE:7: no shell expands \$SUFFIX'
+  has: '(?s)FILE:4: no shell expands \$CLUSTER_ENDPOINT.*\.cluster\.endpoint\.host.*FILE:5: no shell expands \$CLUSTER_CONTROL_PLANES.*FILE:6: no shell expands \$ARTIFACTS.*FILE:7: no shell expands \$SUFFIX.*FILE:8: no shell expands \$FIRST.*FILE:9: no shell expands \$SECOND'
   exitCode: 0
 
 - files: [expanded.yaml]
