@@ -455,7 +455,7 @@ fn an_address_that_etcd_knows_does_not_prove_lost_data() {
         let Finding::Proven { causes } = finding else {
             panic!("{finding:?}");
         };
-        assert!(causes[0].cause.starts_with("etcd already has a member"));
+        assert_eq!(causes[0].id, "member-address-taken");
     }
 }
 

@@ -12,8 +12,6 @@ signs:
 - symptom: api-server-not-ready
   kubeadm: [for the added etcd member already exists. Skipping etcd member addition]
   lastResort: true
-- kubeadm: ["etcdserver: Peer URLs already exists"]
-  says: etcd already has a member with this node's address, from an earlier join or because its response to this one was lost
 repair:
 - "do not start its old member again: it must be replaced"
 - if the others have no quorum without it, as with two members, follow "Begin again with one member" in `joinder explain recovery`
