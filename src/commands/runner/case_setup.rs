@@ -319,17 +319,17 @@ pub(crate) fn check_replaced_programs(
 }
 
 pub(crate) fn check_program_files(options: &ClusterOptions) -> Result<(), SetupError> {
-    for (_name, path) in options.replaced_programs() {
-        check_linux_program(path.to_owned())?;
+    for (program, path) in options.replaced_programs() {
+        check_linux_program(program, path.to_owned())?;
     }
     Ok(())
 }
 
-fn check_linux_program(path: PathBuf) -> Result<(), SetupError> {
+fn check_linux_program(program: &'static str, path: PathBuf) -> Result<(), SetupError> {
     match std::fs::read(&path) {
         Ok(contents) if contents.starts_with(ELF_MAGIC) => Ok(()),
-        Ok(_) => Err(SetupError::NotLinuxProgram { path }),
-        Err(_) if path.is_dir() => Err(SetupError::DirectoryAsProgram { path }),
+        Ok(_) => Err(SetupError::NotLinuxProgram { path, program }),
+        Err(_) if path.is_dir() => Err(SetupError::DirectoryAsProgram { path, program }),
         Err(source) => Err(SetupError::UnreadableProgram { path, source }),
     }
 }

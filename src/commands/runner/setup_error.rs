@@ -57,11 +57,60 @@ pub(crate) enum SetupError {
     KubernetesProgramForEtcd { file: String },
     #[error("cannot read {}", path.display())]
     UnreadableProgram { path: PathBuf, source: io::Error },
-    #[error("{} is not a Linux binary\nhint: on Apple silicon, `make WHAT=cmd/kubeadm KUBE_BUILD_PLATFORMS=linux/arm64` builds one in _output/local/bin/linux/arm64", path.display())]
-    NotLinuxProgram { path: PathBuf },
-    #[error("{} is a directory, not a binary\nhint: in a checkout of Kubernetes, `make WHAT=cmd/kubeadm` builds _output/bin/kubeadm", path.display())]
-    DirectoryAsProgram { path: PathBuf },
+    #[error("{} is not a Linux binary\nhint: name the binary itself, not an archive or a script. {}", path.display(), advise_cross_build(program))]
+    NotLinuxProgram {
+        path: PathBuf,
+        program: &'static str,
+    },
+    #[error("{} is a directory, not a binary\nhint: {}", path.display(), advise_build(program))]
+    DirectoryAsProgram {
+        path: PathBuf,
+        program: &'static str,
+    },
     /// The planner has checked these documents, so this is a bug.
     #[error("{reason}")]
     KubeadmDocuments { reason: PatchError },
+}
+
+fn advise_build(program: &str) -> String {
+    match program {
+        "etcd" => "in a checkout of etcd, `make` builds bin/etcd".to_owned(),
+        _ => format!(
+            "in a checkout of Kubernetes, `make WHAT=cmd/{program}` builds _output/bin/{program}"
+        ),
+    }
+}
+
+fn advise_cross_build(program: &str) -> String {
+    match program {
+        "etcd" => "On a Mac, `GOOS=linux make` builds one as bin/etcd".to_owned(),
+        _ => format!(
+            "On Apple silicon, `make WHAT=cmd/{program} KUBE_BUILD_PLATFORMS=linux/arm64` builds one in _output/local/bin/linux/arm64"
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_builds_the_binary_that_was_asked_for() {
+        for (program, other) in [("etcd", "kube"), ("kubelet", "kubeadm")] {
+            let path = PathBuf::from("file");
+            for error in [
+                SetupError::NotLinuxProgram {
+                    path: path.clone(),
+                    program,
+                },
+                SetupError::DirectoryAsProgram { path, program },
+            ] {
+                let message = error.to_string();
+                assert!(
+                    message.contains(program) && !message.contains(other),
+                    "{message}"
+                );
+            }
+        }
+    }
 }
