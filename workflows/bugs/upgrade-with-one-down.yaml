@@ -38,8 +38,8 @@ tasks:
       kubectl -n kube-system get configmap kubeadm-config -o yaml |
         sed 's/^\( *\)dataDir: .*/&\n\1extraArgs: [{name: snapshot-count, value: "9999"}]/' | kubectl apply -f -
 - name: upgrade
-  description: kubeadm before 1.31.6 and 1.32.2 ignores `etcdAPICall`, and retries for up to 45 minutes
-  timeout: 1h
+  description: kubeadm before 1.31.6 and 1.32.2 ignores `etcdAPICall`, and its retries of two minutes each take up to 45 minutes
+  timeout: '{{ if lt .vars.kubernetes "v1.33" }}1h{{ else }}15m{{ end }}'
   upgrade: {to: "{{ .vars.kubernetes }}", nodes: first}
   faults:
   - {id: down, on: {event: leader-changed}, do: {partition: {from: cp3, to: [cp1, cp2]}}}
