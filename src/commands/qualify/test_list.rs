@@ -213,7 +213,7 @@ fn applies_to(versions: VersionPair<'_>, plan: &Plan, setup: Setup, since: Joind
     }
 }
 
-/// A bug that only other minor versions have gives the two nothing to compare.
+/// Whether the workflow has a known bug in one of the two minor versions, or in any if they are not known.
 fn may_have_known_bug(plan: &Plan, versions: Option<VersionPair<'_>>) -> bool {
     match versions {
         Some(versions) => lists_minor(plan, versions.old) || lists_minor(plan, versions.new),

@@ -1,6 +1,6 @@
 //! Puts the negotiated version of Docker's API into the path of each request.
 //!
-//! bollard 0.21 loses that prefix. The engine then answers in its newest version, which Docker has deprecated.
+//! bollard 0.21 loses that prefix. Docker has deprecated requests without it, and answers them in its newest version.
 
 use bollard::ClientVersion;
 use http::{Request, Uri};
