@@ -91,6 +91,21 @@ fn kubeadms_error_is_said_once() {
     assert_eq!(summary.matches("already exists").count(), 1, "{summary}");
 }
 
+#[test]
+fn the_summary_says_whether_an_own_build_has_the_known_bug() {
+    for (record, answer) in [
+        ("with-bug", "this build has the bug"),
+        ("fixed", "this build does not have it"),
+    ] {
+        let path = format!("tests/data/own-build/{record}.jsonl.gz");
+        let run = copy_to_run_directory(Path::new(&path));
+
+        let summary = rebuild_report(run.path()).expect("a report").summary;
+
+        assert_eq!(summary.matches(answer).count(), 1, "{summary}");
+    }
+}
+
 /// The account of a recorded run in which each event is replaced by what `change` makes of it.
 fn account_after(record: &str, change: impl Fn(Value) -> Vec<Value>) -> String {
     let file = fs::File::open(format!("tests/data/accounts/{record}.jsonl.gz")).expect("a record");

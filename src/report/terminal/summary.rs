@@ -238,6 +238,7 @@ impl Summary<'_> {
             self.add_checks_without_problem(case);
         } else {
             self.add_count_of_passed_checks(case);
+            self.add_verdicts_on_known_bugs(case);
         }
         // A fault or an expectation that was skipped makes a pass worth less.
         self.add_expectations(case, Verdict::NotApplicable);
@@ -270,6 +271,19 @@ impl Summary<'_> {
             _ => format!("{count} checks (-v lists them)"),
         };
         self.add_line(Tone::Good, "held", &text);
+    }
+
+    /// Whoever tests a fix must learn whether a failure is the workflow's bug, and whether a pass shows that it is gone.
+    fn add_verdicts_on_known_bugs(&mut self, case: &Case) {
+        for check in case.tasks.iter().flat_map(|task| &task.verdicts) {
+            let judgement = &check.judgement;
+            let tone = match (&judgement.name, judgement.verdict) {
+                (CheckId::KnownBad { .. }, Verdict::Pass) => Tone::Good,
+                (CheckId::KnownBad { .. }, Verdict::Fail) => Tone::Bad,
+                _ => continue,
+            };
+            self.add_shortened(tone, "bug", &judgement.actual);
+        }
     }
 
     fn add_checks_without_problem(&mut self, case: &Case) {

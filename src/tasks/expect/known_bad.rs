@@ -209,7 +209,7 @@ impl FailurePattern {
     fn describe(&self, affected: Affected) -> String {
         let mut text = match affected {
             // The user's own build is tested for not having the bug.
-            Affected::CustomBuild => format!("task {:?} does not fail", self.step),
+            Affected::CustomBuild => format!("task {:?} must not fail", self.step),
             // Callers never pass `No`, because a bug of other versions gets no verdict.
             Affected::Yes | Affected::No => format!("task {:?} fails", self.step),
         };
