@@ -244,6 +244,7 @@ fn known_bad_covers_the_images_that_kind_has_published() {
         "killed-between-renames",
         "member-leaves-during-join",
         "patched-healthz-port",
+        "printed-manifest-invalid",
         "reset-after-failed-join",
         "reset-founds-empty-cluster",
         "reset-keeps-etcd-data",
@@ -260,12 +261,13 @@ fn known_bad_covers_the_images_that_kind_has_published() {
         "upgrade-without-coredns",
         "voter-without-taint",
     ];
+    let in_1_37 = [&examined_from_1_36[..], &["free-port-in-use"]].concat();
 
     for (version, further) in [
         ("v1.34.11", &[][..]),
         ("v1.35.8", &[]),
         ("v1.36.4", &examined_from_1_36),
-        ("v1.37.0", &examined_from_1_36),
+        ("v1.37.0", &in_1_37),
     ] {
         let mut expected = [&expected, further].concat();
         expected.sort_unstable();

@@ -30,12 +30,15 @@ tasks:
   exec:
     nodes: first
     script: |
+      # a copy of member/snap/db, or a snapshot
+      shopt -s globstar
       for try in {1..5}; do
         rm -rf /etc/kubernetes/tmp/kubeadm-backup-etcd*
         kubeadm upgrade node phase control-plane >/tmp/upgrade.log 2>&1 &
         while [ -e /proc/$! ]; do
-          if [ -s /etc/kubernetes/tmp/kubeadm-backup-etcd*/member/snap/db ]; then
+          if [ -s /etc/kubernetes/tmp/kubeadm-backup-etcd*/**/*db* ]; then
             kill -STOP $!
+            echo "try $try: kubeadm is stopped in its backup"
             sleep 10
             kill -CONT $!
             break
@@ -49,7 +52,7 @@ tasks:
         echo "try $try: the backup is damaged"
         break
       done
-    output: {lacks: [the backup is damaged]}
+    output: {lacks: [the backup is damaged], contains: [kubeadm is stopped in its backup]}
 - name: delete
   force: true
   delete: {}

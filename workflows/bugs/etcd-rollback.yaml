@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# regression: no report known; since kubernetes/kubernetes#143432
+# regression: no report known; since kubernetes/kubernetes#143087
 # good: kubernetes v1.37.2
 # bad: kubernetes v1.37.3
 #
@@ -16,7 +16,7 @@ cluster:
   controlPlanes: 3
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
-  issue: kubernetes/kubernetes#143432
+  issue: kubernetes/kubernetes#143087
   fails: {step: etcd answers, error: tocommit}
 tasks:
 - name: init
@@ -47,17 +47,20 @@ tasks:
       node: {ignorePreflightErrors: [all]}
       END
       kubeadm upgrade node --config /tmp/upgrade.yaml >/tmp/upgrade.log 2>&1 &
-      await() { until grep -q "$1" /tmp/upgrade.log; do sleep 0.1; [ -e /proc/$! ] || { tail /tmp/upgrade.log; exit 2; }; done; }
+      await() {
+        while [ -e /proc/$! ] && ! grep -qs "$1" /tmp/upgrade.log; do sleep 0.1; done
+        grep "$1" /tmp/upgrade.log || { tail /tmp/upgrade.log; exit 2; }
+      }
       await 'Moving new manifest to .*/etcd.yaml'
       iptables -I INPUT -i eth0 -j DROP
       iptables -I OUTPUT -o eth0 -j DROP
-      await 'Rolling back etcd data'
+      await 'Failed to healthcheck'
       iptables -D INPUT -i eth0 -j DROP
       iptables -D OUTPUT -o eth0 -j DROP
       code=0; wait $! || code=$?
       grep '^\[upgrade/etcd\]' /tmp/upgrade.log
       exit $code
-    output: {contains: [Etcd was rolled back and is now available]}
+    output: {contains: [Failed to healthcheck]}
 - name: restart etcd
   restart: {nodes: cp3, what: etcd}
 - name: etcd answers

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # open: kubernetes/kubeadm#3225 reports the same deletion, with external etcd
-# bad: kubernetes v1.29.4, v1.36.3
+# bad: kubernetes v1.29.4, v1.30.3, v1.36.3
 #
 # `kubeadm reset` tries for 350 ms to read its configuration from the API server. Without it, kubeadm only warns: it removes no member from etcd,
 # deletes the member's data all the same, and exits with 0. Of two voters one is left, so etcd has lost its quorum for good.

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# regression: no report known; since kubernetes/kubernetes#143432
+# regression: no report known; since kubernetes/kubernetes#143087
 # good: kubernetes v1.36.3
 # bad: kubernetes v1.37.3
 #
@@ -23,7 +23,7 @@ load: {off: true}
 invariants: {off: [one-cluster, one-leader, stable-leader]}
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
-  issue: kubernetes/kubernetes#143432
+  issue: kubernetes/kubernetes#143087
   fails: {step: no second cluster, error: a cluster of its own}
 tasks:
 - name: init
@@ -47,13 +47,17 @@ tasks:
       node: {ignorePreflightErrors: [all]}
       END
       kubeadm upgrade node --config /tmp/upgrade.yaml >/tmp/upgrade.log 2>&1 &
-      await() { until grep -s "$1" /tmp/upgrade.log; do sleep 0.1; [ -e /proc/$! ] || { tail /tmp/upgrade.log; exit 2; }; done; }
+      await() {
+        while [ -e /proc/$! ] && ! grep -qs "$1" /tmp/upgrade.log; do sleep 0.1; done
+        grep "$1" /tmp/upgrade.log || { tail /tmp/upgrade.log; exit 2; }
+      }
       await 'Preparing for "etcd" upgrade'
       mkfifo "$(echo /etc/kubernetes/tmp/kubeadm-backup-etcd*)/a-pipe"
 
-      await 'Rolling back etcd data'
+      # the rollback follows at once, unless this kubeadm has none
+      await 'Failed to healthcheck'
       sleep 2
-      kill -KILL $!
+      [ ! -e /proc/$! ] || kill -KILL $!
       grep initial-cluster /etc/kubernetes/manifests/etcd.yaml
       ls -A /var/lib/etcd
   faults:

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# regression: no report known; since kubernetes/kubernetes#143432
+# regression: no report known; since kubernetes/kubernetes#143087
 # good: kubernetes v1.37.2
 # bad: kubernetes v1.37.3
 #
@@ -21,7 +21,7 @@ cluster:
 invariants: {off: [one-leader]}
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
-  issue: kubernetes/kubernetes#143432
+  issue: kubernetes/kubernetes#143087
   fails: {step: the third returns, error: acknowledged writes are gone}
 tasks:
 - name: init

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# regression: no report known; since kubernetes/kubernetes#143432
+# regression: no report known; since kubernetes/kubernetes#143087
 # good: kubernetes v1.36.3
 # bad: kubernetes v1.36.8
 #
@@ -21,7 +21,7 @@ load: {off: true}
 invariants: {off: [no-alarm]}
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
-  issue: kubernetes/kubernetes#143432
+  issue: kubernetes/kubernetes#143087
   fails: {step: etcd answers, error: tocommit}
 tasks:
 - name: init
@@ -52,15 +52,21 @@ tasks:
       echo "{\"key\": \"$(echo -n large | base64)\", \"value\": \"$(head -c 1000000 /dev/zero | base64 -w 0)\"}" >/tmp/large.json
 
       kubeadm upgrade node --ignore-preflight-errors all >/tmp/upgrade.log 2>&1 &
-      await() { until grep -s "$1" /tmp/upgrade.log; do sleep 0.1; [ -e /proc/$! ] || { tail /tmp/upgrade.log; exit 2; }; done; }
+      await() {
+        while [ -e /proc/$! ] && ! grep -qs "$1" /tmp/upgrade.log; do sleep 0.1; done
+        grep "$1" /tmp/upgrade.log || { tail /tmp/upgrade.log; exit 2; }
+      }
       await 'Preparing for "etcd" upgrade'
       until ask "$other" kv/put @/tmp/large.json | grep 'database space exceeded'; do :; done
       full=$SECONDS
-      await 'Etcd data rollback successful'
+      await 'Failed to healthcheck'
       echo "$((SECONDS - full)) s after the database was full"
 
+      # the rollback follows at once, unless this kubeadm has none
+      sleep 2
+      if grep 'Rolling back etcd data' /tmp/upgrade.log; then await 'Etcd data rollback successful'; fi
       # from here on kubeadm only waits for the alarm to end
-      kill $!
+      [ ! -e /proc/$! ] || kill $!
       grep '^\[upgrade/etcd\]' /tmp/upgrade.log
 - name: restart etcd
   restart: {nodes: cp3, what: etcd}

@@ -1,11 +1,15 @@
 title: Another process listens on a port that Kubernetes needs
-about: Often a load balancer on port 6443, or the kubelet of k3s, MicroK8s or an earlier attempt. kubeadm 1.37 gives the same error for an address that the node does not have.
+about: Often a load balancer on port 6443, or the kubelet of k3s, MicroK8s or an earlier attempt. Since 1.37, kubeadm gives [the same error for free ports](findings/kubeadm-port-check.md) if the node does not have the address that it advertises, as behind NAT.
 frequency: common
 signs:
 - kubeadm: ["[ERROR Port-2379]"]
   with: ["[ERROR Port-2380]"]
   unless: ["[ERROR Port-<6443|10250|10257|10259>]"]
   says: Another process on {node} listens on etcd's ports, or the node lacks the address that it advertises
+  repair:
+  - find it with `ss -ltnp 'sport = :2379 or sport = :2380'`. If it is the etcd of a cluster in use, leave it running, and check that this is the right machine. Otherwise stop it or give it other ports
+  - if nothing listens, check that `ip address` shows the node's advertise address (`localAPIEndpoint` or `--apiserver-advertise-address`)
+  - if it does, and `apiServer.extraArgs` has a different `advertise-address`, as behind NAT, this is a bug of kubeadm since 1.37. Add `--ignore-preflight-errors=Port-2379,Port-2380`
 - kubeadm: ["[ERROR Port-{port}]"]
   says: Another process on {node} listens on port {port}
 - etcd: ["listen tcp … :<2379|2380>: bind: address already in use"]

@@ -924,3 +924,11 @@
 - files: [member-replaced.txt]
   answer: A new member has taken the place of the removed one.
   has: '(?m)^no cause'
+
+- files: [free-etcd-ports-in-init.txt]
+  answer: Behind NAT, kubeadm 1.37 reports free ports. The checks may only be skipped if nothing listens.
+  has: '(?s)if nothing listens.*--ignore-preflight-errors=Port-2379,Port-2380'
+
+- files: [free-etcd-ports-in-ansible.txt]
+  answer: Behind NAT, kubeadm 1.37 reports free ports. The checks may only be skipped if nothing listens.
+  has: '(?s)if nothing listens.*--ignore-preflight-errors=Port-2379,Port-2380'
