@@ -14,7 +14,15 @@ const BEGIN: &str =
 const END: &str = "<!-- End of what is made. -->\n";
 
 fn render_catalog() -> String {
-    let mut text = String::from("\n## Messages that have several causes\n\n");
+    let mut text = String::from("\n");
+    text.push_str("## Clean up after a failed join\n\n`sudo joinder explain --live` prints only the steps that a node needs. \
+        Without it, [define `etcdctl`](guides/recovery.md#before-you-begin), and follow these:\n\n");
+    write_steps(&mut text, &PROCEDURES.failed_join, "");
+    text.push_str("\nThen [join again](guides/recovery.md#let-control-planes-join).\n\n## Clean up after a failed init\n\n");
+    write_steps(&mut text, &PROCEDURES.failed_init, "");
+    text.push('\n');
+
+    text.push_str("## Messages that have several causes\n\n");
     for symptom in &CATALOG.symptoms {
         write_symptom(&mut text, symptom);
     }
@@ -23,13 +31,6 @@ fn render_catalog() -> String {
     for cause in &CATALOG.causes {
         write_cause(&mut text, cause);
     }
-
-    text.push_str("## Clean up after a failed join\n\n`sudo joinder explain --live` prints only the steps that a node needs. \
-        Without it, [define `etcdctl`](guides/recovery.md#before-you-begin), and follow these:\n\n");
-    write_steps(&mut text, &PROCEDURES.failed_join, "");
-    text.push_str("\nThen [join again](guides/recovery.md#let-control-planes-join).\n\n## Clean up after a failed init\n\n");
-    write_steps(&mut text, &PROCEDURES.failed_init, "");
-    text.push('\n');
 
     text.push_str("## Messages that do no harm\n\n| message | why |\n|---|---|\n");
     for harmless in &CATALOG.harmless {

@@ -13,18 +13,18 @@ failedJoin:
   stop if there is no other working control-plane node: a reset would destroy the cluster. Also stop if the failed machine was a node before this join, unless it was reset since. To see that, run this on the working node:
   kubectl get nodes -o wide
 - |
-  for a worker, or with an external etcd, skip this step and the next two. Otherwise go on only if more than half of the other voters are healthy:
+  for a control-plane node with stacked etcd, go on only if more than half of the other voters are healthy:
   etcdctl member list
   etcdctl endpoint health --cluster
 - |
-  if a member has the failed machine's address, and no other machine has that address, remove it by the ID in the first column (retry if it has only just been promoted):
+  with stacked etcd, if a member has the failed machine's address, and no other machine has that address, remove it by the ID in the first column (retry if it has only just been promoted):
   etcdctl member remove ID
 - |
-  only if the list now lacks that address, and the failed machine has /etc/kubernetes/manifests/etcd.yaml, run this there. It empties /etc/kubernetes/manifests, /etc/kubernetes/pki, /var/lib/kubelet and etcd's data directory. Add `--cri-socket` if the join had it:
+  with stacked etcd, and only if the list now lacks that address, and the failed machine has /etc/kubernetes/manifests/etcd.yaml, run this there. It empties /etc/kubernetes/manifests, /etc/kubernetes/pki, /var/lib/kubelet and etcd's data directory. Add `--cri-socket` if the join had it:
   rm -f /etc/kubernetes/admin.conf
   kubeadm reset
 - |
-  for a worker, with an external etcd, or without that manifest, run this on the failed machine instead. If `pgrep -a etcd` shows an etcd there, first make sure that it needs neither the kubelet nor /etc/kubernetes:
+  if the failed machine is a worker, uses an external etcd, or lacks that manifest, run this there instead. If `pgrep -a etcd` shows an etcd there, first make sure that it needs neither the kubelet nor /etc/kubernetes:
   kubeadm reset --skip-phases=remove-etcd-member
 - |
   if a Node has both the name and the address of the failed machine:

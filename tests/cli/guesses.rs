@@ -94,6 +94,24 @@ fn a_wrong_guess_gets_the_right_command() {
 }
 
 #[test]
+fn the_help_and_the_usual_guesses_lead_to_a_first_workflow() {
+    let command = "joinder get workflow join/tutorial > my.yaml";
+    assert_contains(&printed_by("--help"), command);
+    for guess in ["init", "new test.yaml"] {
+        let output = run_with_workflow(guess, "");
+
+        assert_exit_code(&output, 2);
+        assert_contains(&stderr_of(&output), command);
+        assert!(!stderr_of(&output).contains("lint"), "{guess}");
+    }
+
+    let workflow = printed_by("get workflow join/tutorial");
+    let output = run_with_workflow("run w.yaml --dry-run", &workflow);
+    assert_exit_code(&output, 0);
+    assert_contains(&stdout_of(&output), "fault crash: kill etcd");
+}
+
+#[test]
 fn a_report_of_a_comparison_or_a_search_points_to_its_page() {
     for page in ["qualify.md", "explore.html"] {
         let dir = tempfile::tempdir().expect("a directory");

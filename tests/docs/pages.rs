@@ -523,6 +523,19 @@ fn trim_lines(text: &str) -> String {
     text.lines().map(str::trim).collect::<Vec<_>>().join("\n")
 }
 
+#[test]
+fn the_tutorial_writes_the_example_of_its_name() {
+    let mut parts = blocks("docs/tutorial.md");
+    parts.retain(|block| block.language == "yaml");
+    let written: String = parts.into_iter().map(|block| block.text).collect();
+
+    let parse = |text: &str| serde_saphyr::from_str::<Value>(text).expect("YAML");
+    assert_eq!(
+        parse(&written),
+        parse(&read("workflows/join/tutorial.yaml"))
+    );
+}
+
 /// Commands for people in trouble must work: a workflow runs each block of the guide.
 #[test]
 fn workflows_run_every_command_of_the_guides_without_joinder() {

@@ -28,7 +28,7 @@ use super::scale::ScaleArgs;
 #[derive(Debug, Parser)]
 #[command(name = "joinder", version)]
 #[command(
-    after_help = "Examples:\n  joinder doctor\n  joinder run join/first\n  joinder create cluster --control-plane-nodes 3\n\nExit codes: 0 passed, 100 failed, 102 inconclusive, 2 to 4 not started, 130 and 143 stopped"
+    after_help = "Examples:\n  joinder doctor\n  joinder run join/first\n  joinder create cluster --control-plane-nodes 3\n\nTo write your own test:\n  joinder get workflow join/tutorial > my.yaml\n  joinder run my.yaml\n\nExit codes: 0 passed, 100 failed, 102 inconclusive, 2 to 4 not started, 130 and 143 stopped"
 )]
 pub struct Cli {
     /// kinder's log level; joinder's own flag is `--verbose`
@@ -279,7 +279,7 @@ pub(super) enum Get {
     /// List the example workflows with their durations, or print one
     #[command(
         visible_alias = "workflow",
-        after_help = "Examples:\n  joinder get workflows\n  joinder get workflows bugs/\n  joinder get workflow join/parallel > my.yaml\n  joinder run my.yaml"
+        after_help = "Examples:\n  joinder get workflows\n  joinder get workflows bugs/\n  joinder get workflow join/tutorial > my.yaml\n  joinder run my.yaml"
     )]
     Workflows {
         /// Print this example, or list this group of examples

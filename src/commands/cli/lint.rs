@@ -73,7 +73,7 @@ fn lint_config_file(path: &Path) -> CommandResult {
     let example = if plan.topology.network.endpoint == Endpoint::None {
         "join/single"
     } else {
-        "join/serial"
+        "join/untimed"
     };
     let file = quoted(&path.display().to_string());
     stdout::print_text(&format!(

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 
 use clap::FromArgMatches;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::commands::Cli;
 use super::version_flag::accept_version_as_flag;
@@ -20,4 +21,21 @@ pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let todays_result =
         pflag::parse_matches(grammar, words).and_then(|matches| Cli::from_arg_matches(&matches));
     old_spellings::accept_old_spellings(todays_result, words, invoked_as)
+        .map_err(|error| suggest_how_to_start(error, words))
+}
+
+/// People try `init` and `new` to start a file or a cluster. clap would only suggest a similar spelling, such as `lint`.
+fn suggest_how_to_start(mut error: clap::Error, words: &[OsString]) -> clap::Error {
+    let command = words.get(1).and_then(|word| word.to_str());
+    if error.kind() != ErrorKind::InvalidSubcommand || !matches!(command, Some("init" | "new")) {
+        return error;
+    }
+
+    let tips = vec![
+        "to write your own test: joinder get workflow join/tutorial > my.yaml".into(),
+        "to create a cluster: joinder create cluster".into(),
+    ];
+    error.remove(ContextKind::SuggestedSubcommand);
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
+    error
 }

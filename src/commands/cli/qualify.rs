@@ -587,7 +587,7 @@ fn describe_remaining_work(
     let _ = writeln!(text, "budget: {budget}");
     let _ = writeln!(
         text,
-        "time:   about {minutes} min for the tests below, by recorded or estimated times"
+        "time:   about {minutes} min for the tests below with one job, by recorded or estimated times"
     );
     let _ = writeln!(text, "next:   {}\n", describe_next_round(comparison));
 

@@ -143,19 +143,20 @@ mod tests {
     }
 
     #[test]
-    fn the_guide_has_the_times_that_the_recorded_durations_give() {
+    fn the_guide_has_the_speed_ups_that_the_recorded_durations_give() {
         let guide = std::fs::read_to_string("docs/guides/many-clusters.md").expect("the guide");
+        let total = expected_time(&parts(1)[0]);
 
-        let minutes = [1, 5, 20, 50].map(|count| {
+        let speed_ups = [5, 20, 50].map(|count| {
             let longest = parts(count)
                 .iter()
                 .map(|tests| expected_time(tests))
                 .max()
                 .unwrap();
-            format!("{} min", longest.as_secs().div_ceil(60))
+            format!("{:.0} ×", total.div_duration_f64(longest))
         });
 
-        let row = format!("| {} |", minutes.join(" | "));
+        let row = format!("| {} |", speed_ups.join(" | "));
         assert!(guide.contains(&row), "{row}");
     }
 }

@@ -7,9 +7,8 @@ signs:
   unless: ["[ERROR Port-<6443|10250|10257|10259>]"]
   says: Another process on {node} listens on etcd's ports, or the node lacks the address that it advertises
   repair:
-  - find it with `ss -ltnp 'sport = :2379 or sport = :2380'`. If it is the etcd of a cluster in use, leave it running, and check that this is the right machine. Otherwise stop it or give it other ports
-  - if nothing listens, check that `ip address` shows the node's advertise address (`localAPIEndpoint` or `--apiserver-advertise-address`)
-  - if it does, and `apiServer.extraArgs` has a different `advertise-address`, as behind NAT, this is a bug of kubeadm since 1.37. Add `--ignore-preflight-errors=Port-2379,Port-2380`
+  - find it with `ss -ltnp 'sport = :2379 or sport = :2380'`, and stop it, unless it is the etcd of a cluster in use
+  - if nothing listens, check the node's advertise address. If only `apiServer.extraArgs` has a NAT address, add `--ignore-preflight-errors=Port-2379,Port-2380`
 - kubeadm: ["[ERROR Port-{port}]"]
   says: Another process on {node} listens on port {port}
 - etcd: ["listen tcp … :<2379|2380>: bind: address already in use"]

@@ -23,7 +23,7 @@ pub struct Task {
     /// Its number: from 1, in version 1 from 0 as with kinder. Tasks of a group are counted after it.
     #[serde(skip)]
     pub index: usize,
-    /// Its name, unique in the workflow. Logs and JUnit call the task `task-NN-NAME`.
+    /// Its name, unique in the workflow. Required, except with `import`. Logs and JUnit call the task `task-NN-NAME`.
     #[serde(default)]
     pub name: String,
     /// A longer description, for readers.

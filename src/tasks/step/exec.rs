@@ -33,7 +33,8 @@ use joinder_system::shell;
 ///   exec: {nodes: [cp2, workers], command: [test, -e, /no/such], exitCode: 1, parallel: true}
 /// ```
 ///
-/// `kubectl` and `etcdctl` need no flags on a control-plane node.
+/// `kubectl` and `etcdctl` need no flags on a control-plane node. The steps `init` and `join` leave the node's configuration in
+/// `/kind/kubeadm.conf`, so a script can repeat a phase, or run one that `--skip-phases` has left out.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Exec {

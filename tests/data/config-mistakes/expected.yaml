@@ -63,7 +63,7 @@
   command: lint
   answer: It suggests a workflow with one control-plane node.
   has: 'joinder run join/single --config'
-  lacks: 'join/serial'
+  lacks: 'join/untimed'
   exitCode: 0
 
 - files: [join-other-token.yaml]
