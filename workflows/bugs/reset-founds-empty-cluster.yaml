@@ -12,7 +12,8 @@ cluster:
   name: reset-empty
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
-  loadBalancer: false
+  # the endpoint must outlive the first node
+  loadBalancer: true
 # These compare the members of one cluster. Whether there are two is what the task `no second cluster` checks.
 load: {off: true}
 invariants: {off: [one-cluster, one-leader, same-list, data-equal]}
