@@ -13,14 +13,14 @@ failedJoin:
   stop if there is no other working control-plane node: a reset would destroy the cluster. Also stop if the failed machine was a node before this join, unless it was reset since. To see that, run this on the working node:
   kubectl get nodes -o wide
 - |
-  for a control-plane node with stacked etcd, go on only if more than half of the other voters are healthy:
+  for a control-plane node with stacked etcd: go on only if more than half of the other voters are healthy:
   etcdctl member list
   etcdctl endpoint health --cluster
 - |
-  with stacked etcd, if a member has the failed machine's address, and no other machine has that address, remove it by the ID in the first column (retry if it has only just been promoted):
+  for a control-plane node with stacked etcd: if a member has the failed machine's address, and no other machine has that address, remove it by the ID in the first column (retry if it has only just been promoted):
   etcdctl member remove ID
 - |
-  with stacked etcd, and only if the list now lacks that address, and the failed machine has /etc/kubernetes/manifests/etcd.yaml, run this there. It empties /etc/kubernetes/manifests, /etc/kubernetes/pki, /var/lib/kubelet and etcd's data directory. Add `--cri-socket` if the join had it:
+  for a control-plane node with stacked etcd: only if the list now lacks that address, and the failed machine has /etc/kubernetes/manifests/etcd.yaml, run this there. It empties /etc/kubernetes/manifests, /etc/kubernetes/pki, /var/lib/kubelet and etcd's data directory. Add `--cri-socket` if the join had it:
   rm -f /etc/kubernetes/admin.conf
   kubeadm reset
 - |

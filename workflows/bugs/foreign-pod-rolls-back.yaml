@@ -49,7 +49,8 @@ tasks:
         curl -fsS -m 2 http://127.0.0.1:2381/health && exit
       done
       crictl logs "$(crictl ps -a --name '^etcd$' -q | head -n 1)" 2>&1 | grep -E '"(panic|fatal)"|^panic'
-    output: {lacks: [is not supported], contains: ['"health":"true"']}
+    # an upgrade that ends before etcd leaves the old one healthy
+    output: {lacks: [is not supported, "etcd:3.6.16"], contains: ['"health":"true"']}
 - name: delete
   force: true
   delete: {}

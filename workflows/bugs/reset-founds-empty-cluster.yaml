@@ -46,6 +46,11 @@ tasks:
         echo "etcd leads a cluster of its own, at revision $(etcdctl get probe -w json | jq -r .header.revision)"
         exit
       done
+      # the kubelet may only be slow
+      if [[ -e /etc/kubernetes/manifests/etcd.yaml && ! -e /var/lib/etcd/member ]] && systemctl is-active kubelet; then
+        echo "the kubelet can still start etcd without its data"
+        exit 1
+      fi
     output: {lacks: [a cluster of its own]}
 - name: delete
   force: true

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# For a run with your own --config. It judges results and not times, so a slow machine does not fail it; serial.yaml judges both.
+# For a run with your own --config. It has no timing expectations, so a busy machine can pass it; serial.yaml has them.
 version: 2
 summary: Two control planes join one after the other, however long it takes
 cluster:

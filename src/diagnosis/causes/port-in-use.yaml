@@ -7,7 +7,7 @@ signs:
   unless: ["[ERROR Port-<6443|10250|10257|10259>]"]
   says: Another process on {node} listens on etcd's ports, or the node lacks the address that it advertises
   repair:
-  - find it with `ss -ltnp 'sport = :2379 or sport = :2380'`, and stop it, unless it is the etcd of a cluster in use
+  - find it with `ss -ltnp 'sport = :2379 or sport = :2380'`. If a cluster uses it, check that this is the right machine; otherwise stop it
   - if nothing listens, check the node's advertise address. If only `apiServer.extraArgs` has a NAT address, add `--ignore-preflight-errors=Port-2379,Port-2380`
 - kubeadm: ["[ERROR Port-{port}]"]
   says: Another process on {node} listens on port {port}
@@ -17,5 +17,9 @@ signs:
 repair:
 - find it with `ss -ltnp 'sport = :{port}'`, and stop it or give it another port. If it is etcd, kube-apiserver or the kubelet of a cluster in use, leave it running, and check that this is the right machine
 - if nothing listens, check the node's advertise address
+procedure:
+- find it with `ss -ltnp 'sport = :{port}'`, and stop it or give it another port. If it is etcd, kube-apiserver or the kubelet of a cluster in use, leave it running, and check that this is the right machine
+- if nothing listens, check that `ip address` shows the node's advertise address (`localAPIEndpoint` or `--apiserver-advertise-address`)
+- if it does, nothing listens on 2379 and 2380, and `apiServer.extraArgs` has a different `advertise-address`, this is a bug of kubeadm since 1.37. Add `--ignore-preflight-errors=Port-2379,Port-2380`
 then: join
 reproduce: {run: mistakes/port-in-use}
