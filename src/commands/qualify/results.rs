@@ -14,6 +14,11 @@ pub(super) const CONFIRMATION_ROUNDS: usize = 3;
 const WORSE_FACTOR: usize = 3;
 /// A result that is less likely than this is not put down to chance.
 const SIGNIFICANCE_LEVEL: f64 = 0.05;
+/// The issues by which ledgers of joinder 0.5 and older name a known bug, each with the one that its workflows name.
+const CORRECTED_ISSUES: &[(&str, &str)] = &[(
+    "kubernetes/kubernetes#143432",
+    "kubernetes/kubernetes#143087",
+)];
 
 #[derive(Default)]
 pub(super) struct TestResults<'a> {
@@ -149,18 +154,27 @@ impl<'a> TestResults<'a> {
 
 /// Whether the same task or check has failed with the same error.
 fn is_same_failure(left: &Reason, right: &Reason) -> bool {
+    // The check of a known bug names its issue, and the run has matched its symptom.
+    if let Some(issue) = current_issue(left) {
+        return left.task_name() == right.task_name() && current_issue(right) == Some(issue);
+    }
     if left.check != right.check {
         return false;
     }
-    // The check of a known bug names its issue, and the run has matched its symptom.
-    let is_known_bug = left.known_bad_issue().is_some();
     // The text of a write gap is no error, but lists what each client has seen.
     let is_write_gap = left
         .check
         .check_id()
         .is_some_and(|check| check.is_write_gap());
 
-    is_known_bug || is_write_gap || stable_words(&left.actual) == stable_words(&right.actual)
+    is_write_gap || stable_words(&left.actual) == stable_words(&right.actual)
+}
+
+/// The issue of a known bug, whichever version of joinder has recorded it.
+fn current_issue(reason: &Reason) -> Option<String> {
+    let recorded = reason.known_bad_issue()?;
+    let correction = CORRECTED_ISSUES.iter().find(|(old, _)| *old == recorded);
+    Some(correction.map_or(recorded, |(_, current)| (*current).to_owned()))
 }
 
 /// The words of an error without those that have a digit, because times, addresses, IDs and nodes differ between rounds.

@@ -734,6 +734,27 @@ fn a_known_bug_of_both_sides_is_not_new_in_an_own_build() {
 }
 
 #[test]
+fn a_known_bug_is_not_new_because_its_reference_was_corrected() {
+    let with_bug = |version, task: &str, number: u32| {
+        let check = format!("{task} / known bad: kubernetes/kubernetes#{number}");
+        with_keys(
+            &ledger(&[(BUG_ONE, version, KnownBug)]),
+            &json!({"known": [reason(&check, "tocommit")]}),
+        )
+    };
+
+    for (old, new, new_task, conclusion) in [
+        (143_432, 143_087, "upgrade", Conclusion::NotAttempted),
+        (143_087, 143_432, "upgrade", Conclusion::NotAttempted),
+        (143_432, 143_087, "join", Conclusion::Failed),
+        (143_432, 138_403, "upgrade", Conclusion::Failed),
+    ] {
+        let rounds = with_bug(OLD, "upgrade", old) + &with_bug(NEW, new_task, new);
+        assert_eq!(page_of_ledger(&rounds).worst(), conclusion, "{rounds}");
+    }
+}
+
+#[test]
 fn an_error_is_the_same_on_other_nodes_and_after_other_times() {
     let failed_with = |version, error| {
         with_keys(
