@@ -345,6 +345,28 @@ mod tests {
     }
 
     #[test]
+    fn each_test_has_a_plan_whichever_version_its_workflow_names() {
+        let cluster = ClusterOptions {
+            image: Some("initial".into()),
+            ..ClusterOptions::default()
+        };
+
+        for minor in [33, 38, 40] {
+            let (new, old) = (&Version::new(1, minor, 9), &Version::new(1, minor - 1, 9));
+            let versions = Some(VersionPair { new, old });
+            for test in load_tests(versions, &cluster, &Durations::default()).expect("valid") {
+                let initial = if test.upgrades_old_to_new { old } else { new };
+
+                let spec = test.describe_run(&format!("v{initial}"), cluster.clone());
+
+                if let Err(error) = spec.plan() {
+                    panic!("{}: {error}", spec.command());
+                }
+            }
+        }
+    }
+
+    #[test]
     fn the_old_version_runs_a_fixed_bug_only_if_its_minor_version_had_it() {
         for (workflow, old_minor, is_needed) in [
             ("bugs/add-answer-lost", 31, true),

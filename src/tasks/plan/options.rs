@@ -58,6 +58,8 @@ pub struct ClusterFlags {
     pub kubernetes: Option<String>,
     /// The same for the variable `etcd`, and `cluster.etcd.version`.
     pub etcd_version: Option<String>,
+    /// Whether `--image` decides the version of Kubernetes.
+    pub has_image: bool,
     /// Mounts for all nodes. Relative paths begin in the current directory.
     pub volumes: Vec<String>,
     /// Replaces a path in `cluster.kubeadm`.
