@@ -13,6 +13,7 @@ use super::difference::{Difference, collect_variants, list_differences};
 use super::edit::{Edit, compare};
 use super::example::Example;
 use super::grouping::{Part, group_by_edit, is_large_share};
+use super::new_tag::{find_new_tags, without_new_tags};
 use super::observation::{Observations, Outcome, Subject};
 use super::release::Release;
 
@@ -87,6 +88,13 @@ impl Change {
             .iter()
             .filter(move |own| Some(own.edit.to_replacement()) == replacement)
             .flat_map(|own| &own.subjects)
+    }
+
+    /// Whether this change has the edit, or the new tag of an image from which it follows.
+    fn explains(&self, edit: &Edit) -> bool {
+        let own_edits = self.edits.iter().map(|located| &located.edit);
+        let tags: Vec<_> = own_edits.flat_map(find_new_tags).collect();
+        self.list_subjects_of(edit).next().is_some() || without_new_tags(edit, &tags).is_none()
     }
 
     /// Whether it lets others read a private key.
@@ -248,7 +256,7 @@ impl ChangeBuilder<'_> {
     fn find_extended_change(&self, edits: &[LocatedEdit]) -> Option<String> {
         let extended = self.listed.iter().find(|change| {
             let mut edits = edits.iter();
-            edits.all(|own| change.list_subjects_of(&own.edit).next().is_some())
+            edits.all(|own| change.explains(&own.edit))
         });
         extended.map(|change| change.id.clone())
     }

@@ -240,22 +240,50 @@ mod tests {
         assert_eq!(report.conclusion(), Conclusion::Inconclusive);
     }
 
+    fn with_field(file: &str, field: &str, value: &str) -> BuildResults {
+        let fields = Fields::from([(field.to_owned(), vec![value.to_owned()])]);
+        let observation = Observation {
+            outcome: Outcome::Exited(0),
+            documents: vec![(Subject::File(file.to_owned()), fields)],
+            ..Observation::default()
+        };
+        BuildResults {
+            observations: [("init".to_owned(), observation)].into(),
+            ..BuildResults::default()
+        }
+    }
+
+    #[test]
+    fn a_listed_tag_in_another_field_is_no_further_change() {
+        let directory = tempfile::tempdir().unwrap();
+        let [old, new] = ["old", "new"].map(|run| steps_path(directory.path(), run));
+
+        for (field, before, after, count) in [
+            ("etcd.local.imageTag", "3.7.0-0", "3.7.3-0", 1),
+            ("pulled", "b.test/etcd:3.7.0-0", "b.test/etcd:3.7.3-0", 1),
+            ("etcd.local.imageTag", "3.7.0-0", "3.7.4-0", 2),
+        ] {
+            let mut report = DiffReport::new(
+                &with_field("/etcd.yaml", "image", "a.test/etcd:3.7.0-0"),
+                &with_field("/etcd.yaml", "image", "a.test/etcd:3.7.3-0"),
+            );
+            store::save(&old, &with_field("cp1:/b", field, before).observations).unwrap();
+            store::save(&new, &with_field("cp1:/b", field, after).observations).unwrap();
+
+            report.add_steps("test", &old, &new);
+
+            let summary = report.summary();
+            assert!(summary.contains(&format!("changes: {count}")), "{summary}");
+        }
+    }
+
     #[test]
     fn the_same_edit_in_a_further_file_is_listed_but_is_no_further_change() {
         let directory = tempfile::tempdir().unwrap();
         let [old, new] = ["old", "new"].map(|run| steps_path(directory.path(), run));
         let observe = |file: &str, user: &str, usage: &str| {
             let field = format!("users[{user}].user.client-certificate-data.keyUsage");
-            let fields = Fields::from([(field, vec![usage.to_owned()])]);
-            let observation = Observation {
-                outcome: Outcome::Exited(0),
-                documents: vec![(Subject::File(file.to_owned()), fields)],
-                ..Observation::default()
-            };
-            BuildResults {
-                observations: [("init".to_owned(), observation)].into(),
-                ..BuildResults::default()
-            }
+            with_field(file, &field, usage)
         };
         let mut report = DiffReport::new(
             &observe("/a.conf", "a", "x y"),
