@@ -245,7 +245,8 @@ use_openrc() {
   hide_path /compare/bin/systemctl
   hide_path /usr/bin/systemctl
   for name in openrc rc-service rc-update; do
-    printf '#!/bin/sh\necho %s "$*" >>%s\n' "$name" "$RECORD/services" >"/compare/bin/$name"
+    # As with systemctl, a question is no effect.
+    printf '#!/bin/sh\ncase $* in show* | *status) ;; *) echo %s "$*" >>%s ;; esac\n' "$name" "$RECORD/services" >"/compare/bin/$name"
     chmod +x "/compare/bin/$name"
     undo rm "/compare/bin/$name"
   done
