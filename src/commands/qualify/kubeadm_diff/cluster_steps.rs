@@ -311,18 +311,7 @@ mod tests {
     fn a_listed_change_only_hides_the_same_change_of_the_same_file() {
         let directory = tempfile::tempdir().unwrap();
         let [old, new] = ["old", "new"].map(|run| steps_path(directory.path(), run));
-        let with_mode = |file: &str, mode: &str| {
-            let fields = Fields::from([("(mode)".to_owned(), vec![mode.to_owned()])]);
-            let observation = Observation {
-                outcome: Outcome::Exited(0),
-                documents: vec![(Subject::File(file.to_owned()), fields)],
-                ..Observation::default()
-            };
-            BuildResults {
-                observations: [("init".to_owned(), observation)].into(),
-                ..BuildResults::default()
-            }
-        };
+        let with_mode = |file: &str, mode: &str| with_field(file, "(mode)", mode);
         let mut report = DiffReport::new(
             &with_mode("/etcd.yaml", "0600"),
             &with_mode("/etcd.yaml", "0644"),

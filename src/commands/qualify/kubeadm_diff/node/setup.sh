@@ -245,7 +245,7 @@ use_openrc() {
   hide_path /compare/bin/systemctl
   hide_path /usr/bin/systemctl
   for name in openrc rc-service rc-update; do
-    # As with systemctl, a question is no effect.
+    # As with systemctl, read-only calls are not recorded.
     printf '#!/bin/sh\ncase $* in show* | *status) ;; *) echo %s "$*" >>%s ;; esac\n' "$name" "$RECORD/services" >"/compare/bin/$name"
     chmod +x "/compare/bin/$name"
     undo rm "/compare/bin/$name"
