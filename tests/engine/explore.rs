@@ -323,6 +323,35 @@ async fn a_bug_that_the_other_version_has_too_is_not_new() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_finding_is_not_new_before_the_other_version_was_tried() {
+    let buggy = || FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 });
+
+    for (other, label, exit_code) in [
+        (buggy(), "(also in v1.35.0)", ResultCode::Inconclusive),
+        (FakeRunner::default(), "(new)", ResultCode::Failed),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let first = buggy();
+        let stopped_at_once = FakeRunner {
+            stops_in_run: Some(1),
+            stop: first.stop.clone(),
+            ..FakeRunner::default()
+        };
+
+        let stopped = search(folder.path(), &first, Some(&stopped_at_once)).await;
+        let continued = search(folder.path(), &buggy(), Some(&other)).await;
+
+        let stopped = stopped.unwrap();
+        assert_contains(&stopped.summary, "(not yet tried with v1.35.0)");
+        assert_contains(&stopped.summary, "the same command continues the search");
+        assert_eq!(stopped.exit_code(), ResultCode::Inconclusive);
+        let continued = continued.unwrap();
+        assert_contains(&continued.summary, label);
+        assert_eq!(continued.exit_code(), exit_code);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_search_that_is_stopped_in_any_run_continues_to_the_same_result() {
     let buggy = || FakeRunner::with(Behavior::PromotesOnce { exit_code: 1 });
     let uninterrupted = buggy();

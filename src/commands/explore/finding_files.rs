@@ -28,6 +28,7 @@ impl Novelty<'_> {
             Self::New => "new".to_owned(),
             Self::Known(workflow) => format!("known as {workflow}"),
             Self::UndecidedIn(version) => format!("undecided with {version}"),
+            Self::NotTriedIn(version) => format!("not yet tried with {version}"),
             Self::AlsoIn(version) => format!("also in {version}"),
         }
     }
@@ -191,7 +192,7 @@ impl Progress<'_> {
         ]);
 
         let mut text = format!("{} trials: {by_status}", self.trials.len());
-        if self.trials.is_empty() || counts.not_tried + counts.failed_unconfirmed > 0 {
+        if self.trials.is_empty() || self.has_work_left() {
             text.insert_str(0, "The search is incomplete. ");
         }
         if let Some(reason) = self.why_api_calls_were_not_recorded() {
@@ -223,9 +224,7 @@ impl Progress<'_> {
         }
         let _ = writeln!(text, "\n{}", self.describe_counts());
 
-        let counts = self.count_trials();
-        let has_work_left = counts.not_tried > 0 || counts.failed_unconfirmed > 0;
-        if has_work_left {
+        if self.has_work_left() {
             text += "the same command continues the search\n";
         } else if !self.undecided_trials().is_empty() || self.has_undecided_comparison() {
             text += "the same command repeats the undecided trials\n";
@@ -234,6 +233,15 @@ impl Progress<'_> {
         let page = self.folder.path().join(PAGE_FILE);
         let _ = write!(text, "the result is in {}", page.display());
         text
+    }
+
+    fn has_work_left(&self) -> bool {
+        let counts = self.count_trials();
+        let awaits_comparison = self
+            .findings
+            .iter()
+            .any(|finding| matches!(self.novelty(finding), Novelty::NotTriedIn(_)));
+        counts.not_tried > 0 || counts.failed_unconfirmed > 0 || awaits_comparison
     }
 
     fn has_undecided_comparison(&self) -> bool {

@@ -70,7 +70,7 @@ impl Progress<'_> {
         match self.novelty(finding) {
             Novelty::New => "fail",
             Novelty::Known(_) => "known",
-            Novelty::AlsoIn(_) | Novelty::UndecidedIn(_) => "inconclusive",
+            Novelty::AlsoIn(_) | Novelty::UndecidedIn(_) | Novelty::NotTriedIn(_) => "inconclusive",
         }
     }
 

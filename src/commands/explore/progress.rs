@@ -38,6 +38,8 @@ pub(super) enum Novelty<'a> {
     AlsoIn(&'a str),
     /// Its runs with this other version have shown neither the bug nor its absence.
     UndecidedIn(&'a str),
+    /// The search has ended before it came to this other version.
+    NotTriedIn(&'a str),
 }
 
 /// A subject whose good runs are in the journal.
@@ -218,15 +220,19 @@ impl<'a> Progress<'a> {
             return known.filter(|_| !may_hide_new_bug).unwrap_or(Novelty::New);
         };
 
-        let mut novelty = known.unwrap_or(Novelty::AlsoIn(&other.version));
-        for suspect in &unexplained {
-            match self.result_with_other_version(suspect) {
-                Comparison::NotTried | Comparison::NotSeen => return Novelty::New,
-                Comparison::Undecided => novelty = Novelty::UndecidedIn(&other.version),
-                Comparison::SameBug => {}
-            }
+        let comparisons: Vec<Comparison> = unexplained
+            .iter()
+            .map(|suspect| self.result_with_other_version(suspect))
+            .collect();
+        if comparisons.contains(&Comparison::NotSeen) {
+            Novelty::New
+        } else if comparisons.contains(&Comparison::NotTried) {
+            Novelty::NotTriedIn(&other.version)
+        } else if comparisons.contains(&Comparison::Undecided) {
+            Novelty::UndecidedIn(&other.version)
+        } else {
+            known.unwrap_or(Novelty::AlsoIn(&other.version))
         }
-        novelty
     }
 
     /// Returns the known bug that explains a suspect. For a user's build, the bug's workflow must also have the same
@@ -385,6 +391,7 @@ impl<'a> Progress<'a> {
                 // Not even the other version excuses damage.
                 _ if self.findings[index].example.symptom.has_damage() => Conclusion::Failed,
                 Novelty::AlsoIn(_) | Novelty::UndecidedIn(_) => Conclusion::Inconclusive,
+                Novelty::NotTriedIn(_) => Conclusion::Unfinished,
             },
         }
     }
