@@ -34,7 +34,7 @@ tasks:
     script: |
       export KUBECONFIG=/etc/kubernetes/admin.conf
       kubectl -n kube-system get configmap kubeadm-config -o yaml |
-        sed 's/^\( *\)dataDir: .*/&\n\1extraArgs: [{name: snapshot-count, value: "9999"}]/' | kubectl apply -f -
+        sed 's/^\( *\)dataDir: .*/&\n\1extraEnvs: [{name: UPGRADED, value: "1"}]/' | kubectl apply -f -
 - name: upgrade
   timeout: 10m
   exec:

@@ -12,7 +12,7 @@ summary: After a failed upgrade, kubeadm rolls back the data of one etcd member,
 vars: {kubernetes: v1.37.3}
 cluster:
   name: rollback-loss
-  kubernetes: v1.36
+  kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 3
   kubeadm: |
     kind: UpgradeConfiguration
@@ -30,6 +30,14 @@ tasks:
 - name: join
   timeout: 5m
   join: {}
+- name: change etcd's manifest
+  # as an upgrade to another version of etcd does
+  exec:
+    nodes: cp1
+    script: |
+      export KUBECONFIG=/etc/kubernetes/admin.conf
+      kubectl -n kube-system get configmap kubeadm-config -o yaml |
+        sed 's/^\( *\)dataDir: .*/&\n\1extraEnvs: [{name: UPGRADED, value: "1"}]/' | kubectl apply -f -
 # kubeadm lists the members and then checks their status: once before its backup, and once after etcd's restart. Each list is held
 # until the partition is in place, because the check follows within milliseconds.
 - name: the third will be cut off

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # regression: kubernetes/kubernetes#138403
 # good: kubernetes v1.36.3
-# bad: kubernetes v1.34.4
+# bad: kubernetes v1.31.4, v1.34.4
 #
 # One of three control planes loses its network while kubeadm restarts the etcd of another one. As soon as that runs again, two of three
 # members are a majority. Affected versions of kubeadm want all three to answer: they take the cluster for dead, roll etcd back, and end with an error.
@@ -36,9 +36,9 @@ tasks:
     script: |
       export KUBECONFIG=/etc/kubernetes/admin.conf
       kubectl -n kube-system get configmap kubeadm-config -o yaml |
-        sed 's/^\( *\)dataDir: .*/&\n\1extraArgs: [{name: snapshot-count, value: "9999"}]/' | kubectl apply -f -
+        sed 's/^\( *\)dataDir: .*/&\n\1extraEnvs: [{name: UPGRADED, value: "1"}]/' | kubectl apply -f -
 - name: upgrade
-  description: kubeadm before 1.31.6 and 1.32.2 ignores `etcdAPICall`, and its retries of two minutes each take up to 45 minutes
+  description: kubeadm before 1.31.6 and 1.32.2 ignores `etcdAPICall`, and its twenty attempts take 48 minutes
   timeout: '{{ if lt .vars.kubernetes "v1.33" }}1h{{ else }}15m{{ end }}'
   upgrade: {to: "{{ .vars.kubernetes }}", nodes: first}
   faults:
