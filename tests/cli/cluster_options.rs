@@ -198,3 +198,56 @@ fn a_dry_run_shows_which_upgrade_takes_shortcuts() {
         );
     }
 }
+
+#[test]
+fn an_image_does_not_excuse_what_the_version_in_the_file_cannot_do() {
+    let dir = tempfile::tempdir().unwrap();
+    let old_cluster = "version: 2\ncluster: {kubernetes: v1.30, controlPlanes: 3}\ntasks:\n- {name: init, init: {}}\n";
+
+    for (task, reason) in [
+        ("upgrade: {to: v1.32}", "one minor version at a time"),
+        ("join: {order: staged}", "staged"),
+    ] {
+        let workflow = format!("{old_cluster}- {{name: last, {task}}}\n");
+        fs::write(dir.path().join("a.yaml"), workflow).unwrap();
+
+        let output = joinder_in(&dir, "run a.yaml --image mine:1 --dry-run");
+
+        assert_exit_code(&output, 3);
+        assert_contains(&stderr_of(&output), reason);
+    }
+}
+
+#[test]
+fn what_a_version_cannot_run_can_be_skipped() {
+    for (arguments, skipped) in [
+        ("join/staged join/first --kubernetes v1.32", "staged"),
+        ("faults/manifests join/first --kubernetes 1.30.3", "faults/"),
+    ] {
+        let refused = joinder_in(".", &format!("run {arguments} --list"));
+        let listed = joinder_in(".", &format!("run {arguments} --skip {skipped} --list"));
+        let all_skipped = joinder_in(".", &format!("run {arguments} --skip / --list"));
+
+        assert_exit_code(&refused, 3);
+        assert_exit_code(&listed, 0);
+        assert_eq!(stdout_of(&listed), "join/first\n");
+        assert_exit_code(&all_skipped, 2);
+        assert_contains(&stderr_of(&all_skipped), "leaves no case");
+    }
+}
+
+#[test]
+fn a_version_that_leaves_nothing_to_upgrade_gets_a_warning() {
+    for (flags, has_warning) in [
+        ("--kubernetes v1.37.3", true),
+        ("--kubernetes 1.38.0-rc.0", true),
+        ("--kubernetes v1.37.3 --var to=v1.38.0-rc.0", false),
+        ("--kubernetes 1.30 --var to=1.31", false),
+    ] {
+        let output = joinder_in(".", &format!("run lifecycle/upgrade {flags} --dry-run"));
+
+        assert_exit_code(&output, 0);
+        let text = stdout_of(&output) + &stderr_of(&output);
+        assert_eq!(text.contains("not from v1.36"), has_warning, "{text}");
+    }
+}

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# For a run with your own --config. It has no timing expectations, so a busy machine can pass it; serial.yaml has them.
+# For a run with your own --config, which a busy machine should not fail. serial.yaml also limits the times.
 version: 2
-summary: Two control planes join one after the other, however long it takes
+summary: Two control planes join one after the other, without timing expectations
 cluster:
   kubernetes: "{{ resolve `default` }}"
   controlPlanes: 3

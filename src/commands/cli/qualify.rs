@@ -587,7 +587,7 @@ fn describe_remaining_work(
     let _ = writeln!(text, "budget: {budget}");
     let _ = writeln!(
         text,
-        "time:   about {minutes} min for the tests below with one job, by recorded or estimated times"
+        "time:   about {minutes} min if the tests below run one after the other, by recorded or estimated times"
     );
     let _ = writeln!(text, "next:   {}\n", describe_next_round(comparison));
 
@@ -605,7 +605,7 @@ fn describe_estimate(comparison: &Comparison) -> String {
     let mut tests = comparison.tests().to_vec();
     tests.retain(|test| !comparison.has_begun(test));
     format!(
-        "{} of {} tests are left, which take about {} min with one job. Ctrl-C or --budget ends this earlier, and the same command continues",
+        "{} of {} tests are left, which take about {} min one after the other. Ctrl-C or --budget ends this earlier, and the same command continues",
         tests.len(),
         comparison.tests().len(),
         count_minutes(qualify::expected_time(&tests))

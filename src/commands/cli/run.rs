@@ -310,6 +310,7 @@ fn run_options(
     let mut options = RunOptions {
         plan_options: PlanOptions {
             cases: args.select.cases.clone(),
+            skipped: args.select.skip.clone(),
             // The folder that a workflow's own commands see.
             artifacts: artifacts_for_templates(args, style, run_id),
             ..cluster.plan_options(&args.vars.vars)?

@@ -19,39 +19,43 @@ pub(super) fn load_selected_cases(
     // `plan_options` has the filters of `--case` too, so only the selected cases are planned.
     let files = load_workflows(paths, plan_options)?;
     check_filters(&selection.cases, &files)?;
+    let unmatched_skip = selection
+        .skip
+        .iter()
+        .find(|text| !files.iter().any(|file| has_file_or_case_with(file, text)));
 
-    let plans: Vec<Plan> = files
+    let mut plans: Vec<Plan> = files
         .into_iter()
         .flat_map(|file| file.contents.plans)
         .collect();
-    if plans.is_empty() {
+    if plans.is_empty() && !selection.cases.is_empty() {
         let filters: Vec<String> = selection.cases.iter().map(ToString::to_string).collect();
         let message = format!("no case matches --case '{}'", filters.join("' --case '"));
         return Err(UsageError(message).into());
     }
+    if let Some(text) = unmatched_skip {
+        let message = format!("--skip {text:?} matches no case; --list shows their names");
+        return Err(UsageError(message).into());
+    }
 
-    let plans = without_skipped(plans, &selection.skip)?;
+    plans.retain(|plan| !selection.skip.iter().any(|text| has_text(plan, text)));
+    if plans.is_empty() {
+        return Err(UsageError("--skip leaves no case to run".to_owned()).into());
+    }
     match selection.partition {
         Some(partition) => Ok(partition.select(plans)),
         None => Ok(plans),
     }
 }
 
-fn without_skipped(mut plans: Vec<Plan>, texts: &[String]) -> Result<Vec<Plan>, UsageError> {
-    let has_text = |plan: &Plan, text: &str| plan.file.contains(text) || plan.case.contains(text);
-    for text in texts {
-        if !plans.iter().any(|plan| has_text(plan, text)) {
-            return Err(UsageError(format!(
-                "--skip {text:?} matches no case; --list shows their names"
-            )));
-        }
-    }
+fn has_text(plan: &Plan, text: &str) -> bool {
+    plan.file.contains(text) || plan.case.contains(text)
+}
 
-    plans.retain(|plan| !texts.iter().any(|text| has_text(plan, text)));
-    if plans.is_empty() {
-        return Err(UsageError("--skip leaves no case to run".to_owned()));
-    }
-    Ok(plans)
+/// A skipped file that is not valid has no cases.
+fn has_file_or_case_with(file: &WorkflowFile, text: &str) -> bool {
+    let plans = &file.contents.plans;
+    file.path.display().to_string().contains(text) || plans.iter().any(|plan| has_text(plan, text))
 }
 
 /// Checks that each `AXIS=VALUE` in the filters of `--case` occurs in the matrix of some file.

@@ -87,8 +87,8 @@ impl Test {
         let mut vars = self.vars.clone();
         if self.has_kubernetes_variable {
             vars.push((VERSION_VAR.to_owned(), version.to_owned()));
-        } else if cluster.config.is_some() {
-            // Otherwise the test would be planned for the version in that file.
+        } else if cluster.config.is_some() || self.has_upgrade_step {
+            // Otherwise the test would be planned for the version in that file, or in its workflow.
             cluster.kubernetes = Some(version.to_owned());
         }
         if !self.has_upgrade_step && !self.upgrades_old_to_new {

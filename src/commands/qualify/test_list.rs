@@ -206,6 +206,14 @@ fn applies_to(versions: VersionPair<'_>, plan: &Plan, setup: Setup, since: Joind
     if since >= V0_4 && versions.new.min(versions.old).minor < OLDEST_MINOR_OF_V0_4 {
         return false;
     }
+    let can_run = |version: &Version| {
+        plan.check_supported_by(&format!("v{version}"), None)
+            .is_ok()
+    };
+    if !can_run(versions.old) || !can_run(versions.new) {
+        return false;
+    }
+
     match setup {
         EachVersion => true,
         OldToNew => versions.allows_upgrade(),
@@ -345,22 +353,25 @@ mod tests {
     }
 
     #[test]
-    fn each_test_has_a_plan_whichever_version_its_workflow_names() {
+    fn each_test_can_run_with_both_versions_whichever_its_workflow_names() {
         let cluster = ClusterOptions {
             image: Some("initial".into()),
             ..ClusterOptions::default()
         };
 
-        for minor in [33, 38, 40] {
+        for minor in [31, 38] {
             let (new, old) = (&Version::new(1, minor, 9), &Version::new(1, minor - 1, 9));
             let versions = Some(VersionPair { new, old });
             for test in load_tests(versions, &cluster, &Durations::default()).expect("valid") {
-                let initial = if test.upgrades_old_to_new { old } else { new };
+                let new_initial = if test.upgrades_old_to_new { old } else { new };
+                for initial in [old, new_initial] {
+                    let spec = test.describe_run(&format!("v{initial}"), cluster.clone());
 
-                let spec = test.describe_run(&format!("v{initial}"), cluster.clone());
+                    let plan = spec.plan();
 
-                if let Err(error) = spec.plan() {
-                    panic!("{}: {error}", spec.command());
+                    let plan = plan.unwrap_or_else(|error| panic!("{}: {error}", spec.command()));
+                    let support = plan.check_supported_by(&format!("v{initial}"), None);
+                    assert!(support.is_ok(), "{}: {support:?}", spec.command());
                 }
             }
         }

@@ -144,7 +144,6 @@ impl ClusterOptions {
             cluster: ClusterFlags {
                 kubernetes: self.kubernetes.clone(),
                 etcd_version: self.etcd_version.clone(),
-                has_image: self.image.is_some(),
                 volumes: self.volume.clone(),
                 config: config.map(Arc::new),
                 endpoint: self.endpoint,

@@ -68,9 +68,17 @@ pub(crate) fn load_workflows(
     let mut problems = Vec::new();
     let mut files = Vec::new();
     for path in expand_folders(paths, &mut problems) {
+        let name = path.display().to_string();
+        let is_skipped = options.skipped.iter().any(|text| name.contains(text));
+
         // This plans files in joinder's own language as well as those in kinder's.
         match plan_file_or_example(&path, options) {
             Ok(contents) => files.push(WorkflowFile { path, contents }),
+            // Such as an example that needs a newer version than that of `--kubernetes`.
+            Err(_) if is_skipped => files.push(WorkflowFile {
+                path,
+                contents: PlannedFile::default(),
+            }),
             Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),
         }
     }

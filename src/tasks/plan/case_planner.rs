@@ -138,9 +138,8 @@ pub(super) fn plan_case(
     }
     let standalone = standalone_workflow(root, &workflow.cluster, &topology.spec);
     upgrades::extend_default_timeouts(&mut workflow.tasks, &standalone, &topology);
-    let known_spec = without_overridden_version(&topology.spec, &inputs.cluster);
     if !inputs.cluster.options.is_recorded {
-        check_tasks_and_selectors(&workflow, &topology, &known_spec, &mut findings);
+        check_tasks_and_selectors(&workflow, &topology, &mut findings);
     }
     warn_of_other_version_in_image(&workflow.cluster, &topology.spec, &mut findings);
     warn_of_lost_upgrade(&workflow, &topology.spec, &mut findings);
@@ -186,9 +185,7 @@ pub(super) fn plan_case(
         line_warnings,
         config,
     };
-    if let Some(version) = &known_spec.kubernetes {
-        check_supported_by_kubernetes(&plan, version, &mut findings);
-    }
+    check_supported_by_kubernetes(&plan, &mut findings);
     Ok(plan)
 }
 
@@ -217,26 +214,16 @@ fn check_settings(workflow: &Workflow, findings: &mut Findings<'_>) {
     client_load::check_load(&workflow.load, findings);
 }
 
-/// The version in the image of `--image` is not known yet. The run checks the plan against it, before the first container.
-fn without_overridden_version(spec: &ClusterSpec, inputs: &ClusterInputs<'_>) -> ClusterSpec {
-    let mut spec = spec.clone();
-    if inputs.options.cluster.has_image {
-        spec.kubernetes = None;
-    }
-    spec
-}
-
 fn check_tasks_and_selectors(
     workflow: &Workflow,
     topology: &Topology,
-    spec: &ClusterSpec,
     findings: &mut Findings<'_>,
 ) {
     let tasks = &workflow.tasks;
     cluster_checks::check_selected_nodes(&workflow.cluster, topology, tasks, findings);
     known_bad::check_entries(&workflow.known_bad, tasks, findings);
     check_join_flags(tasks, &workflow.known_bad, &KeyPath::default(), findings);
-    task_checker::check_tasks(tasks, topology, spec, &workflow.load, findings);
+    task_checker::check_tasks(tasks, topology, &topology.spec, &workflow.load, findings);
 }
 
 /// Only the tag is known here. The run also compares the image's contents.
@@ -257,19 +244,22 @@ fn warn_of_other_version_in_image(
     }
 }
 
-/// A flag can give the cluster the very version that the workflow upgrades to.
+/// A flag can give the cluster the very version that the workflow upgrades to, or a later one.
 fn warn_of_lost_upgrade(workflow: &Workflow, planned: &ClusterSpec, findings: &mut Findings<'_>) {
     let (Some(written), Some(planned)) = (&workflow.cluster.kubernetes, &planned.kubernetes) else {
         return;
     };
-    let minor = kubernetes_minor(planned);
-    if minor == kubernetes_minor(written) {
+    let written_minor = kubernetes_minor(written);
+    let planned_minor = kubernetes_minor(planned);
+    if planned_minor == written_minor {
         return;
     }
+    let is_reached =
+        |target| target == planned_minor || (written_minor < target && target < planned_minor);
 
     for (index, task) in workflow.tasks.iter().enumerate() {
         if let Step::Upgrade(upgrade) = &task.step
-            && kubernetes_minor(&upgrade.to) == minor
+            && is_reached(kubernetes_minor(&upgrade.to))
         {
             let message = format!(
                 "this upgrades from {planned} to {}, not from {written}: the version on the command line is the one that the cluster starts with",
@@ -463,8 +453,11 @@ impl TaskNumbering {
     }
 }
 
-/// Checks that the oldest release that fits this version can carry out the plan.
-fn check_supported_by_kubernetes(plan: &Plan, version: &str, findings: &mut Findings<'_>) {
+/// If the file names a version of Kubernetes, checks that the oldest release that fits it can carry out the plan.
+fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
+    let Some(version) = &plan.cluster.kubernetes else {
+        return;
+    };
     let Ok(request) = VersionRequest::parse(version) else {
         return;
     };

@@ -34,6 +34,8 @@ pub struct PlanOptions {
     pub vars: Vec<(String, String)>,
     /// `--case`: plan only these; empty: all.
     pub cases: Vec<CaseFilter>,
+    /// `--skip`: a file whose path contains one of these need not be valid.
+    pub skipped: Vec<String>,
     /// joinder's own environment.
     pub env: BTreeMap<String, String>,
     /// Looks versions up for `resolve`.
@@ -58,8 +60,6 @@ pub struct ClusterFlags {
     pub kubernetes: Option<String>,
     /// The same for the variable `etcd`, and `cluster.etcd.version`.
     pub etcd_version: Option<String>,
-    /// Whether `--image` decides the version of Kubernetes.
-    pub has_image: bool,
     /// Mounts for all nodes. Relative paths begin in the current directory.
     pub volumes: Vec<String>,
     /// Replaces a path in `cluster.kubeadm`.
