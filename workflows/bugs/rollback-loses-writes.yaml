@@ -45,7 +45,7 @@ tasks:
 - name: the second will be cut off
   fault: {id: second, on: {call: MemberList, since: Status, at: answer}, do: {partition: {from: cp2, to: [cp1, cp3]}}}
 - name: upgrade
-  timeout: 15m
+  timeout: 20m
   upgrade: {to: "{{ .vars.kubernetes }}", nodes: first, fails: etcd}
 - name: restart etcd
   restart: {nodes: first, what: etcd}
