@@ -30,6 +30,7 @@ jobs:
         - examples install
         - examples join
         - examples kinder
+        - examples legacy
         - examples lifecycle
         - examples mistakes
         - examples oracle

@@ -15,7 +15,7 @@ use std::{env, io};
 const SCHEMA: &str = "schema/workflow.v2.json";
 
 /// Example workflows that `joinder run join/parallel` finds in any folder.
-const EXAMPLES: [&str; 10] = [
+const EXAMPLES: [&str; 11] = [
     "bugs",
     "capi",
     "cluster",
@@ -23,6 +23,7 @@ const EXAMPLES: [&str; 10] = [
     "explore",
     "faults",
     "join",
+    "legacy",
     "lifecycle",
     "mistakes",
     "oracle",

@@ -252,13 +252,14 @@ fn run_arguments_in(text: &str) -> BTreeSet<&str> {
 
 #[test]
 fn every_shown_run_of_an_example_can_be_planned() {
-    const FOLDERS: [&str; 9] = [
+    const FOLDERS: [&str; 10] = [
         "bugs/",
         "capi/",
         "cluster/",
         "etcd/",
         "faults/",
         "join/",
+        "legacy/",
         "mistakes/",
         "oracle/",
         "workflows/",

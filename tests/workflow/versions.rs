@@ -13,11 +13,11 @@ use crate::files::files_below;
 const PINNED: [&str; 4] = [
     // It turns off a feature gate that later versions do not have.
     "capi/node-before-etcd.yaml",
-    // Only kubeadm 1.31 and older can add a member as a voter.
-    "join/learner-mode.yaml",
     // These are parts of upgrades.
     "kinder/check-upgraded-tasks.yaml",
     "kinder/upgrade-artifacts-tasks.yaml",
+    // Only kubeadm 1.31 and older can add a member as a voter.
+    "legacy/learner-mode.yaml",
 ];
 
 /// The minor versions of Kubernetes outside of a workflow's comments.
