@@ -237,6 +237,45 @@ fn what_a_version_cannot_run_can_be_skipped() {
 }
 
 #[test]
+fn one_refused_case_of_a_matrix_can_be_skipped() {
+    for (arguments, count) in [
+        ("lifecycle/resize --kubernetes v1.32 --skip staged", 2),
+        ("join/matrix --kubernetes 1.30.3 --skip order=staged", 40),
+    ] {
+        let listed = joinder_in(".", &format!("run {arguments} --list"));
+        let all_skipped = joinder_in(".", &format!("run {arguments} --case order=staged --list"));
+
+        assert_exit_code(&listed, 0);
+        assert_eq!(stdout_of(&listed).lines().count(), count);
+        assert!(!stdout_of(&listed).contains("staged"));
+        assert_exit_code(&all_skipped, 2);
+        assert_contains(&stderr_of(&all_skipped), "leaves no case");
+    }
+}
+
+#[test]
+fn a_variable_of_a_skipped_file_is_accepted() {
+    for arguments in [
+        "lifecycle/upgrade --kubernetes v1.30 --var to=v1.37",
+        "lifecycle/upgrade-etcd --kubernetes v1.37 --var etcd=3.6",
+    ] {
+        let command = format!("run join/first {arguments} --skip upgrade --list");
+
+        let output = joinder_in(".", &command);
+
+        assert_exit_code(&output, 0);
+        assert_eq!(stdout_of(&output), "join/first\n");
+    }
+}
+
+#[test]
+fn a_group_of_joins_runs_with_a_current_version() {
+    for arguments in ["join/ --kubernetes v1.37", "cluster/ --kubernetes 1.36.3"] {
+        assert_exit_code(&joinder_in(".", &format!("run {arguments} --list")), 0);
+    }
+}
+
+#[test]
 fn a_version_that_leaves_nothing_to_upgrade_gets_a_warning() {
     for (flags, has_warning) in [
         ("--kubernetes v1.37.3", true),

@@ -159,9 +159,10 @@ fn format_examples(name_heading: &str, examples: &[Example]) -> String {
 }
 
 fn format_legend(examples: &[Example]) -> String {
-    let mut legend = "\nTIME is for all cases, on 2 cores.".to_owned();
+    let mut legend =
+        "\nTIME is for all cases, on 2 cores; slow ones need twice as long.".to_owned();
     if examples.iter().any(|example| !example.is_time_measured) {
-        legend += " With ?, it is only estimated, and may be much longer.";
+        legend += "\nWith ?, it is only estimated, and may be much longer.";
     }
     if examples.iter().any(|example| !example.needs.is_empty()) {
         legend += "\njoinder downloads the releases of Kubernetes and etcd that an example needs.";

@@ -16,19 +16,22 @@ pub(super) fn load_selected_cases(
     plan_options: &PlanOptions,
     selection: &SelectArgs,
 ) -> anyhow::Result<Vec<Plan>> {
-    // `plan_options` has the filters of `--case` too, so only the selected cases are planned.
+    // `plan_options` has `--case` and `--skip` too, so only the selected cases are planned.
     let files = load_workflows(paths, plan_options)?;
     check_filters(&selection.cases, &files)?;
     let unmatched_skip = selection
         .skip
         .iter()
         .find(|text| !files.iter().any(|file| has_file_or_case_with(file, text)));
+    let has_skipped_case = files
+        .iter()
+        .any(|file| !file.contents.skipped_cases.is_empty());
 
     let mut plans: Vec<Plan> = files
         .into_iter()
         .flat_map(|file| file.contents.plans)
         .collect();
-    if plans.is_empty() && !selection.cases.is_empty() {
+    if plans.is_empty() && !has_skipped_case && !selection.cases.is_empty() {
         let filters: Vec<String> = selection.cases.iter().map(ToString::to_string).collect();
         let message = format!("no case matches --case '{}'", filters.join("' --case '"));
         return Err(UsageError(message).into());
@@ -38,7 +41,8 @@ pub(super) fn load_selected_cases(
         return Err(UsageError(message).into());
     }
 
-    plans.retain(|plan| !selection.skip.iter().any(|text| has_text(plan, text)));
+    // kinder's files have no matrix, and are planned whole.
+    plans.retain(|plan| !plan_options.skips(&plan.file) && !plan_options.skips(&plan.case));
     if plans.is_empty() {
         return Err(UsageError("--skip leaves no case to run".to_owned()).into());
     }
@@ -48,14 +52,10 @@ pub(super) fn load_selected_cases(
     }
 }
 
-fn has_text(plan: &Plan, text: &str) -> bool {
-    plan.file.contains(text) || plan.case.contains(text)
-}
-
-/// A skipped file that is not valid has no cases.
 fn has_file_or_case_with(file: &WorkflowFile, text: &str) -> bool {
-    let plans = &file.contents.plans;
-    file.path.display().to_string().contains(text) || plans.iter().any(|plan| has_text(plan, text))
+    let planned_cases = file.contents.plans.iter().map(|plan| &plan.case);
+    let mut cases = planned_cases.chain(&file.contents.skipped_cases);
+    file.path.to_string_lossy().contains(text) || cases.any(|name| name.contains(text))
 }
 
 /// Checks that each `AXIS=VALUE` in the filters of `--case` occurs in the matrix of some file.

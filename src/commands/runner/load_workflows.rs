@@ -68,17 +68,13 @@ pub(crate) fn load_workflows(
     let mut problems = Vec::new();
     let mut files = Vec::new();
     for path in expand_folders(paths, &mut problems) {
-        let name = path.display().to_string();
-        let is_skipped = options.skipped.iter().any(|text| name.contains(text));
-
         // This plans files in joinder's own language as well as those in kinder's.
         match plan_file_or_example(&path, options) {
             Ok(contents) => files.push(WorkflowFile { path, contents }),
-            // Such as an example that needs a newer version than that of `--kubernetes`.
-            Err(_) if is_skipped => files.push(WorkflowFile {
-                path,
-                contents: PlannedFile::default(),
-            }),
+            // Such as an example whose matrix conflicts with `--kubernetes`.
+            Err(_) if options.skips(&path.to_string_lossy()) => {
+                files.push(skipped_invalid_file(path, options));
+            }
             Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),
         }
     }
@@ -92,6 +88,13 @@ pub(crate) fn load_workflows(
         pass_offline_to_commands(&mut files);
     }
     Ok(files)
+}
+
+/// Its variables are not known, so any `--var` may be meant for it.
+fn skipped_invalid_file(path: PathBuf, options: &PlanOptions) -> WorkflowFile {
+    let mut contents = PlannedFile::default();
+    contents.vars = options.vars.iter().map(|(name, _)| name.clone()).collect();
+    WorkflowFile { path, contents }
 }
 
 /// Makes `--offline` apply to the clusters that `cmd` tasks create, which is how kinder's workflows get theirs.

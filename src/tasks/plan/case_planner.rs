@@ -1,6 +1,7 @@
 //! Makes a plan from the YAML tree of one case.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -63,7 +64,7 @@ pub struct Workflow {
 
 /// The name of a case, and inputs that are not in its YAML.
 pub(super) struct CaseInputs<'a> {
-    pub(super) file: &'a std::path::Path,
+    pub(super) file: &'a Path,
     pub(super) sources: &'a Sources,
     pub(super) matrix_values: &'a [(String, String)],
     pub(super) cluster: ClusterInputs<'a>,
@@ -73,16 +74,14 @@ pub(super) struct CaseInputs<'a> {
     pub(super) is_tree_complete: bool,
 }
 
-impl CaseInputs<'_> {
-    /// The file's name without extension, then the matrix values.
-    fn case_name(&self) -> String {
-        let stem = self.file.file_stem().unwrap_or_default();
-        let mut words = vec![stem.to_string_lossy().into_owned()];
-        for (axis, value) in self.matrix_values {
-            words.push(format!("{axis}={value}"));
-        }
-        words.join(" ")
+/// The file's name without extension, then the matrix values.
+pub(super) fn name_case(file: &Path, matrix_values: &[(String, String)]) -> String {
+    let stem = file.file_stem().unwrap_or_default();
+    let mut words = vec![stem.to_string_lossy().into_owned()];
+    for (axis, value) in matrix_values {
+        words.push(format!("{axis}={value}"));
     }
+    words.join(" ")
 }
 
 /// Why a case has no plan. The errors behind it are among the problems.
@@ -172,7 +171,7 @@ pub(super) fn plan_case(
         workflow: standalone,
         language: Language::V2,
         file: inputs.file.display().to_string(),
-        case: inputs.case_name(),
+        case: name_case(inputs.file, inputs.matrix_values),
         matrix_values: inputs.matrix_values.to_vec(),
         summary: workflow.summary,
         env: inputs.env,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::Step;
-use super::case_planner::{CaseInputs, NoPlan, plan_case};
+use super::case_planner::{CaseInputs, NoPlan, name_case, plan_case};
 use super::cluster_planner::ClusterInputs;
 use super::cluster_values::find_cluster_values;
 use super::options::ETCD_VERSION_VAR;
@@ -33,6 +33,8 @@ const TOO_LARGE_HELP: &str = "split the file, or select fewer cases with --case 
 pub struct PlannedFile {
     /// One plan for each case, in the order of the matrix.
     pub plans: Vec<Plan>,
+    /// The names of the cases that have no plan because of `--skip`.
+    pub skipped_cases: Vec<String>,
     /// Names that `--var` can set: the file's vars, imported vars, and the axes of the matrix.
     pub vars: BTreeSet<String>,
     /// Were tasks left out because of errors, so that the others could not be checked against each other?
@@ -333,7 +335,7 @@ impl MatrixPlanner<'_> {
         progress.planned
     }
 
-    /// Plans the case for one combination of the matrix's values, if `--case` selects it. The plan and any mistakes in
+    /// Plans the case for one combination of the matrix's values, if `--case` and `--skip` allow it. The plan and any mistakes in
     /// the case are added to `progress`.
     ///
     /// # Errors
@@ -350,6 +352,12 @@ impl MatrixPlanner<'_> {
         progress.planned.add_axis_values(&matrix_values);
 
         if self.is_selected(&matrix_values) {
+            let name = name_case(self.path, &matrix_values);
+            if self.options.skips(&name) || self.options.skips(&self.path.to_string_lossy()) {
+                progress.planned.skipped_cases.push(name);
+                return Ok(());
+            }
+
             progress.selected_count += 1;
             self.case_size
                 .check_limits_for_plans(progress.selected_count)?;

@@ -34,7 +34,7 @@ pub struct PlanOptions {
     pub vars: Vec<(String, String)>,
     /// `--case`: plan only these; empty: all.
     pub cases: Vec<CaseFilter>,
-    /// `--skip`: a file whose path contains one of these need not be valid.
+    /// `--skip`: a case whose file or name contains one of these is not planned, so it need not be valid.
     pub skipped: Vec<String>,
     /// joinder's own environment.
     pub env: BTreeMap<String, String>,
@@ -45,6 +45,11 @@ pub struct PlanOptions {
 }
 
 impl PlanOptions {
+    /// Whether `--skip` leaves out the file or the case of this name.
+    pub fn skips(&self, name: &str) -> bool {
+        self.skipped.iter().any(|text| name.contains(text))
+    }
+
     /// The labels that templates can resolve: those of the release server, and `default` for joinder's default minor version.
     pub(crate) fn release_labels(&self) -> ReleaseLabels {
         self.labels
