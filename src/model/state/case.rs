@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::explained_verdict::EvidenceLog;
 use super::{
     CaseHistory, ExplainedVerdict, KubeadmFailure, STARVATION_CHECK, Starvation, TaskRecord,
+    node_names,
 };
 use crate::event::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use crate::event::{
@@ -252,10 +253,10 @@ impl Case {
         }
     }
 
-    /// `text` without the cluster's name, which can differ between runs.
+    /// `text` without the cluster's name in the names of its nodes, because it can differ between runs.
     pub fn strip_cluster_name(&self, text: &str) -> String {
         match &self.cluster_name {
-            Some(cluster) => text.replace(&format!("{cluster}-"), ""),
+            Some(cluster) => node_names::strip_cluster_name(text, cluster),
             None => text.to_owned(),
         }
     }

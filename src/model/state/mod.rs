@@ -25,6 +25,7 @@ mod measurements;
 mod member_damage;
 mod member_history;
 mod member_tracking;
+mod node_names;
 mod nodes;
 mod open_time_range;
 mod playbook_log;

@@ -1,0 +1,86 @@
+//! The names of a cluster's containers in a text.
+
+/// What follows the cluster's name and a hyphen in the name of a container. A number may follow it.
+const CONTAINER_KINDS: [&str; 5] = ["control-plane", "worker", "etcd", "lb", "management"];
+
+/// Shortens `demo-worker-2` to `worker-2`, also in the name of a pod. Other words that begin with the cluster's name stay as they
+/// are: a cluster may be called `kubeadm` or `etcd`.
+pub(super) fn strip_cluster_name(text: &str, cluster: &str) -> String {
+    let prefix = format!("{cluster}-");
+    let mut stripped = String::new();
+    let mut copied_until = 0;
+    for (start, _) in text.match_indices(&prefix) {
+        let end = start + prefix.len();
+        let begins_a_word = !text[..start].ends_with(char::is_alphanumeric);
+        if begins_a_word && starts_with_short_name(&text[end..]) {
+            stripped += &text[copied_until..start];
+            copied_until = end;
+        }
+    }
+    stripped + &text[copied_until..]
+}
+
+/// Whether `text` begins with a name such as `lb` or `etcd-1`, and not with another word such as `etcd-rollback`.
+fn starts_with_short_name(text: &str) -> bool {
+    CONTAINER_KINDS
+        .iter()
+        .filter_map(|kind| text.strip_prefix(kind))
+        .any(|rest| {
+            !rest
+                .trim_start_matches('-')
+                .starts_with(char::is_alphabetic)
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_names_of_containers_and_pods_lose_the_clusters_name() {
+        for (cluster, text, expected) in [
+            (
+                "demo",
+                "demo-control-plane-2 has no leader",
+                "control-plane-2 has no leader",
+            ),
+            (
+                "demo",
+                "on demo-worker-10, demo-etcd-1 and demo-lb.",
+                "on worker-10, etcd-1 and lb.",
+            ),
+            (
+                "my-test",
+                "https://my-test-etcd:2379 (my-test-management)",
+                "https://etcd:2379 (management)",
+            ),
+            (
+                "demo",
+                "own/demo-control-plane-1/641",
+                "own/control-plane-1/641",
+            ),
+            (
+                "etcd",
+                "pod etcd-etcd-control-plane-1",
+                "pod etcd-control-plane-1",
+            ),
+        ] {
+            assert_eq!(strip_cluster_name(text, cluster), expected);
+        }
+    }
+
+    #[test]
+    fn other_words_that_hold_the_clusters_name_stay_whole() {
+        for (cluster, text) in [
+            ("rollback", "joinder run bugs/rollback-when-full"),
+            ("etcd", "etcd-io/etcd#21694, in phase etcd-join"),
+            (
+                "kubeadm",
+                "docs/findings/kubeadm-etcd-rollback.md and the ConfigMap kubeadm-config",
+            ),
+            ("a", "data-worker-1 and a-workers"),
+        ] {
+            assert_eq!(strip_cluster_name(text, cluster), text);
+        }
+    }
+}
