@@ -241,6 +241,10 @@ fn advise_on_unknown_key(key: &str, known: &[&'static str]) -> String {
     if matches!(key, "args" | "dir") && known.contains(&"cmd") {
         return format!("`{key}` belongs to `cmd`");
     }
+    let is_fault_or_partition = known.contains(&"do") || known.contains(&"oneWay");
+    if matches!(key, "for" | "duration") && is_fault_or_partition {
+        return "to say how long a fault lasts, write `until: 30s` next to `do`".into();
+    }
     if key == "import" {
         return "import tasks in the file's own list, not in a group".into();
     }
