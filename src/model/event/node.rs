@@ -21,6 +21,8 @@ string_enum! {
 }
 
 impl Role {
+    pub const ALL: [Self; 4] = [Self::ControlPlane, Self::Worker, Self::Etcd, Self::EtcdHost];
+
     /// Whether nodes of this role can run an etcd member.
     pub fn has_member(self) -> bool {
         self != Self::Worker
@@ -28,9 +30,7 @@ impl Role {
 
     /// The role for a label's value or a part of a name.
     pub fn from_name(name: &str) -> Option<Self> {
-        [Self::ControlPlane, Self::Worker, Self::Etcd, Self::EtcdHost]
-            .into_iter()
-            .find(|role| role.as_str() == name)
+        Self::ALL.into_iter().find(|role| role.as_str() == name)
     }
 }
 

@@ -1,7 +1,9 @@
 //! The names of a cluster's containers in a text.
 
-/// What follows the cluster's name and a hyphen in the name of a container. A number may follow it.
-const CONTAINER_KINDS: [&str; 5] = ["control-plane", "worker", "etcd", "lb", "management"];
+use crate::event::Role;
+
+/// What stands in place of a role in the names of the load balancer and of Cluster API's management node.
+const OTHER_CONTAINERS: [&str; 2] = ["lb", "management"];
 
 /// Shortens `demo-worker-2` to `worker-2`, also in the name of a pod. Other words that begin with the cluster's name stay as they
 /// are: a cluster may be called `kubeadm` or `etcd`.
@@ -22,8 +24,10 @@ pub(super) fn strip_cluster_name(text: &str, cluster: &str) -> String {
 
 /// Whether `text` begins with a name such as `lb` or `etcd-1`, and not with another word such as `etcd-rollback`.
 fn starts_with_short_name(text: &str) -> bool {
-    CONTAINER_KINDS
-        .iter()
+    Role::ALL
+        .into_iter()
+        .map(Role::as_str)
+        .chain(OTHER_CONTAINERS)
         .filter_map(|kind| text.strip_prefix(kind))
         .any(|rest| {
             !rest
@@ -54,6 +58,7 @@ mod tests {
                 "https://my-test-etcd:2379 (my-test-management)",
                 "https://etcd:2379 (management)",
             ),
+            ("demo", "demo-etcd-host-2, term 2", "etcd-host-2, term 2"),
             (
                 "demo",
                 "own/demo-control-plane-1/641",
