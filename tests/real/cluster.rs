@@ -695,10 +695,9 @@ fn a_binary_of_ones_own_is_what_runs() {
     );
 
     assert_exit_code(&output, 100);
-    assert_contains(
-        &combined_output(&output),
-        "kubeadm init failed on real-o-control-plane-1",
-    );
+    let text = combined_output(&output);
+    assert_contains(&text, "kubeadm init failed on control-plane-1");
+    assert_contains(&text, "unrecognized subcommand 'init'");
     assert_eq!(leftovers("real-o"), [""; 0]);
 }
 
