@@ -89,7 +89,7 @@ fn choose_endpoint(spec: &ClusterSpec) -> Endpoint {
 }
 
 /// A machine in a cluster's network, by the last byte of its addresses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Host(u8);
 
 impl Host {
@@ -159,6 +159,15 @@ impl ClusterNetwork {
             addresses.extend(attachment.ipv6_address.map(IpAddr::V6));
         }
         addresses
+    }
+
+    /// Returns the MAC addresses of all network interfaces of this machine, beginning with `eth0`.
+    pub fn mac_addresses(&self, host: Host) -> Vec<String> {
+        let attachments = self.attachments(host);
+        attachments
+            .iter()
+            .map(NetworkAttachment::mac_address)
+            .collect()
     }
 
     pub(crate) fn range(&self, version: IpVersion) -> IpNet {

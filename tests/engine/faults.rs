@@ -377,7 +377,10 @@ async fn a_partition_is_shown_by_its_counter_and_ends_in_its_time() {
 
     assert_eq!(statuses(&run, "cut"), FULL_LIFECYCLE);
     let proof = assert_verdict(&run, "fault cut", Verdict::Pass);
-    assert_eq!(proof, "one-control-plane-2: 5 packets dropped");
+    assert_eq!(
+        proof,
+        "one-control-plane-1: 5 packets dropped; one-control-plane-2: 5 packets dropped"
+    );
     let outage = outage(&run);
     assert_eq!(outage.down_nodes, ["one-control-plane-2"]);
     assert!(outage.lasts_until_healed);

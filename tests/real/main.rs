@@ -24,6 +24,7 @@ mod installer;
 mod isolation;
 mod kinder;
 mod own_config;
+mod partition;
 mod published_images;
 mod qualify;
 mod slow_network;

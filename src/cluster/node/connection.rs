@@ -7,10 +7,11 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use semver::Version;
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 
 use super::clock_check::check_clock;
 use super::node_error::{NodeError, Result};
+use super::packet_filter::PacketFilters;
 use super::path;
 use crate::agent_client::{Agent, AgentError};
 use joinder_agent::{Call, CallResult, EtcdAccess};
@@ -37,6 +38,8 @@ pub struct Node {
     pub(super) has_disks: bool,
     /// Whether a fault limits the writes to its disk.
     pub(super) has_disk_limit: AtomicBool,
+    /// Also locked while the container is stopped, started, paused or resumed, so that this never interrupts a change of the filters.
+    pub(super) packet_filters: Mutex<PacketFilters>,
 }
 
 /// What is known of a [`Node`] before there is a connection to it.
@@ -105,17 +108,30 @@ impl Node {
             agent: watch::Sender::new(Arc::new(agent)),
             // only records the limits that this process sets later
             has_disk_limit: AtomicBool::new(false),
+            packet_filters: Mutex::default(),
         })
     }
 
-    /// Connects to the agent again, after the old connection ended with its container.
+    /// Connects to the agent again, after the old connection ended with its container, and restores the node's packet filters.
     ///
     /// # Errors
     /// As [`Node::attach`].
     pub async fn reconnect(&self, limit: Duration) -> Result<()> {
+        let mut filters = self.packet_filters.lock().await;
+        self.reconnect_and_restore(&mut filters, limit).await
+    }
+
+    /// [`Node::reconnect`] for a caller that has locked the filters.
+    pub(super) async fn reconnect_and_restore(
+        &self,
+        filters: &mut PacketFilters,
+        limit: Duration,
+    ) -> Result<()> {
         let agent = connect(&self.name, self.engine.as_ref(), limit).await?;
         self.agent.send_replace(Arc::new(agent));
-        Ok(())
+
+        filters.mark_unloaded();
+        Ok(self.apply_pending_changes(filters).await?)
     }
 
     /// The current connection to its agent.

@@ -12,6 +12,8 @@ mod dynamic_linking;
 mod file_access;
 mod initial_files;
 mod node_error;
+mod packet_filter;
+mod packet_filter_access;
 pub mod path;
 mod permissions;
 mod pod_network;
@@ -33,6 +35,7 @@ pub use initial_files::slow_machine_patches;
 pub use initial_files::{FileOverrides, PatchFile};
 pub(crate) use initial_files::{NodeFile, archive_with_agent, saved_file};
 pub use node_error::NodeError;
+pub use packet_filter::PacketFilter;
 pub use permissions::CAPABILITIES;
 pub(crate) use pod_network::{PodNetwork, PodRoute};
 

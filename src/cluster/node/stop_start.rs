@@ -40,6 +40,7 @@ impl Node {
         // node is down already.
         let _ = self.lift_disk_limit().await;
 
+        let _filters = self.packet_filters.lock().await;
         let container = self.engine.inspect_container(&self.name).await?;
         unfreeze_during(&container.id, self.end_container(grace, cancel)).await
     }
@@ -83,8 +84,11 @@ impl Node {
 
     /// Starts a stopped container, and waits until containerd and the agent answer.
     pub async fn start_container(&self, stop: &CancellationToken) -> Result<()> {
+        let mut filters = self.packet_filters.lock().await;
         self.engine.start_container(&self.name).await?;
-        self.reconnect(BOOT_TIMEOUT).await?;
+        self.reconnect_and_restore(&mut filters, BOOT_TIMEOUT)
+            .await?;
+        drop(filters);
 
         if self.role != Role::Etcd {
             self.wait_for_containerd(stop).await?;
@@ -93,10 +97,13 @@ impl Node {
     }
 
     pub async fn pause(&self) -> Result<()> {
+        let _filters = self.packet_filters.lock().await;
         Ok(self.engine.pause_container(&self.name).await?)
     }
 
     pub async fn resume(&self) -> Result<()> {
-        Ok(self.engine.resume_container(&self.name).await?)
+        let mut filters = self.packet_filters.lock().await;
+        self.engine.resume_container(&self.name).await?;
+        Ok(self.apply_pending_changes(&mut filters).await?)
     }
 }

@@ -114,6 +114,15 @@ pub struct NetworkAttachment {
     pub ipv6_address: Option<Ipv6Addr>,
 }
 
+impl NetworkAttachment {
+    /// The interface's MAC address. It is the one that Docker derived from the IPv4 address before version 28; later versions and Podman
+    /// would choose a random one at each start.
+    pub fn mac_address(&self) -> String {
+        let bytes = self.address.octets().map(|byte| format!("{byte:02x}"));
+        format!("02:42:{}", bytes.join(":"))
+    }
+}
+
 /// An existing container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Container {

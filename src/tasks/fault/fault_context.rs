@@ -81,12 +81,8 @@ impl FaultContext {
 
     /// The addresses of all interfaces of the `nodes` that `selector` has selected, and of the load balancer if it names that.
     pub(super) fn addresses_of(&self, selector: &Selector, nodes: &[Arc<Node>]) -> Vec<IpAddr> {
-        let load_balancer = selector.has_load_balancer().then_some(Host::ENDPOINT);
-        let hosts = nodes
-            .iter()
-            .map(|node| Host::node(node.index))
-            .chain(load_balancer);
-        hosts
+        hosts_of(selector, nodes)
+            .into_iter()
             .flat_map(|host| self.shared.cluster.network.interface_addresses(host))
             .collect()
     }
@@ -99,6 +95,13 @@ impl FaultContext {
         let allow_empty = selector.has_load_balancer();
         select_nodes(&self.shared.cluster, selector, allow_empty).await
     }
+}
+
+/// The `nodes` that `selector` has selected, and the load balancer if it names that.
+pub(super) fn hosts_of(selector: &Selector, nodes: &[Arc<Node>]) -> Vec<Host> {
+    let load_balancer = selector.has_load_balancer().then_some(Host::ENDPOINT);
+    let hosts = nodes.iter().map(|node| Host::node(node.index));
+    hosts.chain(load_balancer).collect()
 }
 
 pub(super) fn node_names(nodes: &[Arc<Node>]) -> Vec<String> {

@@ -5,7 +5,7 @@
 //!
 //! `workflow_keys` has `id`, `on`, `do` and `until`; `checker` validates them before the run; `armed` manages the faults of a task,
 //! `lifecycle` a single one; `event_counter` waits for events, and `proxies` in the nodes record and disturb kubeadm's calls.
-//! `guard`, `disk`, `scripts` and `processes` are helpers for the files in `kind/`.
+//! `guard`, `disk`, `partition_rules`, `scripts` and `processes` are helpers for the files in `kind/`.
 
 mod action_trait;
 mod armed;
@@ -19,6 +19,7 @@ mod guard;
 mod kind;
 mod lifecycle;
 mod once;
+mod partition_rules;
 mod phase_name;
 mod processes;
 mod proxies;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use super::{
-    COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, NotApplicable, Outage, heal_after_failure,
+    COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, NotApplicable, heal_after_failure,
     join_proofs, join_results,
 };
 use joinder_agent::Pipe;
@@ -47,7 +47,6 @@ impl Scripts {
             scripts: self,
             args,
             nodes: Vec::new(),
-            outage: Outage::default(),
         };
 
         for node in nodes {
@@ -77,14 +76,9 @@ pub(super) struct ScriptGuard {
     scripts: Scripts,
     args: Vec<String>,
     nodes: Vec<Arc<Node>>,
-    outage: Outage,
 }
 
 impl ScriptGuard {
-    pub(super) fn with_outage(self, outage: Outage) -> Self {
-        Self { outage, ..self }
-    }
-
     fn args(&self) -> Vec<&str> {
         self.args.iter().map(String::as_str).collect()
     }
@@ -96,10 +90,6 @@ impl ScriptGuard {
 
 #[async_trait]
 impl Guard for ScriptGuard {
-    fn outage(&self) -> Outage {
-        self.outage.clone()
-    }
-
     async fn proof(&self) -> Option<String> {
         let args = self.args();
         let proofs = self

@@ -216,6 +216,7 @@ fn endpoint_settings(attachment: &NetworkAttachment, interface_index: usize) -> 
     };
     EndpointSettings {
         ipam_config: Some(ipam_config),
+        mac_address: Some(attachment.mac_address()),
         driver_opts: Some(HashMap::from([interface_name])),
         ..Default::default()
     }
@@ -243,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_interface_is_named() {
+    fn each_interface_has_a_name_and_a_mac_address() {
         let attachment = NetworkAttachment {
             network: "lab".into(),
             address: [10, 213, 7, 11].into(),
@@ -257,7 +258,9 @@ mod tests {
         let second = connect_body("node", &attachment, 1).endpoint_config;
 
         for (endpoint, name) in [(first, "eth0"), (second, "eth1")] {
-            let options = endpoint.unwrap().driver_opts.unwrap();
+            let endpoint = endpoint.unwrap();
+            assert_eq!(endpoint.mac_address.unwrap(), "02:42:0a:d5:07:0b");
+            let options = endpoint.driver_opts.unwrap();
             assert_eq!(options["com.docker.network.endpoint.ifname"], name);
         }
     }

@@ -1,33 +1,26 @@
 //! `partition`: `nft` rules in the nodes drop and count packets. joinder samples members from inside their nodes, so sampling continues.
 
-use std::fmt::Write as _;
-use std::net::IpAddr;
+use std::collections::BTreeSet;
+use std::iter::zip;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::fault_context::node_names;
+use crate::fault::fault_context::{hosts_of, node_names};
+use crate::fault::partition_rules::{PartitionRules, join_with_commas};
 use crate::fault::{
-    CheckContext, FaultAction, FaultContext, Guard, InjectError, Outage, ScriptFailure, Scripts,
-    Target,
+    CheckContext, FaultAction, FaultContext, Guard, InjectError, NodeErrors, NotApplicable, Outage,
+    Target, heal_after_failure, join_proofs, join_results,
 };
-use joinder_cluster::node::{Node, path};
+use joinder_cluster::agent_client::AgentError;
+use joinder_cluster::node::{Node, PacketFilter, path};
+use joinder_cluster::{ClusterNetwork, Host};
 use joinder_model::text::style::surround_nonempty;
 use joinder_model::workflow::{Findings, Selector};
-
-/// The priority of the chains. Lower numbers run first, and ordinary filters have 0.
-const BEFORE_OTHER_FILTERS: i32 = -300;
-
-/// `$1`: the table; `$2`: its rules.
-const SCRIPTS: Scripts = Scripts {
-    inject: include_str!("shell/partition_inject.sh"),
-    prove: include_str!("shell/partition_prove.sh"),
-    heal: include_str!("shell/partition_heal.sh"),
-    failure_means: ScriptFailure::NotApplicable,
-};
 
 /// Disconnects nodes from others: packets between them are dropped.
 ///
@@ -39,11 +32,12 @@ const SCRIPTS: Scripts = Scripts {
 /// - {name: firewall, fault: {id: peers, do: {partition: {from: cp2, to: cp1, ports: [2380], reject: true}}}}
 /// ```
 ///
-/// `nft` rules in the nodes of `from` drop the packets, including those of pods. With `ports` they are a firewall, and with `reject`
-/// one that responds. Traffic to the load balancer still arrives, unless `to` has `load-balancer`; a virtual address can end up on both sides. joinder samples members
-/// from inside their nodes, so sampling continues.
+/// `nft` rules on both sides drop the packets, including multicast, those of pods, and those of a virtual IP, wherever it moves. With `ports`
+/// they are a firewall, and with `reject` one that responds. A node that starts or resumes during the partition gets its rules then.
+/// Traffic to the load balancer still arrives, unless `to` has `load-balancer`. joinder samples members from inside their nodes, so
+/// sampling continues.
 ///
-/// Proof: the number of dropped packets. Does not apply if the image has no `nft`.
+/// Proof: the number of packets that either side has dropped. Does not apply if the image has no `nft`.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Partition {
@@ -90,7 +84,7 @@ impl FaultAction for Partition {
         }
     }
 
-    /// Adds nft rules to each node of `from` that drop the packets to the nodes of `to`.
+    /// Adds a packet filter to each node on either side.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let sources = context.select_nodes(&self.from).await?;
         let destinations = context.select_nodes(&self.to).await?;
@@ -102,21 +96,40 @@ impl FaultAction for Partition {
             Outage::default()
         };
 
-        // A node is never cut off from itself, so it only needs rules if another node is a destination.
-        let mut nodes_with_rules = sources;
-        nodes_with_rules
-            .retain(|source| self.to.has_load_balancer() || has_other_node(&destinations, source));
-        if nodes_with_rules.is_empty() {
+        let cluster = &context.shared.cluster;
+        let sides = Sides {
+            from: hosts_of(&self.from, &sources),
+            to: hosts_of(&self.to, &destinations),
+        };
+        let mut nodes = Vec::new();
+        let mut filters = Vec::new();
+        for node in &cluster.nodes {
+            let rules = self.rules_for(Host::node(node.index), &sides, &cluster.network);
+            if !rules.is_empty() {
+                nodes.push(node.clone());
+                filters.push(rules.to_filter());
+            }
+        }
+        if nodes.is_empty() {
             return Err(InjectError::PartitionOfOneNode);
         }
 
-        let table_name = context.unique_safe_name();
-        let rules = self.nft_rules(&context.addresses_of(&self.to, &destinations));
-        let guard = SCRIPTS
-            .inject_on(nodes_with_rules, vec![table_name, rules])
-            .await?;
-        Ok(Box::new(guard.with_outage(outage)))
+        let guard = FilteredNodes {
+            filter_name: context.unique_safe_name(),
+            nodes,
+            outage,
+        };
+        match guard.add_filters(filters, context).await {
+            Ok(()) => Ok(Box::new(guard)),
+            Err(error) => Err(heal_after_failure(&guard, error).await),
+        }
     }
+}
+
+/// The machines that the selectors have selected. A node can be on both sides.
+struct Sides {
+    from: Vec<Host>,
+    to: Vec<Host>,
 }
 
 impl Partition {
@@ -129,116 +142,97 @@ impl Partition {
                 .any(|port| port.get() == path::ETCD_PEER_PORT)
     }
 
-    /// The rules that stop packets to these addresses, and unless `one_way` also those from them.
-    fn nft_rules(&self, addresses: &[IpAddr]) -> String {
-        let mut rules = self.chain(&OUTPUT, addresses);
-        rules += &self.chain(&FORWARD, addresses);
+    fn rules_for<'a>(
+        &'a self,
+        node: Host,
+        sides: &Sides,
+        network: &'a ClusterNetwork,
+    ) -> PartitionRules<'a> {
+        let mut directions = vec![(&sides.from, &sides.to)];
         if !self.one_way {
-            rules += &self.chain(&INPUT, addresses);
+            directions.push((&sides.to, &sides.from));
         }
-        rules
-    }
 
-    /// The text of an nftables chain that stops the packets to or from these addresses, with rules such as
-    /// `oifname != "lo" ip daddr { 10.0.0.3 } counter drop`. `hook` is the place in the kernel at which it filters.
-    fn chain(&self, hook: &Hook, addresses: &[IpAddr]) -> String {
-        let name = hook.name;
-        let mut chain =
-            format!("chain {name} {{\n type filter hook {name} priority {BEFORE_OTHER_FILTERS}\n");
-        for condition in hook.address_conditions(addresses) {
-            for verdict in self.packet_verdicts() {
-                let _ = writeln!(chain, " {condition} {verdict}");
+        let mut blocked_receivers = BTreeSet::new();
+        let mut blocked_senders = BTreeSet::new();
+        for (senders, receivers) in directions {
+            if senders.contains(&node) {
+                blocked_receivers.extend(receivers);
+            }
+            if receivers.contains(&node) {
+                blocked_senders.extend(senders);
             }
         }
-        chain + "}\n"
-    }
+        // A node is never cut off from itself.
+        blocked_receivers.remove(&node);
+        blocked_senders.remove(&node);
 
-    /// What happens to the packets, in the syntax of nftables. Each text is the part of one rule after its addresses.
-    fn packet_verdicts(&self) -> Vec<String> {
-        // A TCP reset must pass, or the other side would not learn that it is refused.
-        const ACCEPT_RESETS: &str = "tcp flags & rst == rst accept";
-
-        let blocks_all_ports = self.ports.is_empty();
-        let ports = join_with_commas(&self.ports);
-        if self.reject && blocks_all_ports {
-            vec![
-                ACCEPT_RESETS.to_owned(),
-                "meta l4proto tcp counter reject with tcp reset".to_owned(),
-                // Other protocols than TCP have no reset.
-                "counter drop".to_owned(),
-            ]
-        } else if self.reject {
-            vec![
-                ACCEPT_RESETS.to_owned(),
-                format!("meta l4proto tcp tcp dport {{ {ports} }} counter reject with tcp reset"),
-            ]
-        } else if blocks_all_ports {
-            vec!["counter drop".to_owned()]
-        } else {
-            vec![format!("tcp dport {{ {ports} }} counter drop")]
+        PartitionRules {
+            network,
+            node,
+            blocked_receivers: Vec::from_iter(blocked_receivers),
+            blocked_senders: Vec::from_iter(blocked_senders),
+            ports: &self.ports,
+            reject: self.reject,
         }
     }
 }
 
-fn has_other_node(nodes: &[Arc<Node>], node: &Node) -> bool {
-    nodes.iter().any(|other| other.name != node.name)
+struct FilteredNodes {
+    filter_name: String,
+    nodes: Vec<Arc<Node>>,
+    outage: Outage,
 }
 
-/// A place in the kernel where `nft` filters packets.
-struct Hook {
-    name: &'static str,
-    /// How a rule refers to the interface that a packet passes.
-    interface_key: &'static str,
-    /// How a rule refers to the address of the other node.
-    address_key: &'static str,
-}
+impl FilteredNodes {
+    /// Gives each node the filter with its index, all at the same time.
+    async fn add_filters(
+        &self,
+        filters: Vec<PacketFilter>,
+        context: &FaultContext,
+    ) -> Result<(), InjectError> {
+        let requests = zip(&self.nodes, filters)
+            .map(|(node, filter)| node.add_packet_filter(&self.filter_name, filter));
+        let results = join_all(requests).await;
 
-impl Hook {
-    /// The nftables conditions that match packets to or from these addresses, one for IPv4 and one for IPv6, such as
-    /// `oifname != "lo" ip daddr { 10.0.0.3 }`.
-    fn address_conditions(&self, addresses: &[IpAddr]) -> Vec<String> {
-        let Self {
-            interface_key,
-            address_key,
-            ..
-        } = self;
-        let (ipv4, ipv6): (Vec<IpAddr>, Vec<IpAddr>) =
-            addresses.iter().partition(|address| address.is_ipv4());
-
-        let mut conditions = Vec::new();
-        for (family, addresses) in [("ip", ipv4), ("ip6", ipv6)] {
-            if !addresses.is_empty() {
-                let list = join_with_commas(&addresses);
-                // The interface `lo` is spared, because it carries the packets from a node to its own address.
-                conditions.push(format!(
-                    "{interface_key} != \"lo\" {family} {address_key} {{ {list} }}"
-                ));
+        for (node, result) in zip(&self.nodes, results) {
+            let warnings = match result {
+                Ok(warnings) => warnings,
+                Err(error @ AgentError::Refused { .. }) => {
+                    return Err(NotApplicable::Script(error).into());
+                }
+                Err(error) => return Err(error.into()),
+            };
+            for warning in warnings {
+                let message = format!("fault {:?} on {}: {warning}", context.id, node.name);
+                context.shared.events.warn(message);
             }
         }
-        conditions
+        Ok(())
+    }
+
+    async fn prove_on(&self, node: &Node) -> Option<String> {
+        let count = node.count_dropped_packets(&self.filter_name).await?;
+        (count > 0).then(|| format!("{}: {count} packets dropped", node.name))
     }
 }
 
-/// Packets that the node sends.
-const OUTPUT: Hook = Hook {
-    name: "output",
-    interface_key: "oifname",
-    address_key: "daddr",
-};
+#[async_trait]
+impl Guard for FilteredNodes {
+    fn outage(&self) -> Outage {
+        self.outage.clone()
+    }
 
-/// Packets that the node forwards for its pods.
-const FORWARD: Hook = Hook {
-    name: "forward",
-    interface_key: "oifname",
-    address_key: "daddr",
-};
+    async fn proof(&self) -> Option<String> {
+        join_proofs(self.nodes.iter().map(|node| self.prove_on(node))).await
+    }
 
-/// Packets that the node receives.
-const INPUT: Hook = Hook {
-    name: "input",
-    interface_key: "iifname",
-    address_key: "saddr",
-};
+    async fn heal(&self) -> Result<(), NodeErrors> {
+        let nodes = self.nodes.iter();
+        join_results(nodes.map(|node| node.remove_packet_filter(&self.filter_name))).await?;
+        Ok(())
+    }
+}
 
 /// Returns which etcd members count as down during a partition between these two sides: those on the smaller one, because the larger one
 /// keeps any quorum. Of two equal sides, the first counts.
@@ -254,63 +248,82 @@ fn outage_of_smaller_side(first: &[Arc<Node>], second: &[Arc<Node>]) -> Outage {
     }
 }
 
-fn join_with_commas(items: &[impl ToString]) -> String {
-    let texts: Vec<String> = items.iter().map(ToString::to_string).collect();
-    texts.join(", ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::scripts::run_locally;
+    use joinder_cluster::NetworkOptions;
+    use joinder_containers::engine::api::Subnet;
+    use joinder_model::workflow::IpFamily;
 
-    fn nft_rules(settings: &str, addresses: &[&str]) -> String {
+    /// The filter of a node in a partition from the first node to all three. `None` if it needs no rules.
+    fn filter_of(node: u8, settings: &str) -> Option<PacketFilter> {
         let partition: Partition =
-            serde_saphyr::from_str(&format!("{{from: cp1, to: cp2, {settings}}}"))
+            serde_saphyr::from_str(&format!("{{from: cp1, to: all, {settings}}}"))
                 .expect("a fault");
-        let addresses: Vec<IpAddr> = addresses
-            .iter()
-            .map(|text| text.parse().expect("an address"))
-            .collect();
-        partition.nft_rules(&addresses)
+        let sides = Sides {
+            from: vec![Host::node(1)],
+            to: [1, 2, 3].map(Host::node).into(),
+        };
+        let network = ClusterNetwork {
+            name: "lab".into(),
+            subnet: Subnet([10, 213, 7]),
+            options: NetworkOptions {
+                ip_family: IpFamily::Dual,
+                ..NetworkOptions::default()
+            },
+        };
+
+        let rules = partition.rules_for(Host::node(node), &sides, &network);
+        (!rules.is_empty()).then(|| rules.to_filter())
+    }
+
+    #[test]
+    fn each_side_drops_the_packets_of_the_other_and_not_its_own() {
+        for (node, expected) in [
+            (1, "ip daddr { 10.213.7.12, 10.213.7.13 } counter drop"),
+            (
+                1,
+                "ether saddr { 02:42:0a:d5:07:0c, 02:42:0a:d5:07:0d } counter drop",
+            ),
+            (2, "ip6 daddr { fd00:10:213:7::11 } counter drop"),
+            (3, "ether saddr { 02:42:0a:d5:07:0b } counter drop"),
+        ] {
+            let chains = filter_of(node, "oneWay: false").expect("rules").ip_chains;
+            assert!(chains.contains(expected), "{node}: {chains}");
+        }
+        assert!(filter_of(4, "oneWay: false").is_none());
     }
 
     #[test]
     fn a_firewall_stops_only_its_ports_with_each_version_of_ip() {
-        let rules = nft_rules(
-            "ports: [2379, 2380], reject: true",
-            &["10.0.0.2", "fd00::2"],
-        );
+        let filter = filter_of(2, "ports: [2379, 2380], reject: true").expect("rules");
 
-        for peer in ["ip daddr { 10.0.0.2 }", "ip6 saddr { fd00::2 }"] {
+        let chains = filter.ip_chains;
+        for peer in [
+            "ip daddr { 10.213.7.11 }",
+            "ip6 saddr { fd00:10:213:7::11 }",
+        ] {
             let rule = format!(
                 "{peer} meta l4proto tcp tcp dport {{ 2379, 2380 }} counter reject with tcp reset"
             );
-            assert!(rules.contains(&rule), "{rules}");
+            assert!(chains.contains(&rule), "{chains}");
         }
-        assert!(!rules.contains("drop"), "{rules}");
+        assert!(!chains.contains("drop"), "{chains}");
+        assert_eq!(filter.arp_chains, "");
     }
 
     #[test]
     fn one_way_accepts_the_packets_of_the_others() {
-        let two_way = nft_rules("oneWay: false", &["10.0.0.2", "10.0.0.3"]);
-        assert!(two_way.contains("hook output priority -300\n oifname != \"lo\" ip daddr { 10.0.0.2, 10.0.0.3 } counter drop"), "{two_way}");
+        let sender = filter_of(1, "oneWay: true").expect("rules").ip_chains;
+        let receiver = filter_of(2, "oneWay: true").expect("rules").ip_chains;
+
         assert!(
-            two_way.contains("hook input priority -300\n iifname != \"lo\" ip saddr"),
-            "{two_way}"
+            sender.contains("ip daddr") && !sender.contains("ip saddr"),
+            "{sender}"
         );
-        assert!(!nft_rules("oneWay: true", &["10.0.0.2"]).contains("hook input"));
-    }
-
-    fn proof_with_table(table: &str) -> String {
-        let script = format!("nft() {{ echo '{table}'; }}\n{}", SCRIPTS.prove);
-        run_locally(&script, &["t"]).stdout
-    }
-
-    #[test]
-    fn the_proof_is_the_sum_of_all_counters() {
-        let counted = "table ip t {\n chain out {\n ip daddr 10.0.0.3 counter packets 12 bytes 720 drop\n }\n chain in {\n counter packets 3 bytes 9\n }\n}";
-        assert_eq!(proof_with_table(counted), "15 packets dropped\n");
-        assert_eq!(proof_with_table("table ip t {\n}"), "");
+        assert!(
+            receiver.contains("ip saddr") && !receiver.contains("daddr"),
+            "{receiver}"
+        );
     }
 }

@@ -276,7 +276,7 @@ impl CallHandler {
 
     /// Imitates the script that adds or deletes the nftables table of a partition.
     pub(super) fn change_nft_table(&self, script: Script, table: NodeItem) -> CallResult {
-        let adds_table = script == Script::PartitionInject;
+        let adds_table = script == Script::LoadFilter;
         let mut state = self.nodes.lock();
         if adds_table && state.lacks_nft {
             self.print("there is no nft in this image");

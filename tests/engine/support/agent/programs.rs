@@ -73,10 +73,10 @@ impl CallHandler {
                 self.edit_or_restore_manifest(script, target);
             }
             Script::ManifestProve => self.print_proof_of_edited_manifest(&target, args),
-            Script::PartitionInject | Script::PartitionHeal => {
+            Script::LoadFilter | Script::DeleteFilter => {
                 return self.change_nft_table(script, target);
             }
-            Script::PartitionProve => self.print("5 packets dropped"),
+            Script::CountDropped => self.print("5"),
             Script::FindFlawInLogs => {
                 self.print(&format!("x509: certificate {}", argument(args, 1)));
             }

@@ -18,9 +18,9 @@ pub(super) enum Script {
     ManifestInject,
     ManifestProve,
     ManifestHeal,
-    PartitionInject,
-    PartitionProve,
-    PartitionHeal,
+    LoadFilter,
+    CountDropped,
+    DeleteFilter,
     /// Succeeds without output: fake nodes do not have what the script reads or changes.
     Silent,
 }
@@ -87,16 +87,16 @@ const IMITATED: &[(Script, &str)] = &[
         source!("tasks/fault/kind/shell/manifest_heal.sh"),
     ),
     (
-        Script::PartitionInject,
-        source!("tasks/fault/kind/shell/partition_inject.sh"),
+        Script::LoadFilter,
+        source!("cluster/node/shell/load_filter.sh"),
     ),
     (
-        Script::PartitionProve,
-        source!("tasks/fault/kind/shell/partition_prove.sh"),
+        Script::CountDropped,
+        source!("cluster/node/shell/count_dropped.sh"),
     ),
     (
-        Script::PartitionHeal,
-        source!("tasks/fault/kind/shell/partition_heal.sh"),
+        Script::DeleteFilter,
+        source!("cluster/node/shell/delete_filter.sh"),
     ),
 ];
 
