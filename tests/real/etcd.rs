@@ -136,3 +136,42 @@ fn two_jobs_give_one_record_that_is_judged_the_same_again() {
     let report = succeeds(&["report", dir.path().to_str().expect("text")]);
     assert!(!report.contains("warning"), "{report}");
 }
+
+/// `DIR` is a directory of this machine. The member's data is saved, and later put back over newer data.
+const COPY_OLDER_DATA: &str = r#"
+version: 2
+cluster: {etcd: {members: 1, nodes: 2}}
+load: {off: true}
+tasks:
+- {name: init, init: {}}
+- {name: file in, copy: {from: DIR/note, to: "all:/etc/etcd/renamed"}}
+- {name: node to node, copy: {from: "etcd1:/etc/etcd/renamed", to: "etcd2:/var/lib/etcd/"}}
+- {name: file out, copy: {from: "etcd2:/var/lib/etcd/renamed", to: DIR/returned}}
+- {name: old value, exec: {nodes: etcd1, command: [etcdctl, put, key, old]}}
+- {name: stop, member: {stop: {node: etcd1}}}
+- {name: save, copy: {from: "etcd1:/var/lib/etcd", to: DIR/saved}}
+- {name: start, member: {start: {node: etcd1, until: serving}}}
+- {name: new value, exec: {nodes: etcd1, command: [etcdctl, put, key, new]}}
+- {name: stop again, member: {stop: {node: etcd1}}}
+- {name: put back, copy: {from: DIR/saved/1, to: "etcd1:/var/lib/etcd"}}
+- {name: start again, member: {start: {node: etcd1, until: serving}}}
+- {name: read, exec: {nodes: etcd1, command: [etcdctl, get, key], output: {contains: [old]}}}
+"#;
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn files_and_older_data_are_copied_into_nodes_that_have_no_shell() {
+    let _room = capacity::reserve(1);
+    let dir = tempfile::tempdir().expect("a folder");
+    let dir = dir.path();
+    std::fs::write(dir.join("note"), "hello").expect("written");
+    let file = dir.join("copy.yaml");
+    let workflow = COPY_OLDER_DATA.replace("DIR", &dir.to_string_lossy());
+    std::fs::write(&file, workflow).expect("written");
+
+    let output = run_workflow(&file, "real-etcd-copy", &dir.join("artifacts"), &[]);
+
+    assert_exit_code(&output, 0);
+    let returned = std::fs::read_to_string(dir.join("returned")).expect("copied");
+    assert_eq!(returned, "hello");
+}

@@ -27,11 +27,15 @@ impl Node {
     /// otherwise to the new name `to`. Returns the entries that were skipped, each with the reason.
     ///
     /// The engine cannot write into what is mounted inside the node, such as `/tmp`. So the files are uploaded to a staging folder, and a
-    /// script in the node moves them to their place.
+    /// script in the node moves them to their place. A node of etcd alone has neither such mounts nor a shell.
     ///
     /// # Errors
     /// [`NodeError::HostFile`] if `from` cannot be read, [`NodeError::Agent`] if the script fails.
     pub async fn copy_in(&self, from: &Path, to: &str) -> Result<Vec<String>> {
+        if self.role == Role::Etcd {
+            return copy_into_container(self.engine.as_ref(), &self.name, from, to).await;
+        }
+
         let source = HostSource::resolve(from)?;
         let staging_dir = self.new_staging_dir()?;
 
@@ -127,7 +131,8 @@ async fn pack_for_staging(source: HostSource, staging_dir: String) -> io::Result
 /// each with the reason.
 ///
 /// # Errors
-/// [`NodeError::HostFile`] if it cannot be read, [`NodeError::MissingFolder`] if the target folder does not exist.
+/// [`NodeError::HostFile`] if it cannot be read, [`NodeError::CopyTarget`] if the target folder does not exist, or a file and a
+/// folder would replace each other.
 pub async fn copy_into_container(
     engine: &dyn ContainerEngine,
     container: &str,
@@ -136,6 +141,7 @@ pub async fn copy_into_container(
 ) -> Result<Vec<String>> {
     let source = HostSource::resolve(from)?;
     let target = find_container_target(engine, container, &source, to).await?;
+    check_replaces_same_kind(engine, container, &source, &target).await?;
 
     let packed =
         run_blocking(move || pack_into_existing_dir(&source.real_path, &target.dir, &target.name))
@@ -186,6 +192,31 @@ async fn find_container_target(
     })
 }
 
+/// The engine would delete a whole folder to put a file in its place, and the other way round. `docker cp` refuses both.
+async fn check_replaces_same_kind(
+    engine: &dyn ContainerEngine,
+    container: &str,
+    source: &HostSource,
+    target: &ContainerTarget,
+) -> Result<()> {
+    let path = format!("{}/{}", target.dir, target.name);
+    let replaces_folder = is_folder(engine, container, &path).await?;
+    let replaces_file = !replaces_folder && exists(engine, container, &path).await?;
+
+    let is_source_folder = source.real_path.is_dir();
+    let message = if replaces_folder && !is_source_folder {
+        format!("cannot overwrite the directory {path} with a file")
+    } else if replaces_file && is_source_folder {
+        format!("cannot overwrite the file {path} with a directory")
+    } else {
+        return Ok(());
+    };
+    Err(NodeError::CopyTarget {
+        container: container.to_owned(),
+        source: io::Error::new(io::ErrorKind::AlreadyExists, message),
+    })
+}
+
 /// Turns `etc/joinder/` into `/etc/joinder`. The root folder becomes the empty string.
 fn absolute_without_final_slash(path: &str) -> String {
     match path.trim_matches('/') {
@@ -195,7 +226,7 @@ fn absolute_without_final_slash(path: &str) -> String {
 }
 
 fn missing_folder_error(container: &str, folder: &str) -> NodeError {
-    NodeError::MissingFolder {
+    NodeError::CopyTarget {
         container: container.to_owned(),
         source: io::Error::new(
             io::ErrorKind::NotFound,
@@ -205,13 +236,15 @@ fn missing_folder_error(container: &str, folder: &str) -> NodeError {
 }
 
 /// Whether a path in a container is a folder, or a link to one.
-///
-/// The engine only sends an archive of `PATH/.` for a folder. So this starts such a download, and aborts it when the first bytes arrive.
 async fn is_folder(engine: &dyn ContainerEngine, container: &str, path: &str) -> Result<bool> {
+    // only a folder has this entry
+    exists(engine, container, &format!("{path}/.")).await
+}
+
+/// Whether a container has this path. This starts a download, and aborts it when the first bytes arrive.
+async fn exists(engine: &dyn ContainerEngine, container: &str, path: &str) -> Result<bool> {
     let mut writer = StopAtFirstBytes::default();
-    let result = engine
-        .download_archive(container, &format!("{path}/."), &mut writer)
-        .await;
+    let result = engine.download_archive(container, path, &mut writer).await;
 
     match result {
         Ok(()) => Ok(true),
@@ -520,6 +553,32 @@ mod tests {
                 .to_string();
             assert_eq!(error, expected);
         }
+    }
+
+    #[tokio::test]
+    async fn without_an_agent_a_file_and_a_folder_do_not_replace_each_other() {
+        let engine = engine_with_container().await;
+        let dir = tempfile::tempdir().expect("a folder");
+        let file = dir.path().join("app");
+        fs::write(&file, "new").expect("written");
+
+        for (from, to, expected) in [
+            (file.as_path(), "/etc", "the directory /etc/app with a file"),
+            (
+                dir.path(),
+                "/etc/app/app.cfg",
+                "the file /etc/app/app.cfg with a directory",
+            ),
+        ] {
+            let result = copy_into_container(&engine, "a-lb", from, to).await;
+
+            let error = result.expect_err(to).to_string();
+            assert_eq!(error, format!("a-lb: cannot overwrite {expected}"));
+        }
+        assert_eq!(
+            engine.file("a-lb", "/etc/app/app.cfg").expect("kept"),
+            b"old"
+        );
     }
 
     #[tokio::test]

@@ -33,9 +33,9 @@ pub enum NodeError {
     /// A file or folder on this machine could not be read or written while copying.
     #[error("{file}: {source}")]
     HostFile { file: String, source: io::Error },
-    /// The target of a copy into a container has no folder.
+    /// The target of a copy into a container has no folder, or is of another kind than the source.
     #[error("{container}: {source}")]
-    MissingFolder {
+    CopyTarget {
         container: String,
         source: io::Error,
     },
