@@ -41,8 +41,7 @@ impl NetworkOptions {
 
         let ports = spec.ports.unwrap_or_default();
         let api_port = ports.api_server.map_or(path::API_PORT, NonZeroU16::get);
-        // Only a load balancer can listen on another port than the API servers.
-        let endpoint_port = if endpoint.has_load_balancer() {
+        let endpoint_port = if endpoint.can_have_separate_port() {
             ports.endpoint.map_or(api_port, NonZeroU16::get)
         } else {
             api_port
@@ -94,7 +93,7 @@ pub struct Host(u8);
 
 impl Host {
     pub(crate) const GATEWAY: Self = Self(1);
-    /// The load balancer, or the virtual address.
+    /// The load balancer, or the virtual address: joinder's, or the user's own.
     pub const ENDPOINT: Self = Self(2);
     pub(crate) const EXTERNAL_ETCD: Self = Self(3);
 
@@ -266,6 +265,14 @@ pub(super) fn subnet_range(subnet: Subnet, version: IpVersion) -> IpNet {
     }
 }
 
+/// Splits `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
+pub fn split_endpoint(endpoint: &str) -> (&str, Option<&str>) {
+    match endpoint.rsplit_once(':') {
+        Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, Some(port)),
+        _ => (endpoint, None),
+    }
+}
+
 /// Formats an address as the host part of a URL, where an IPv6 address needs brackets.
 pub fn url_host(address: IpAddr) -> String {
     match address {
@@ -304,6 +311,11 @@ mod tests {
                 "{endpoint: virtual-address, ipFamily: ipv6}",
                 "[fd00:10:213:7::2]:6443",
             ),
+            (
+                "{endpoint: own, ports: {endpoint: 8443}}",
+                "10.213.7.2:8443",
+            ),
+            ("{endpoint: own, ipFamily: ipv6}", "[fd00:10:213:7::2]:6443"),
             (
                 "{endpoint: none, ipFamily: dual, ports: {apiServer: 443}}",
                 "10.213.7.11:443",

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::addresses::ClusterNetwork;
+use super::configured_endpoint::effective_endpoint;
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::external_etcd::ExternalEtcd;
@@ -115,7 +116,7 @@ fn assemble_cluster(
     };
     Cluster {
         name: topology.name.clone(),
-        endpoint: network.endpoint(first_control_plane.index),
+        endpoint: effective_endpoint(&topology.spec, &network, first_control_plane.index),
         host_port: containers.host_port,
         network,
         nodes: containers.nodes,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::addresses::{ClusterNetwork, Host, NetworkOptions};
+use super::configured_endpoint::effective_endpoint;
 use super::external_etcd::ExternalEtcd;
 use super::load_balancer::LoadBalancer;
 use super::node::{Node, NodeError, NodeIdentity, Role, path};
@@ -123,8 +124,10 @@ impl ExistingCluster {
             options,
         };
 
-        let endpoint_container = load_balancer.unwrap_or(node);
-        let published_port = endpoint_container.ports.get(&options.endpoint_port);
+        let published_port = match &load_balancer {
+            Some(container) => container.ports.get(&options.endpoint_port),
+            None => node.ports.get(&options.api_port),
+        };
         Ok(ClusterAccess {
             network,
             host_port: published_port.copied().unwrap_or(NO_HOST_PORT),
@@ -280,7 +283,7 @@ pub async fn attach(
     let spec = existing.spec();
     let ClusterAccess { network, host_port } =
         existing.find_access(first_node, engine.as_ref()).await?;
-    let endpoint = network.endpoint(first_node.index);
+    let endpoint = effective_endpoint(&spec, &network, first_node.index);
     let kubernetes = read_kubernetes_version_or_empty(first_node).await;
     let etcd_tag = existing.find_etcd_tag(engine.as_ref()).await?;
     let external_etcd = if existing.external_etcd.is_some() {

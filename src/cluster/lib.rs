@@ -8,6 +8,7 @@ pub mod agent_client;
 mod api_queries;
 mod cluster_images;
 pub mod config_file;
+mod configured_endpoint;
 mod control_plane_inspection;
 mod create;
 mod create_error;
@@ -53,12 +54,15 @@ mod unfreeze;
 mod version_skew;
 mod workload_status;
 
-pub use addresses::{ClusterNetwork, FIRST_NODE_INDEX, Host, NetworkOptions, url_host};
+pub use addresses::{
+    ClusterNetwork, FIRST_NODE_INDEX, Host, NetworkOptions, split_endpoint, url_host,
+};
 pub use api_queries::{
     ApiError, ApiRequestError, get_body, has_api_server_loaded_objects, retry_api_query,
 };
 pub use cluster_images::ClusterImages;
 pub use cluster_images::UpgradeVersions;
+pub use configured_endpoint::ConfiguredEndpoint;
 pub use control_plane_inspection::{NewControlPlane, NodeSetup};
 pub use create::{PartialCluster, create};
 pub use create_error::CreateError;

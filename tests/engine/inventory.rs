@@ -11,7 +11,7 @@ use joinder_system::owner::Uncertainty;
 use joinder_system::stop::Stop;
 
 use crate::assertions::assert_contains;
-use crate::support::{Rig, standard_plan};
+use crate::support::{Rig, plan, standard_plan};
 
 const TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -221,4 +221,33 @@ async fn only_what_dead_processes_own_is_collected() {
             ("unreadable", Uncertainty::Unidentified)
         ]
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_endpoint_that_the_cluster_holds_itself_is_used_for_joins_and_found_again() {
+    let configured = "kubeadm: '{kind: ClusterConfiguration, controlPlaneEndpoint: api.lab.test}'";
+    for (settings, endpoint) in [
+        ("endpoint: own, ports: {endpoint: 8443}", "10.213.0.2:8443"),
+        (configured, "api.lab.test:6443"),
+    ] {
+        let rig = Rig::new();
+        let workflow = format!(
+            "{{version: 2, cluster: {{name: one, workers: 1, {settings}}},
+              tasks: [{{name: init, init: {{}}}}, {{name: join, join: {{nodes: workers}}}}]}}"
+        );
+
+        let run = rig.run_and_retain(&plan(&workflow)).await;
+
+        run.assert_no_failure();
+        let discovery = rig.read_file("one-worker-1", "/kinder/discovery.conf");
+        assert_contains(&discovery, &format!("server: https://{endpoint}\n"));
+
+        let engine: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
+        let cluster = joinder_cluster::attach(&engine, "one", TIMEOUT)
+            .await
+            .expect("it exists");
+        assert_eq!(cluster.endpoint, endpoint);
+        assert!(cluster.load_balancer.is_none());
+        assert_ne!(cluster.host_port, 0);
+    }
 }

@@ -73,6 +73,55 @@ fn templates_have_the_addresses_of_nodes_and_of_the_endpoint() {
 }
 
 #[test]
+fn templates_have_the_endpoint_that_the_cluster_holds_itself() {
+    let echo = "{name: say, cmd: echo, args: ['{{ .cluster.endpoint.address }} {{ .cluster.endpoint.host }} {{ .cluster.endpoint.port }}']}";
+    let with_endpoint = |value: &str| {
+        format!(r#"kubeadm: "kind: ClusterConfiguration\ncontrolPlaneEndpoint: {value}""#)
+    };
+
+    for (settings, expected) in [
+        (
+            "endpoint: own, ports: {endpoint: 8443}".to_owned(),
+            "10.213.9.2 10.213.9.2 8443",
+        ),
+        (
+            "endpoint: own, ipFamily: ipv6".to_owned(),
+            "fd00:10:213:9::2 [fd00:10:213:9::2] 6443",
+        ),
+        (
+            "endpoint: own, kubeadm: kubeadm-v1beta4.yaml, ports: {endpoint: 443}".to_owned(),
+            "10.213.9.2 10.213.9.2 443",
+        ),
+        (
+            with_endpoint("10.213.9.100:8443"),
+            "10.213.9.100 10.213.9.100 8443",
+        ),
+        (
+            with_endpoint("api.lab.test"),
+            "10.213.9.2 api.lab.test 6443",
+        ),
+        (
+            with_endpoint("{{ .cluster.cp2.host }}:443"),
+            "10.213.9.12 10.213.9.12 443",
+        ),
+        (
+            with_endpoint("{{ .cluster.endpoint.host }}:443"),
+            "10.213.9.2 10.213.9.2 443",
+        ),
+    ] {
+        let plan = plan(
+            &format!("{{controlPlanes: 3, subnet: 10.213.9.0/24, {settings}}}"),
+            echo,
+        );
+
+        let Step::Cmd(cmd) = &plan.tasks[0].step else {
+            panic!("no command")
+        };
+        assert_eq!(cmd.args, [expected], "{settings}");
+    }
+}
+
+#[test]
 fn a_cluster_gets_the_subnet_that_its_templates_were_given() {
     let plan = plan("{etcd: {args: {name: '{{ .cluster.cp1.address }}'}}}", INIT);
 

@@ -10,10 +10,11 @@ use super::document::{
     KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS, KUBERNETES_VERSION,
     NODE_NAME_POINTER, setting_name,
 };
-use super::host_scanner::{WrittenHost, split_endpoint};
+use super::host_scanner::WrittenHost;
 use super::value_rule::{ValueRule, is_placeholder};
 use super::yaml_to_json::Reader;
 use crate::kubeadm::overrides::JOIN_CONFIGURATION;
+use crate::split_endpoint;
 use joinder_system::secret::remember;
 
 const INIT_TOKENS: &str = "/bootstrapTokens/*/token";

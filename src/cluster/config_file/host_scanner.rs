@@ -5,6 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use serde_json::Value;
 
+use crate::split_endpoint;
+
 /// An address, a range of addresses or a host name, as a user's file has it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum WrittenHost {
@@ -77,14 +79,6 @@ fn is_service_name(name: &str) -> bool {
             | [.., "svc"]
             | [.., "svc", "cluster", "local"]
     )
-}
-
-/// Splits `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
-pub(super) fn split_endpoint(endpoint: &str) -> (&str, Option<&str>) {
-    match endpoint.rsplit_once(':') {
-        Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, Some(port)),
-        _ => (endpoint, None),
-    }
 }
 
 /// Calls `visit` for each text in a document, with the name of its key, or of its flag or variable.

@@ -8,13 +8,14 @@ use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT,
     KUBERNETES_VERSION, to_kubeadm_overrides,
 };
-use super::host_scanner::{WrittenHost, split_endpoint};
+use super::host_scanner::WrittenHost;
 use super::read::{ConfigFile, Format};
 use crate::kubeadm::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides,
 };
 use crate::kubeadm::version_rules::VersionRules;
 use crate::node::path::API_PORT;
+use crate::split_endpoint;
 use joinder_containers::image::version::VersionRequest;
 use joinder_model::workflow::file::{Problem, render_warning};
 use joinder_model::workflow::limits::MAX_PROBLEMS;

@@ -11,9 +11,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::event_counter::Occurrence;
 use joinder_agent::{ApiServers, AuthorityFiles, Call, CallFault, CallResult};
-use joinder_cluster::Cluster;
 use joinder_cluster::agent_client::{AgentError, Replies};
 use joinder_cluster::node::Node;
+use joinder_cluster::{Cluster, split_endpoint};
 use joinder_model::event::{Event, EventRecord, Server};
 use joinder_model::state::Bus;
 use joinder_system::lock;
@@ -224,6 +224,10 @@ async fn supply_authority(
 async fn describe_api_servers(cluster: &Cluster) -> ApiServers {
     let options = cluster.network.options;
     let mut ports = vec![options.api_port, options.endpoint_port];
+    // The workflow's own `controlPlaneEndpoint` may have a third port.
+    let (_host, port) = split_endpoint(&cluster.endpoint);
+    ports.extend(port.and_then(|port| port.parse::<u16>().ok()));
+    ports.sort_unstable();
     ports.dedup();
 
     let authority = find_cluster_authority(cluster).await;

@@ -159,7 +159,7 @@ fn check_endpoint(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_
     let network = NetworkOptions::from_spec(spec);
     let requested_port = spec.ports.and_then(|ports| ports.endpoint);
     let differs_from_api_port = requested_port.is_some_and(|port| port.get() != network.api_port);
-    if network.endpoint.has_load_balancer() || !differs_from_api_port {
+    if network.endpoint.can_have_separate_port() || !differs_from_api_port {
         return;
     }
 
@@ -169,7 +169,7 @@ fn check_endpoint(spec: &ClusterSpec, path: &KeyPath, findings: &mut Findings<'_
         findings.report_with_help(
             &path.key("ports").key("endpoint"),
             "only a load balancer can have a different port from the API servers",
-            "set `apiServer` instead, or `endpoint: load-balancer`",
+            "set `apiServer` instead, or `endpoint: load-balancer`; if the nodes run your own, set `endpoint: own`",
         );
     }
 }

@@ -1,7 +1,9 @@
 //! The values of `{{ .cluster.… }}` for one case.
 
 use super::cluster_planner::{ClusterInputs, plan_cluster};
-use joinder_cluster::{ClusterNetwork, FIRST_NODE_INDEX, Host, PlannedNode, url_host};
+use joinder_cluster::{
+    ClusterNetwork, ConfiguredEndpoint, FIRST_NODE_INDEX, Host, PlannedNode, url_host,
+};
 use joinder_model::workflow::expand::ClusterValues;
 use joinder_model::workflow::file::{YamlNode, decode};
 use joinder_model::workflow::{ClusterSpec, IpVersion};
@@ -25,6 +27,9 @@ pub(super) fn find_cluster_values(
     }
     if !topology.is_etcd_only() {
         insert_endpoint_values(&mut values, &network);
+        if let Some(endpoint) = ConfiguredEndpoint::from_spec(&topology.spec) {
+            replace_endpoint_values(&mut values, &endpoint);
+        }
     }
     Some(values)
 }
@@ -65,6 +70,18 @@ fn insert_endpoint_values(values: &mut ClusterValues, network: &ClusterNetwork) 
     values.insert("endpoint.port".to_owned(), port.to_string());
 }
 
+/// If the endpoint is a name, the addresses stay those of joinder's endpoint, for the workflow to point the name at.
+fn replace_endpoint_values(values: &mut ClusterValues, endpoint: &ConfiguredEndpoint) {
+    values.insert("endpoint.host".to_owned(), endpoint.host.clone());
+    values.insert("endpoint.port".to_owned(), endpoint.port.to_string());
+
+    if let Some(address) = endpoint.address() {
+        for field in ["address", address_field(IpVersion::of(address))] {
+            values.insert(format!("endpoint.{field}"), address.to_string());
+        }
+    }
+}
+
 /// Inserts `MACHINE.address` for the primary address, and `MACHINE.ipv4` and `MACHINE.ipv6` for each IP version that
 /// the cluster uses.
 fn insert_addresses(
@@ -77,11 +94,15 @@ fn insert_addresses(
     values.insert(format!("{machine}.address"), primary_address.to_string());
 
     for &version in network.options.ip_family.versions() {
-        let field = match version {
-            IpVersion::V4 => "ipv4",
-            IpVersion::V6 => "ipv6",
-        };
+        let field = address_field(version);
         let address = host.address(network.subnet, version);
         values.insert(format!("{machine}.{field}"), address.to_string());
+    }
+}
+
+fn address_field(version: IpVersion) -> &'static str {
+    match version {
+        IpVersion::V4 => "ipv4",
+        IpVersion::V6 => "ipv6",
     }
 }

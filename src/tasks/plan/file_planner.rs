@@ -473,7 +473,7 @@ impl MatrixPlanner<'_> {
 
     /// Evaluates the workflow's templates with the `values` of one case, and returns the resulting tree.
     ///
-    /// Templates that use the cluster's addresses need two passes: the first, without the addresses, yields the
+    /// Templates that use the cluster's addresses need several passes: the first, without the addresses, yields the
     /// `cluster` section from which they are planned.
     fn render_case(
         &self,
@@ -483,13 +483,24 @@ impl MatrixPlanner<'_> {
     ) -> YamlNode {
         let mut values = values.clone();
         if cluster.needs_addresses {
-            // The second pass finds the same errors again.
-            let mut ignored_problems = Vec::new();
-            let draft =
-                expand::render_case(&self.workflow, &values, self.sources, &mut ignored_problems);
-            values.cluster = Some(find_cluster_values(&draft, cluster).unwrap_or_default());
+            values.cluster = Some(self.draft_cluster_values(&values, cluster));
+            // If `cluster.kubeadm` has addresses as templates, its `controlPlaneEndpoint` can only be read now.
+            values.cluster = Some(self.draft_cluster_values(&values, cluster));
         }
         expand::render_case(&self.workflow, &values, self.sources, problems)
+    }
+
+    /// Evaluates the templates as far as `values` allow, and returns the addresses of the resulting cluster.
+    fn draft_cluster_values(
+        &self,
+        values: &TemplateValues,
+        cluster: &ClusterInputs<'_>,
+    ) -> expand::ClusterValues {
+        // The last pass finds the same errors again.
+        let mut ignored_problems = Vec::new();
+        let draft =
+            expand::render_case(&self.workflow, values, self.sources, &mut ignored_problems);
+        find_cluster_values(&draft, cluster).unwrap_or_default()
     }
 
     /// The environment variables that the file defines, with their evaluated values. The others in `values` are

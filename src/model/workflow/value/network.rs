@@ -19,6 +19,8 @@ string_enum! {
         DnsName = "dns-name",
         /// A virtual IP that one control-plane node holds. It moves when that one's API server is not ready.
         VirtualAddress = "virtual-address",
+        /// An address that joinder leaves free, for your own keepalived or kube-vip to hold.
+        Own = "own",
         /// The address of the first control-plane node.
         FirstNode = "first-node",
         /// No `controlPlaneEndpoint`, so that kubeadm refuses a second control-plane node.
@@ -32,6 +34,11 @@ impl Endpoint {
             self,
             Self::LoadBalancer | Self::TcpLoadBalancer | Self::DnsName
         )
+    }
+
+    /// Whether a proxy can listen at the endpoint, and so on a different port from the API servers.
+    pub fn can_have_separate_port(self) -> bool {
+        self.has_load_balancer() || self == Self::Own
     }
 }
 
@@ -100,7 +107,7 @@ impl IpVersion {
 pub struct Ports {
     /// kubeadm's `bindPort`. Default: that of the `InitConfiguration`, or 6443.
     pub api_server: Option<NonZeroU16>,
-    /// The port of a load balancer. Default: that of the API servers.
+    /// The port of a load balancer, or of the endpoint `own`. Default: that of the API servers.
     pub endpoint: Option<NonZeroU16>,
 }
 
