@@ -10,9 +10,10 @@ use serde_json::{Map, Value};
 use super::known_values::{mask_known_secrets, remember};
 use super::mask_text::mask;
 use super::name_value_pairs::{find_login_password, find_named_values};
-use super::ordinary_values::is_harmless_value;
+use super::ordinary_values::{is_harmless_value, reads_like_a_flag};
 use super::replacement::MASK;
 use super::secret_names::{is_flag, is_in_capitals, is_secret_name, takes_login};
+use super::value_bounds::list_possible_values;
 
 /// Returns a copy of `data` with its secrets masked, or `None` if nothing was masked. A secret stays where a mask would
 /// make the copy an invalid `T`, as in a date.
@@ -203,7 +204,7 @@ fn find_secret_arguments(arguments: &[Value]) -> Vec<usize> {
         if let Some(previous) = arguments[index - 1].as_str()
             && let Some(argument) = arguments[index].as_str()
             && (expects_secret_argument(previous) || is_login_argument(previous, argument))
-            && !is_flag(argument)
+            && !reads_like_a_flag(argument)
             && !is_harmless_value(argument)
         {
             indexes.push(index);
@@ -242,7 +243,7 @@ fn remember_from_json(json: &Value) {
 /// Remembers the secrets that follow their name in a text, as in `TOKEN=x`.
 fn remember_from_text(text: &str) {
     for range in find_named_values(text) {
-        remember(&text[range]);
+        list_possible_values(&text[range]).for_each(remember);
     }
 }
 

@@ -16,9 +16,12 @@ mod mask_output;
 mod mask_text;
 mod name_value_pairs;
 mod ordinary_values;
+#[cfg(test)]
+mod password_tests;
 mod replacement;
 mod secret_formats;
 mod secret_names;
+mod value_bounds;
 
 pub use known_values::{remember, remember_variable};
 pub use mask_data::{mask_data, mask_json, remember_from};

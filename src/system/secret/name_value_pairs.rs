@@ -6,14 +6,16 @@ use std::ops::Range;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use super::ordinary_values::{is_harmless_value, is_placeholder, reads_like_a_message};
+use super::ordinary_values::{
+    is_ordinary_in_text, is_placeholder, reads_like_a_flag, reads_like_a_message,
+};
 use super::replacement::MASK;
 use super::secret_names::{NAME_HINTS, is_flag, is_in_capitals, is_secret_name, takes_login};
+use super::value_bounds::{QUOTING, find_leading_value, first_word};
 
-const QUOTES: [char; 2] = ['"', '\''];
 const BLANKS: [char; 2] = [' ', '\t'];
-/// Quotes, also escaped ones.
-const QUOTING: [char; 3] = ['"', '\'', '\\'];
+/// The end of a value may be the next name, as in `A_PASS=one\nB_PASS: two`. So many bytes of it are searched too.
+const SEARCHED_END_OF_VALUE: usize = 256;
 /// So many letters and digits in a row are no word, if both occur.
 const MIN_MIXED_RANDOM_LENGTH: usize = 8;
 /// So many are no word in any case.
@@ -30,16 +32,18 @@ pub(super) fn mask_named_values(text: &str) -> Option<String> {
     let mut masked = String::new();
     let mut copied_up_to = 0;
     for secret in secret_ranges {
-        masked.push_str(&text[copied_up_to..secret.start]);
-        masked.push_str(MASK);
-        copied_up_to = secret.end;
+        if secret.start >= copied_up_to {
+            masked.push_str(&text[copied_up_to..secret.start]);
+            masked.push_str(MASK);
+        }
+        copied_up_to = copied_up_to.max(secret.end);
     }
     masked.push_str(&text[copied_up_to..]);
     Some(masked)
 }
 
-/// The positions of the values that follow the name of a secret, as in `TOKEN=x`, and of passwords in URLs. They are in order, and
-/// do not overlap.
+/// The positions of the values that follow the name of a secret, as in `TOKEN=x`, and of passwords in URLs. They are in order, but
+/// may overlap.
 pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
     if !may_have_named_value(text) {
         return Vec::new();
@@ -48,14 +52,14 @@ pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
     let mut secret_ranges = Vec::new();
     let mut search_start = 0;
     while let Some(word) = find_next_word(text, search_start) {
-        match find_secret_after_word(text, &word) {
-            Some(secret) => {
-                search_start = secret.end;
-                secret_ranges.push(secret);
-            }
-            None => search_start = word.end,
+        search_start = word.end;
+        if let Some(secret) = find_secret_after_word(text, &word) {
+            let near_its_end = secret.end.saturating_sub(SEARCHED_END_OF_VALUE);
+            search_start = search_start.max(text.floor_char_boundary(near_its_end));
+            secret_ranges.push(secret);
         }
     }
+    secret_ranges.sort_by_key(|secret| secret.start);
     secret_ranges
 }
 
@@ -102,46 +106,27 @@ fn may_have_named_value(text: &str) -> bool {
     may_have_url_password || NAME_HINTS.iter().any(|hint| lower_case.contains(hint))
 }
 
-/// Finds the position of the password in the part of a URL that follows its scheme: `://user:password@host`.
-///
-/// Returns `None` as soon as a part of that form is missing, and also if the password is only a placeholder such as `$PASSWORD`.
+/// Finds the position of the password in the part of a URL that follows its scheme: `://user:password@host`. People do not escape
+/// their passwords, so it ends at the last `@` before a blank.
 fn find_url_password(after_scheme: &str) -> Option<Range<usize>> {
     let after_slashes = after_scheme.strip_prefix("://")?;
-    let user_and_password = find_url_login(after_slashes)?;
-    let (user, password) = user_and_password.split_once(':')?;
-    if password.is_empty() || is_placeholder(password) {
+    let (user, after_colon) = take_url_authority(after_slashes).split_once(':')?;
+    let possible_port = after_colon.split([',', ';', ')', '?']).next()?;
+    let is_host_with_port = user.starts_with('[') || possible_port.parse::<u16>().is_ok();
+    if is_host_with_port && !after_colon.contains('@') {
         return None;
     }
 
     let start = "://".len() + user.len() + ":".len();
-    Some(start..start + password.len())
+    let (password, _host) = first_word(&after_scheme[start..]).rsplit_once('@')?;
+    let is_secret = !password.is_empty() && password != MASK && !is_placeholder(password);
+    is_secret.then(|| start..start + password.len())
 }
 
-/// Returns `user:password` of `user:password@host/path`.
-fn find_url_login(after_slashes: &str) -> Option<&str> {
-    const MAX_LOGIN_LENGTH: usize = 256;
-
-    let authority = after_slashes.split(|c| c == '/' || ends_url(c)).next()?;
-    if let Some((login, _host)) = authority.rsplit_once('@') {
-        return Some(login);
-    }
-
-    // People do not escape a slash in a password. Then the text before the slash has a colon, but no port.
-    let (_user, after_colon) = authority.split_once(':')?;
-    let possible_port = after_colon.split([',', ';', ')', '?']).next()?;
-    if authority.starts_with('[') || possible_port.parse::<u16>().is_ok() {
-        return None;
-    }
-    let (at_sign, _) = after_slashes
-        .char_indices()
-        .take(MAX_LOGIN_LENGTH)
-        .take_while(|(_, c)| !ends_url(*c))
-        .find(|(_, c)| *c == '@')?;
-    Some(&after_slashes[..at_sign])
-}
-
-fn ends_url(c: char) -> bool {
-    c.is_whitespace() || QUOTES.contains(&c)
+/// Returns `user:password@host` of `user:password@host/path`.
+fn take_url_authority(after_slashes: &str) -> &str {
+    let mut parts = after_slashes.split(|c: char| c.is_whitespace() || "/\"'".contains(c));
+    parts.next().unwrap_or_default()
 }
 
 /// If `name` is the name of a secret, returns the position of that secret in `after_name`, the text that follows the
@@ -163,8 +148,8 @@ fn find_secret_value(name: &str, after_name: &str) -> Option<Range<usize>> {
             pair.value_range.start,
         ));
     }
-    let is_ordinary = is_placeholder(pair.value)
-        || is_harmless_value(pair.value)
+    let is_ordinary = is_ordinary_in_text(pair.value)
+        || pair.has_object_or_list()
         || (name == "auth" && !is_encoded_login(pair.value));
     (pair.is_assignment() && !is_ordinary).then_some(pair.value_range)
 }
@@ -179,8 +164,7 @@ fn find_http_credentials(after_name: &str) -> Option<Range<usize>> {
 
     let range = find_leading_value(from_value)?;
     let value = &from_value[range.clone()];
-    let is_ordinary =
-        is_placeholder(value) || is_harmless_value(value) || is_lower_case_word(value);
+    let is_ordinary = is_ordinary_in_text(value) || is_lower_case_word(value);
     (!is_ordinary).then(|| shift_range(range, after_name.len() - from_value.len()))
 }
 
@@ -195,7 +179,7 @@ fn is_encoded_login(value: &str) -> bool {
 pub(super) fn find_login_password(login: &str) -> Option<Range<usize>> {
     let (user, password) = login.split_once(':')?;
     let is_other_pair = matches!(user, "system" | "kubeadm") || user == password;
-    let is_ordinary = is_other_pair || is_placeholder(password) || is_harmless_value(password);
+    let is_ordinary = is_other_pair || is_ordinary_in_text(password);
     (!is_ordinary).then(|| login.len() - password.len()..login.len())
 }
 
@@ -227,12 +211,7 @@ impl<'a> NameValuePair<'a> {
         let after_quote = after_name.trim_start_matches(QUOTING);
         let (separator, after_separator) = split_separator(after_quote)?;
         let is_value_quoted = after_separator.starts_with(QUOTING);
-        let is_yaml_value = after_quote.starts_with(": ") && !is_value_quoted;
-        let range_after_separator = if is_yaml_value {
-            0..measure_yaml_value(after_separator)
-        } else {
-            find_leading_value(after_separator)?
-        };
+        let range_after_separator = find_leading_value(after_separator)?;
 
         // The range is relative to the end of the separator, and must be relative to the start of `after_name`.
         let separator_end = after_name.len() - after_separator.len();
@@ -255,13 +234,18 @@ impl<'a> NameValuePair<'a> {
             Separator::SpacedEquals => {
                 self.is_value_quoted || is_in_capitals(self.name) || !self.is_value_prose()
             }
-            Separator::NextItem => is_flag(self.name) && !is_flag(self.value),
+            Separator::NextItem => is_flag(self.name) && !reads_like_a_flag(self.value),
             Separator::Colon => {
                 is_in_capitals(self.name) || self.is_name_quoted || !self.is_value_prose()
             }
             Separator::Blank if is_flag(self.name) => is_secret_after_flag(self.value),
             Separator::Blank => is_secret_in_sentence(self.value),
         }
+    }
+
+    /// As in `"secret":{"name":"abc"}`.
+    fn has_object_or_list(&self) -> bool {
+        self.is_name_quoted && !self.is_value_quoted && self.value.starts_with(['{', '['])
     }
 
     fn is_value_prose(&self) -> bool {
@@ -271,7 +255,7 @@ impl<'a> NameValuePair<'a> {
 
 /// Whether the word after a flag such as `--token` is its value, and not another flag or the next word of a sentence.
 fn is_secret_after_flag(word: &str) -> bool {
-    let is_flag_or_prose = is_flag(word) || is_lower_case_word(word);
+    let is_flag_or_prose = reads_like_a_flag(word) || is_lower_case_word(word);
     looks_random(word) || !is_flag_or_prose
 }
 
@@ -323,79 +307,6 @@ fn strip_value_key(text: &str) -> Option<&str> {
     let after_key = text.trim_start_matches(QUOTING).strip_prefix("value")?;
     let after_colon = after_key.trim_start_matches(QUOTING).strip_prefix(':')?;
     Some(after_colon.trim_start_matches(BLANKS))
-}
-
-/// Finds the position of the value with which `text` begins, without its quotes: that of `abc` in `abc def`, in `"abc"`
-/// and in `\"abc\"`. Returns `None` if a blank follows the opening quote.
-fn find_leading_value(text: &str) -> Option<Range<usize>> {
-    // Backslashes are only skipped if they escape a quote.
-    let after_backslashes = text.trim_start_matches('\\');
-    for quote in QUOTES {
-        if let Some(after_quote) = after_backslashes.strip_prefix(quote) {
-            let value = read_quoted_value(after_quote, quote)?;
-            let start = text.len() - after_quote.len();
-            return Some(start..start + value.len());
-        }
-    }
-
-    let mut ends = text.match_indices(ends_unquoted_value);
-    let end = ends.find(|(index, _)| !is_separator_within_value(&text[*index..]));
-    Some(0..end.map_or(text.len(), |(index, _)| index))
-}
-
-/// Whether `rest` begins with a separator that begins neither the next command nor the next `name=value`.
-fn is_separator_within_value(rest: &str) -> bool {
-    let Some(after_separator) = rest.strip_prefix(['&', ';', ',', '|']) else {
-        return false;
-    };
-    let after_word = after_separator.trim_start_matches(is_name_char);
-    let word = &after_separator[..after_separator.len() - after_word.len()];
-
-    // A command can follow the others without a blank, but its name rarely has a digit.
-    let is_part_of_value = if rest.starts_with('&') {
-        !word.is_empty()
-    } else {
-        word.contains(|c: char| c.is_ascii_digit())
-    };
-    is_part_of_value && !after_word.starts_with('=')
-}
-
-/// The length of the value without quotes with which `text` begins. It may have any symbol, so only a blank ends it, or the end of a
-/// string or list around it.
-fn measure_yaml_value(text: &str) -> usize {
-    const ENDS_OF_STRING_OR_LINE: [&str; 6] = ["\\n", "\\r", "\\\"", "\",", "\"}", "\"]"];
-    const CLOSING_PUNCTUATION: [char; 8] = [',', ';', '}', ')', ']', '"', '\'', '`'];
-
-    let mut ends = text.char_indices().filter(|(index, character)| {
-        let rest = &text[*index..];
-        character.is_whitespace()
-            || ENDS_OF_STRING_OR_LINE
-                .iter()
-                .any(|end| rest.starts_with(end))
-    });
-    let word = ends.next().map_or(text, |(index, _)| &text[..index]);
-    if word.starts_with(MASK) {
-        return MASK.len();
-    }
-    word.trim_end_matches(CLOSING_PUNCTUATION).len()
-}
-
-/// Returns the value that follows an opening `quote`, up to the closing quote or the end of the line: `abc` for
-/// `abc" and more`. Returns `None` if the value would begin with a blank.
-fn read_quoted_value(after_quote: &str, quote: char) -> Option<&str> {
-    let length = after_quote.find([quote, '\n']).unwrap_or(after_quote.len());
-    // The closing quote may be escaped, as in `\"abc\"`.
-    let value = after_quote[..length].trim_end_matches('\\');
-
-    // A quote before a blank is a closing one. In `echo 'TOKEN=' x`, the text ` x` is not the value of `TOKEN`.
-    if value.starts_with(char::is_whitespace) {
-        return None;
-    }
-    Some(value)
-}
-
-fn ends_unquoted_value(c: char) -> bool {
-    c.is_whitespace() || "\"'`,;&|\\})]".contains(c)
 }
 
 fn is_lower_case_word(value: &str) -> bool {

@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use super::replacement::MASK;
+use super::value_bounds::list_possible_values;
 
 /// No shorter value is masked.
 pub(super) const MIN_LENGTH: usize = 6;
@@ -15,6 +16,8 @@ const COMMON_WORDS: &str = "true false none default enabled disabled required op
                             bootstrap discovery embedded external client certificate certificates certs serial parallel staged kubernetes \
                             kubeadm kubelet kubeconfig etcd joinder cluster control plane worker workers learner followers localhost \
                             postgres redacted";
+/// Go and JSON print these without a blank before the next field.
+const KEYWORDS: [&str; 5] = ["nil", "<nil>", "null", "true", "false"];
 const FILE_EXTENSIONS: [&str; 7] = [".key", ".pem", ".crt", ".conf", ".json", ".yaml", ".txt"];
 
 /// Whether a value is not masked although it follows the name of a secret: it is short, consists of common words, is a path or a
@@ -27,8 +30,24 @@ pub(super) fn is_harmless_value(value: &str) -> bool {
         || value.contains(MASK)
 }
 
-/// Whether a value only stands in for a secret, such as `$TOKEN`, `{{ .env.TOKEN }}`, `<token>` or a mask. A password may begin with the
-/// same symbols, but then has others too, or digits or capitals among small letters.
+/// Like [`is_harmless_value`], for a value whose end is uncertain, as that of `nil` in `Secret:nil,NFS:nil`.
+pub(super) fn is_ordinary_in_text(value: &str) -> bool {
+    // Another rule may have masked only a part of it.
+    if value.contains(MASK) {
+        return value.trim_end_matches(['.', ':']) == MASK;
+    }
+
+    let shortest = list_possible_values(value).next().unwrap_or(value);
+    let begins_with_reference =
+        shortest.len() >= MIN_LENGTH && (is_variable(shortest) || is_path(shortest));
+    is_harmless_value(value)
+        || is_placeholder(value)
+        || KEYWORDS.contains(&shortest)
+        || begins_with_reference
+}
+
+/// Whether a value only stands in for a secret, such as `$TOKEN`, `{{ .env.TOKEN }}` or `<token>`. A password may begin with the
+/// same symbols, but then has others too, or digits.
 pub(super) fn is_placeholder(value: &str) -> bool {
     if ["{{", "${", "$("]
         .iter()
@@ -36,13 +55,39 @@ pub(super) fn is_placeholder(value: &str) -> bool {
     {
         return true;
     }
-    let has_among_small_letters =
-        |is_other: fn(char) -> bool| value.contains(is_other) && value.contains(char::is_lowercase);
-    let is_name = value.starts_with(['$', '*']) && !has_among_small_letters(char::is_uppercase);
 
-    (is_name || value.starts_with(['{', '<', '[']))
-        && !has_among_small_letters(|c| c.is_ascii_digit())
-        && !value.contains(['@', '#', '!', '%', '^', '&', '?', '+', '~'])
+    let is_alias_or_stars = value.starts_with('*')
+        && is_made_of_words(value, "*_-")
+        && !value.contains(char::is_uppercase);
+    let is_in_brackets =
+        value.starts_with(['{', '<', '[']) && is_made_of_words(value, "{}<>[]_-.: ");
+    is_variable(value) || is_alias_or_stars || is_in_brackets
+}
+
+/// `$TOKEN_2` and `$token` are variables; `$ecret123` and `$uperSecret` are not.
+fn is_variable(value: &str) -> bool {
+    let Some(name) = value.strip_prefix('$') else {
+        return false;
+    };
+    let has_small_letters = name.contains(char::is_lowercase);
+    let has_capitals_or_digits = name.contains(|c: char| c.is_uppercase() || c.is_ascii_digit());
+    has_only_symbols(name, "_") && !(has_small_letters && has_capitals_or_digits)
+}
+
+fn is_made_of_words(value: &str, separators: &str) -> bool {
+    value.split(|c| separators.contains(c)).all(is_plain_word)
+}
+
+/// Whether what follows a flag is the next flag. A password may begin with a dash too.
+pub(super) fn reads_like_a_flag(value: &str) -> bool {
+    let name = value.split('=').next().unwrap_or(value);
+    name.starts_with("--") && has_only_symbols(name, "-_.")
+}
+
+fn has_only_symbols(value: &str, symbols: &str) -> bool {
+    value
+        .chars()
+        .all(|c| c.is_alphanumeric() || symbols.contains(c))
 }
 
 /// Whether a value is how an error message goes on after `cannot read token:`, which is with a plain word, the name of a Go package
@@ -97,7 +142,8 @@ fn is_path(value: &str) -> bool {
         .iter()
         .any(|extension| value.ends_with(extension));
 
-    is_absolute_path(value) || is_relative_path || has_file_extension
+    (is_absolute_path(value) || is_relative_path || has_file_extension)
+        && has_only_symbols(value, "/._-~:${} ")
 }
 
 /// Whether a value is an absolute path, and not a secret in base64 that happens to begin with a slash. Such a secret has

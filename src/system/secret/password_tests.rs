@@ -1,0 +1,125 @@
+//! Random passwords in each form that is masked.
+
+use proptest::prelude::{Strategy, proptest};
+use proptest::test_runner::Config;
+use serde_json::json;
+
+use super::{MASK, Redactor, mask, mask_json, remember_from};
+use crate::arbitrary::seeded;
+
+/// `§` stands for the password.
+const UNQUOTED_FORMS: [&str; 14] = [
+    "DB_PASS=§ make",
+    "-e ansible_become_password=§",
+    "login --password § --v=5",
+    "password:§ was refused",
+    "registry_password: § was refused",
+    "password = §",
+    "{user: root, password: §, port: 22}",
+    "- name: DB_PASSWORD\n  value: §\n",
+    "- --password\n- §\n",
+    "GET /login?password=§&page=2 HTTP/1.1",
+    r#"{"msg":"vault_password: §","level":"info"}"#,
+    r"stdout: db_pass: first-one-1\napi_token: §\nuser: root",
+    "etcdctl --user root:§ get",
+    "-H 'Authorization: Basic §' -v",
+];
+/// `§` stands for the password with its quotes.
+const QUOTED_FORMS: [&str; 6] = [
+    "export DB_PASS=§; make",
+    "login --password § --v=5",
+    "password: §\nuser: root",
+    "password = §",
+    r#"{"password":§,"user":"root"}"#,
+    r#"["--password",§,"--v=5"]"#,
+];
+
+/// Without those that SECURITY.md lists as not masked: words, and what begins like a placeholder or a relative path.
+fn passwords(pattern: &'static str) -> impl Strategy<Value = String> {
+    pattern.prop_filter("it is not masked", |password| {
+        let starts = ["${", "$(", "{{", "./", "~/"];
+        let is_word = password.chars().all(char::is_alphabetic);
+        !is_word && !starts.iter().any(|start| password.starts_with(start))
+    })
+}
+
+/// As JSON, JSON in JSON, YAML, two shells and Python write it.
+fn quote_in_each_way(password: &str) -> [String; 6] {
+    let in_json = json!(password).to_string();
+    [
+        in_json.replace('\\', r"\\").replace('"', "\\\""),
+        in_json,
+        format!("'{}'", password.replace('\'', "''")),
+        format!("'{}'", password.replace('\'', r"'\''")),
+        format!("'{}'", password.replace('\'', r#"'"'"'"#)),
+        format!("'{}'", password.replace('\\', r"\\").replace('\'', r"\'")),
+    ]
+}
+
+/// Only quotes, a leading `=` and closing punctuation may be left of it. The mask may also cover what follows it.
+fn assert_is_masked(form: &str, password: &str) {
+    let (before, after) = form.split_once('§').unwrap();
+    let text = format!("{before}{password}{after}");
+
+    for masked in [mask(&text).into_owned(), Redactor::default().redact(&text)] {
+        let (start, end) = masked.rsplit_once(MASK).unwrap_or((&masked, password));
+        let start = start.trim_end_matches(['"', '\'', '\\', '=']);
+        let end = end.trim_start_matches(|c| ",;)]}\"'`\\".contains(c));
+        assert!(
+            mask(before).starts_with(start) || before.starts_with(start),
+            "{text} became {masked}"
+        );
+        assert!(after.ends_with(end), "{text} became {masked}");
+        assert_eq!(mask(&masked), masked, "a second pass changes nothing");
+    }
+}
+
+proptest! {
+    #![proptest_config(Config { cases: 400, ..seeded() })]
+
+    /// One that begins with a quote is a quoted one.
+    #[test]
+    fn a_password_without_quotes_is_masked(password in passwords(r#"[!-~&&[^"'\\]][!-~]{9,30}"#)) {
+        for form in UNQUOTED_FORMS {
+            assert_is_masked(form, &password);
+        }
+    }
+
+    #[test]
+    fn a_password_in_quotes_is_masked(password in passwords("[!-~][ -~]{9,30}")) {
+        for form in QUOTED_FORMS {
+            for quoted in quote_in_each_way(&password) {
+                assert_is_masked(form, &quoted);
+            }
+        }
+    }
+
+    /// One that begins with a digit may be a port.
+    #[test]
+    fn a_password_in_a_url_is_masked(password in passwords("[!-~&&[^0-9]][!-~]{9,30}")) {
+        assert_is_masked("proxy https://user:§@proxy.example:3128/ refused", &password);
+    }
+
+    #[test]
+    fn a_password_in_data_is_masked(password in passwords("[!-~][ -~]{9,30}")) {
+        let data = |password: &str, login: &str| {
+            json!([["--password", password], ["--user", login], {"name": "DB_PASSWORD", "value": password}])
+        };
+
+        assert_eq!(mask_json(&data(&password, &format!("root:{password}"))), data(MASK, MASK));
+    }
+}
+
+#[test]
+fn a_password_in_a_script_is_masked_without_its_name_wherever_the_shell_ends_it() {
+    remember_from(&"A_PASS=inScript4711;make B_PASS=in}Script4712");
+
+    assert_eq!(mask("inScript4711 in}Script4712"), format!("{MASK} {MASK}"));
+}
+
+#[test]
+fn a_known_secret_does_not_unmask_a_password_that_begins_with_it() {
+    remember_from(&"A_PASS=known4713");
+
+    assert_eq!(mask("B_PASS=known4713)Tail"), format!("B_PASS={MASK}"));
+}
