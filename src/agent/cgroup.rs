@@ -13,6 +13,7 @@ use thiserror::Error;
 use super::file_error::FileError;
 use super::procfs_reader::{Component, ProcFs};
 use joinder_model::event::ResourceUsage;
+use joinder_system::cgroup_tree::{CGROUP_MOUNT, find_controller_root};
 
 /// Written to `cgroup.procs` in place of a PID, this moves the process that writes it.
 const PID_MEANING_SELF: &str = "0";
@@ -39,7 +40,7 @@ pub(super) struct CgroupFs {
 
 impl CgroupFs {
     pub(super) fn of_node() -> Self {
-        Self::new("/sys/fs/cgroup")
+        Self::new(CGROUP_MOUNT)
     }
 
     fn new(root: impl Into<PathBuf>) -> Self {
@@ -83,8 +84,26 @@ impl CgroupFs {
         Ok(ResourceUsage {
             net_received: traffic.received,
             net_sent: traffic.sent,
+            throttled_us: self.read_inherited_throttling(),
             ..usage
         })
+    }
+
+    /// How long quotas above the node have throttled it. A node cannot see them, but since Linux 6.6 it can see their effect.
+    /// `None` if the node has had a quota of its own, whose effect is in the same number.
+    fn read_inherited_throttling(&self) -> Option<u64> {
+        let dir = find_controller_root(&self.root, "cpu");
+        let own_stat = read_text(&dir.join("cpu.stat")).ok()?;
+        if find_field(&own_stat, "nr_periods")? > 0 {
+            return None;
+        }
+
+        let stat = read_text(&dir.join("cpu.stat.local")).ok()?;
+        if self.is_v2() {
+            find_field(&stat, "throttled_usec")
+        } else {
+            Some(find_field(&stat, "throttled_time")? / NANOS_PER_MICRO)
+        }
     }
 
     /// Returns the resources that a component, such as etcd or the kubelet, has used. They are read from its cgroup. A
@@ -473,6 +492,7 @@ mod tests {
             io_write: 20,
             net_received: 1112,
             net_sent: 34,
+            throttled_us: None,
         };
         // neither has its own peak here, and the first kernel does not count bytes of disk I/O: use the values of the process
         let etcd = ResourceUsage {
@@ -490,6 +510,26 @@ mod tests {
             let fake = FakeNode::with_processes(files);
             assert_eq!(fake.usage().expect("usage"), node);
             assert_eq!(fake.usage_of("etcd"), Some(etcd));
+        }
+    }
+
+    #[test]
+    fn only_throttling_by_a_quota_above_the_node_is_reported() {
+        for (periods, expected) in [(0, Some(7_000)), (12, None)] {
+            let stat = format!("usage_usec 1500\nnr_periods {periods}\nnr_throttled 0\n");
+            let v1 = [
+                ("cg/cpu/cpu.stat", stat.as_str()),
+                ("cg/cpu/cpu.stat.local", "throttled_time 7000000\n"),
+            ];
+            let v2 = [
+                ("cg/cpu.stat", stat.as_str()),
+                ("cg/cpu.stat.local", "throttled_usec 7000\n"),
+            ];
+
+            for files in [[V1_FILES, &v1].concat(), [V2_FILES, &v2].concat()] {
+                let usage = FakeNode::new(&files).usage().expect("usage");
+                assert_eq!(usage.throttled_us, expected);
+            }
         }
     }
 

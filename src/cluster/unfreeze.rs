@@ -2,21 +2,19 @@
 //! minutes for such a container. This works only if the engine is on this machine.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::pin::pin;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-const CGROUP_ROOT: &str = "/sys/fs/cgroup";
+use joinder_system::cgroup_tree::{
+    CGROUP_MOUNT, find_container_cgroup, find_controller_root, list_children,
+};
+
 const UNFREEZE_INTERVAL: Duration = Duration::from_millis(300);
-/// How deep below the root an engine puts a container's cgroup, as in `system.slice/docker-ID.scope`.
-const MAX_CONTAINER_DEPTH: usize = 4;
 /// A node has some hundred.
 const MAX_VISITED_CGROUPS: usize = 10_000;
-
-/// The length of the short form of a container's id.
-const MIN_ID_LENGTH: usize = 12;
 
 const FREEZER_V1: Freezer = Freezer {
     state_file: "freezer.state",
@@ -37,7 +35,7 @@ pub(super) async fn unfreeze_during<T>(container_id: &str, call: impl Future<Out
     loop {
         tokio::select! {
             result = &mut call => return result,
-            () = sleep(UNFREEZE_INTERVAL) => unfreeze(Path::new(CGROUP_ROOT), container_id),
+            () = sleep(UNFREEZE_INTERVAL) => unfreeze(Path::new(CGROUP_MOUNT), container_id),
         }
     }
 }
@@ -45,41 +43,22 @@ pub(super) async fn unfreeze_during<T>(container_id: &str, call: impl Future<Out
 /// Unfreezes all cgroups below that of the container with this id, so that their processes can be killed. The container's own cgroup is
 /// left to the engine. Does nothing if it is not found below `root`, as with an engine on another machine.
 fn unfreeze(root: &Path, container_id: &str) {
-    // an empty or short id would match the cgroups of other containers
-    if !is_container_id(container_id) {
-        return;
-    }
-
-    let root = freezer_root(root);
-    if let Some(container_cgroup) = find_cgroup(&root, container_id, MAX_CONTAINER_DEPTH) {
+    let root = find_controller_root(root, "freezer");
+    if let Some(container_cgroup) = find_container_cgroup(&root, container_id) {
         thaw_all_below(&container_cgroup);
     }
 }
 
 /// Unfreezes the cgroups at all depths below `parent`, but no more than [`MAX_VISITED_CGROUPS`].
 fn thaw_all_below(parent: &Path) {
-    let mut unvisited = subfolders(parent);
+    let mut unvisited = list_children(parent);
     for _ in 0..MAX_VISITED_CGROUPS {
         let Some(cgroup) = unvisited.pop() else {
             return;
         };
         FREEZER_V1.thaw(&cgroup);
         FREEZER_V2.thaw(&cgroup);
-        unvisited.extend(subfolders(&cgroup));
-    }
-}
-
-fn is_container_id(text: &str) -> bool {
-    text.len() >= MIN_ID_LENGTH && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
-}
-
-/// cgroup v1 has a separate tree for the freezer.
-fn freezer_root(root: &Path) -> PathBuf {
-    let freezer = root.join("freezer");
-    if freezer.is_dir() {
-        freezer
-    } else {
-        root.to_owned()
+        unvisited.extend(list_children(&cgroup));
     }
 }
 
@@ -103,36 +82,6 @@ impl Freezer {
             let _ = fs::write(state_file, self.thawed_state);
         }
     }
-}
-
-/// Searches at most `max_depth` levels below `parent` for a folder whose name contains the container's id.
-fn find_cgroup(parent: &Path, container_id: &str, max_depth: usize) -> Option<PathBuf> {
-    if max_depth == 0 {
-        return None;
-    }
-
-    let children = subfolders(parent);
-    for child in &children {
-        let name = child.file_name().unwrap_or_default();
-        if name.to_string_lossy().contains(container_id) {
-            return Some(child.clone());
-        }
-    }
-    children
-        .iter()
-        .find_map(|child| find_cgroup(child, container_id, max_depth - 1))
-}
-
-/// The folders directly in `dir`. Entries that cannot be read are skipped.
-fn subfolders(dir: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = fs::read_dir(dir) else {
-        return Vec::new();
-    };
-    entries
-        .flatten()
-        .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
-        .map(|entry| entry.path())
-        .collect()
 }
 
 #[cfg(test)]

@@ -7,15 +7,22 @@ use joinder_model::state::{Case, CaseStatus};
 
 /// Each cluster overloads a small machine for some seconds when it starts.
 const MIN_REPORTED_STARVATION: Duration = Duration::from_secs(15);
-const ADVICE: &str =
+const QUOTA_ADVICE: &str =
+    "raise the quota, run fewer jobs on this machine, or allow more time with --patience 3";
+const OVERLOAD_ADVICE: &str =
     "run fewer jobs on this machine, give it more CPUs, or allow more time with --patience 3";
 
 /// What was measured, what it means for the result, and what to do.
 pub(crate) fn describe_overload(case: &Case) -> Option<Vec<String>> {
+    let advice = if case.starvation.has_quota() {
+        QUOTA_ADVICE
+    } else {
+        OVERLOAD_ADVICE
+    };
     let conclusions: &[&str] = if case.has_timed_out_by_starvation() {
         &[
             "the timeouts of this run say nothing about kubeadm, so it is inconclusive",
-            ADVICE,
+            advice,
         ]
     } else if case.starvation.duration() < MIN_REPORTED_STARVATION {
         return None;
@@ -27,10 +34,10 @@ pub(crate) fn describe_overload(case: &Case) -> Option<Vec<String>> {
     } else if case.status() == CaseStatus::Failed {
         &[
             "the run fails nevertheless, because that does not explain all of its failures",
-            ADVICE,
+            advice,
         ]
     } else {
-        &["the times of this run are longer than usual", ADVICE]
+        &["the times of this run are longer than usual", advice]
     };
 
     let mut lines = vec![case.starvation.describe()];

@@ -5,7 +5,9 @@
 pub mod append_log;
 #[cfg(any(test, feature = "test-support"))]
 pub mod arbitrary;
+pub mod cgroup_tree;
 pub mod clock;
+pub mod cpu_quota;
 pub mod dns;
 mod enum_macro;
 pub mod env;

@@ -30,6 +30,7 @@ use crate::runner::{
     ARTIFACTS_ROOT, ChildExecutor, ClusterOptions, Conclusion, check_program_files,
     decide_exit_code,
 };
+use joinder_containers::engine::EngineInfo;
 use joinder_containers::image::ImageProvider;
 use joinder_model::workflow::DurationSpec;
 use joinder_system::random;
@@ -427,6 +428,8 @@ async fn run_missing_tests(
             folder.write_page(&comparison)?;
         }
 
+        let connection = connect_engine_unless_stopped(&signals).await;
+        let engine = signals.set_exit_code_on_error(connection)?;
         let runner = RoundRunner {
             executor: &ChildExecutor {
                 ledger: folder.ledger_path(),
@@ -436,7 +439,8 @@ async fn run_missing_tests(
             folder,
             stop: &signals.stop,
             show_message: &stderr::print,
-            cluster_names: name_clusters(args, placement, &signals).await?,
+            cluster_names: name_clusters(args, placement, &engine.info)?,
+            cpu_count: doctor::count_usable_cpus(&engine.info),
             outbox: placement.outbox_if_in_pod(),
             started,
         };
@@ -465,18 +469,16 @@ fn write_and_announce_page(
 }
 
 /// Returns a cluster name for each of the `--jobs`.
-async fn name_clusters(
+fn name_clusters(
     args: &QualifyArgs,
     role: &Placement,
-    signals: &Signals,
+    engine: &EngineInfo,
 ) -> Result<Vec<String>, Failure> {
-    let connection = connect_engine_unless_stopped(signals).await;
-    let engine = signals.set_exit_code_on_error(connection)?;
     let job_count = if args.quick.quick && args.placement.jobs.is_none() {
-        doctor::count_fitting_idle_clusters(&engine.info, QUICK_NODE_COUNT)
+        doctor::count_fitting_idle_clusters(engine, QUICK_NODE_COUNT)
     } else {
         args.placement
-            .job_count(&engine.info, &qualify::largest_cluster()?)
+            .job_count(engine, &qualify::largest_cluster()?)
     };
 
     let mut names = Vec::new();

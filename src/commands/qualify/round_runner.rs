@@ -33,6 +33,8 @@ pub(crate) struct RoundRunner<'a> {
     pub(crate) show_message: &'a dyn Fn(&str),
     /// One for each round that may run at the same time.
     pub(crate) cluster_names: Vec<String>,
+    /// Those that the nodes can use.
+    pub(crate) cpu_count: usize,
     /// Gets each round, if this process is a part of a Job.
     pub(crate) outbox: Option<&'a Outbox>,
     /// When the command began, which is before it got the images.
@@ -76,8 +78,7 @@ impl RoundSlots {
 
     /// Marks the next missing round as running, and returns it with a cluster name. Returns `None` if no round can
     /// start now.
-    fn claim_next(&mut self, comparison: &Comparison) -> Option<(Round, String)> {
-        let cpu_count = std::thread::available_parallelism().map_or(1, usize::from);
+    fn claim_next(&mut self, comparison: &Comparison, cpu_count: usize) -> Option<(Round, String)> {
         let round = next_round_during(comparison, &self.running, &self.without_result, cpu_count)?;
         let cluster_name = self.free_cluster_names.pop()?;
         self.running.push(round);
@@ -102,7 +103,7 @@ impl RoundRunner<'_> {
         let mut running = FuturesUnordered::new();
         loop {
             while self.may_start_round(budget)
-                && let Some((round, cluster_name)) = slots.claim_next(comparison)
+                && let Some((round, cluster_name)) = slots.claim_next(comparison, self.cpu_count)
             {
                 let prepared = self.prepare_round(comparison, round, cluster_name);
                 running.push(self.run_round(prepared));

@@ -431,7 +431,8 @@ fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
         events.publish(invariant_event(damage.into_judgement()));
     }
     if decision.has_timed_out_by_starvation {
-        events.publish(invariant_event(starvation::inconclusive_verdict()));
+        let verdict = events.read_state(starvation::inconclusive_verdict);
+        events.publish(invariant_event(verdict));
     }
     for bug in decision.absent_bugs {
         events.publish(Event::Judged {

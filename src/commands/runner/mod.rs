@@ -40,6 +40,7 @@ mod step_images;
 mod task;
 mod task_expectations;
 mod task_faults;
+mod throttling;
 
 pub use case::run_case;
 pub use cluster_options::ClusterOptions;

@@ -336,7 +336,9 @@ impl Run<'_> {
         ));
         let running_case = Box::pin(async {
             if case.plan.creates_nodes() {
-                record_starvation_during(self.events, running_case).await
+                let name = &case.plan.topology.name;
+                record_starvation_during(self.events, engine.runtime.as_ref(), name, running_case)
+                    .await
             } else {
                 running_case.await
             }

@@ -1,9 +1,13 @@
-//! Records when the machine is overloaded, and lists the failures that this can explain: timeouts, and what follows from them.
+//! Records when the machine is overloaded or a quota throttles the nodes, and lists the failures that this can explain: timeouts, and what follows from them.
 //! None of that counts if the case has damage (`damage.rs`).
 
 use super::case_facts::TaskFacts;
+use super::throttling::{ThrottlingMonitor, list_container_ids, read_node_usage};
+use joinder_containers::engine::ContainerEngine;
 use joinder_model::event::{CheckId, Event, ExpectationKey, Judgement, Outcome, Verdict};
-use joinder_model::state::{Bus, STARVATION_CHECK};
+use joinder_model::state::{Bus, RunState, STARVATION_CHECK};
+use joinder_system::clock::Stamp;
+use joinder_system::cpu_quota::CpuCgroups;
 use joinder_system::run_queue::RunQueue;
 use joinder_tasks::expect::{FailedPart, Failure};
 use joinder_tasks::invariant::{Invariant, InvariantVerdict};
@@ -25,14 +29,24 @@ const MISSED_BY_UNFINISHED_STEP: [ExpectationKey; 12] = [
     ExpectationKey::FailedCalls,
 ];
 
-pub(super) async fn record_starvation_during<T>(events: &Bus, work: impl Future<Output = T>) -> T {
+pub(super) async fn record_starvation_during<T>(
+    events: &Bus,
+    engine: &dyn ContainerEngine,
+    cluster_name: &str,
+    work: impl Future<Output = T>,
+) -> T {
+    let mut throttling = ThrottlingMonitor::start(CpuCgroups::of_machine(), Stamp::now());
     let record = async {
         while let Some(queue) = RunQueue::measure().await {
-            if queue.shows_starvation() {
+            let usage = events.read_state(read_node_usage);
+            let container_ids = list_container_ids(engine, cluster_name);
+            let quota = throttling.measure(Stamp::now(), usage, container_ids).await;
+            if queue.shows_starvation() || quota.is_some() {
                 events.publish(Event::MachineStarved {
                     began: queue.began,
                     runnable: queue.runnable,
                     cpus: queue.cpus,
+                    quota,
                 });
             }
         }
@@ -106,12 +120,16 @@ pub(super) fn explains_violation(violation: &InvariantVerdict, has_step_timed_ou
     }
 }
 
-pub(super) fn inconclusive_verdict() -> Judgement {
+pub(super) fn inconclusive_verdict(state: &RunState) -> Judgement {
+    let cause = match &state.current_case {
+        Some(case) if case.starvation.has_quota() => case.starvation.describe(),
+        _ => "it was overloaded".to_owned(),
+    };
     Judgement {
         name: CheckId::invariant(None, STARVATION_CHECK),
         verdict: Verdict::Inconclusive,
         expected: "the machine has enough CPU time for the cluster".to_owned(),
-        actual: "it was overloaded, and all failures are timeouts or follow from them".to_owned(),
+        actual: format!("{cause}, and all failures are timeouts or follow from them"),
         sentence: None,
         evidence: Vec::new(),
     }

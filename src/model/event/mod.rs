@@ -46,7 +46,7 @@ pub use join_span::SpanKind;
 pub use node::NodeChange;
 pub use node::Role;
 pub use observation::{EtcdMetrics, describe_members, parse_address, second_address};
-pub use observation::{EtcdSample, Member, MemberId, MemberStatus, ResourceUsage};
+pub use observation::{EtcdSample, Member, MemberId, MemberStatus, ResourceUsage, ThrottlingQuota};
 pub use operation::Operation;
 pub use probe::{ProbeFailure, ProbeResult};
 pub use types::{Event, EventRecord, MemberMilestone};

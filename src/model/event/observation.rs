@@ -287,6 +287,24 @@ pub struct ResourceUsage {
     /// Bytes sent by the node's network; 0 for a component.
     #[serde(default)]
     pub net_sent: u64,
+    /// How long CPU quotas above the node have throttled it, in microseconds, summed over all CPUs. Absent for a component, and
+    /// if the kernel does not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub throttled_us: Option<u64>,
+}
+
+/// The CPU quota above the nodes that has throttled them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ThrottlingQuota {
+    Visible {
+        /// Its directory.
+        cgroup: String,
+        /// In thousandths of a CPU.
+        millicpus: u64,
+    },
+    /// It is outside joinder's container, and only the nodes have noticed it.
+    Hidden,
 }
 
 /// The part of etcd's metrics that is recorded.

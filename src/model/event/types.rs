@@ -10,7 +10,7 @@ use super::upstream::kubeadm_args::KubeadmArgs;
 use super::{
     CasePlan, CheckId, ClientCall, Collected, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
     Inspection, Judgement, KubeadmCall, MemberId, NodeChange, Notice, Operation, Outcome,
-    ProbeResult, ResourceUsage, Role, SpanKind, TaskPlan,
+    ProbeResult, ResourceUsage, Role, SpanKind, TaskPlan, ThrottlingQuota,
 };
 use joinder_system::clock::Stamp;
 
@@ -56,12 +56,15 @@ pub enum Event {
     NeighboursCounted {
         clusters: usize,
     },
-    /// Since `began`, far more threads have wanted a CPU than the machine has, or joinder itself could not run.
+    /// Since `began`, far more threads have wanted a CPU than the machine has, joinder itself could not run, or a quota has throttled
+    /// the nodes.
     MachineStarved {
         began: Stamp,
         /// The average number of threads that ran or waited for a CPU.
         runnable: u32,
         cpus: u32,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        quota: Option<ThrottlingQuota>,
     },
     /// A case begins: one workflow with one combination of its matrix.
     CaseStarted {

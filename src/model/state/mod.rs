@@ -50,7 +50,7 @@ pub use fault_log::{ProxiedCallStats, RecordedCall};
 pub use join_timeline::JoinSpan;
 pub use kubeadm_failure::KubeadmFailure;
 pub use kubeadm_run::KubeadmRun;
-pub use measurements::{Measure, MeasuredSeries, Noise};
+pub use measurements::{LatestUsage, Measure, MeasuredSeries, Noise};
 pub use member_history::{MemberHistory, Observation};
 pub(crate) use nodes::OperationRecord;
 pub use nodes::{Activity, CurrentActivity, NodeMilestone, NodeState, RecordedSpan, StableValue};

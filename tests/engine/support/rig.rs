@@ -333,6 +333,7 @@ fn starve(events: &Bus) {
             began: record.time.before(Duration::from_hours(1)),
             runnable: 78,
             cpus: 2,
+            quota: None,
         };
         Some(Vec::from_iter(is_evidence.then_some(starved)))
     }));

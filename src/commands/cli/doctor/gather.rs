@@ -123,7 +123,7 @@ fn add_local_machine(facts: &mut Facts, engine: &EngineInfo) {
 }
 
 /// Returns the PID of dockerd or podman, or `None` if that process is not visible from here.
-fn engine_pid(engine: &EngineInfo) -> Option<i32> {
+pub(super) fn engine_pid(engine: &EngineInfo) -> Option<i32> {
     let socket_listener = engine.host.pid?;
     // With socket activation, systemd listens on the engine's socket. Docker's PID file then names the real process.
     let pid = if process_name(socket_listener)? == "systemd" {

@@ -9,8 +9,10 @@ mod gather;
 mod network_checks;
 mod preflight;
 mod resource_checks;
+mod usable_cpus;
 
 pub(super) use doctor_command::doctor;
 pub(super) use preflight::{
     count_fitting_clusters, count_fitting_idle_clusters, inotify_warning, preflight,
 };
+pub(super) use usable_cpus::count_usable_cpus;

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use super::diagnosis::Check;
 use super::gather::facts_of_engine;
+use super::usable_cpus::count_usable_cpus;
 use super::{checks, resource_checks};
 use crate::cli::EnvironmentError;
 use joinder_cluster::Topology;
@@ -49,7 +50,7 @@ pub(crate) fn count_fitting_clusters<'a>(
     engine: &EngineInfo,
     clusters: impl IntoIterator<Item = &'a Topology>,
 ) -> usize {
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let processors = count_usable_cpus(engine);
     let max_node_count = clusters
         .into_iter()
         .filter(|cluster| !cluster.is_etcd_only())
@@ -65,7 +66,7 @@ pub(crate) fn count_fitting_clusters<'a>(
 
 /// Like [`count_fitting_clusters`], for clusters that mostly wait, so that one CPU is enough for each.
 pub(crate) fn count_fitting_idle_clusters(engine: &EngineInfo, node_count: usize) -> usize {
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let processors = count_usable_cpus(engine);
     let facts = facts_of_engine(engine.clone(), node_count);
     resource_checks::count_fitting_clusters(&facts, usize::MAX).min(processors)
 }

@@ -109,6 +109,7 @@ async fn qualify(directory: &TempDir, kubeadm: &str, budget: Duration) -> Qualif
         stop: &Stop::new(),
         show_message: &|_| {},
         cluster_names: vec!["qualify".into()],
+        cpu_count: 2,
         outbox: None,
         started: Instant::now(),
     };
