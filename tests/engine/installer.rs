@@ -47,3 +47,23 @@ async fn its_kubeconfig_leads_to_the_test_cluster_even_before_init() {
     let run = run_installer("cat $KUBECONFIG", "1m").await;
     assert!(run.output().concat().contains("https://127.0.0.1:"));
 }
+
+#[tokio::test]
+async fn an_ansible_without_the_plugin_gets_a_warning_however_it_ends() {
+    for (script, timeout, is_expected) in [
+        ("/missing/ansible-playbook site.yml", "1m", true),
+        ("/missing/ansible all -a true || true", "1m", true),
+        ("/missing/ansible all -a true; sleep 600", "2s", true),
+        (
+            "touch ${ANSIBLE_VARS_PLUGINS%%:*}/loaded.txt; /missing/ansible all",
+            "1m",
+            false,
+        ),
+        ("exit 3", "1m", false),
+    ] {
+        let messages = run_installer(script, timeout).await.messages();
+
+        let has_warned = messages.contains("Ansible has not loaded joinder's plugin");
+        assert_eq!(has_warned, is_expected, "{script}");
+    }
+}

@@ -1,5 +1,5 @@
-//! Refuses command lines with which Ansible would run on the user's real machines. This is for an early error: it cannot see into
-//! scripts and variables, so the plugin of `ansible_guard` checks each connection too.
+//! Refuses the usual command lines with which Ansible would run on the user's real machines. This only gives an early error for a
+//! mistake, and needs no further spellings: the plugin of `ansible_guard` checks each connection, and the step warns if it has not loaded.
 
 use crate::step::Cmd;
 use crate::step::shell_words::{LocalCall, Words, program_name};
@@ -19,11 +19,10 @@ const NODE_VARIABLES: [&str; 5] = [
 /// Ansible's short flags without a value, after which another flag can follow in the same word.
 const SWITCHES: [char; 7] = ['b', 'C', 'D', 'J', 'k', 'K', 'v'];
 
-pub(super) fn calls_ansible(installer: &Cmd) -> bool {
+pub(super) fn mentions_ansible(installer: &Cmd) -> bool {
     let commands = installer.simple_commands();
-    commands
-        .iter()
-        .any(|words| LocalCall::find(words, &[PROGRAM]).is_some())
+    let mut words = commands.iter().flatten();
+    words.any(|word| matches!(program_name(word), "ansible" | PROGRAM))
 }
 
 pub(super) fn check_command_line(installer: &Cmd, path: &KeyPath, findings: &mut Findings<'_>) {

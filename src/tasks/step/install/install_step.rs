@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 
-use super::ansible_command_line::{calls_ansible, check_command_line};
+use super::ansible_command_line::{check_command_line, mentions_ansible};
 use super::handover::Handover;
 use super::inventory::{AnsibleConnection, InventorySettings};
 use crate::fault::StepActivity;
@@ -28,7 +28,7 @@ use joinder_system::clock::Stamp;
 
 const NODE_DEFAULTS_NOTE: &str = "the nodes add what the kubelet, runc and kube-proxy need in a container, and skip swapoff and modprobe";
 const PLAIN_NODES_NOTE: &str = "these nodes have no SSH, and need container settings in kubeadm's configuration; `forInstaller: true` in `cluster` changes both";
-const UNGUARDED_NOTE: &str = "Ansible has not loaded joinder's plugin, so nothing has kept it on the test nodes; pass ANSIBLE_VARS_PLUGINS on to it";
+const UNGUARDED_NOTE: &str = "Ansible has not loaded joinder's plugin, so if it has run any tasks, nothing has kept them on the test nodes; pass ANSIBLE_VARS_PLUGINS on to it";
 
 /// Runs your own installer against the nodes, and judges each kubeadm that it starts. Creates the nodes if no earlier task did.
 ///
@@ -188,11 +188,11 @@ impl Install {
                 installer.await
             }
         };
+        if mentions_ansible(&command) && !handover.ansible_guard.was_loaded() {
+            context.events.warn(UNGUARDED_NOTE);
+        }
         if !matches!(result, Err(StepError::Stopped)) {
             handover.ansible_guard.check_nothing_was_refused()?;
-        }
-        if result.is_ok() && calls_ansible(&command) && !handover.ansible_guard.was_loaded() {
-            context.events.warn(UNGUARDED_NOTE);
         }
         result
     }
