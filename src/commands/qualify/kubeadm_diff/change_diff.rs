@@ -27,7 +27,7 @@ pub(super) fn write_diff(variants: Vec<Variant<'_>>, example: &str, new: &Observ
             .entry(generalize(&variant.edit.field))
             .or_default();
         *count += 1;
-        if *count > MAX_VARIANTS_OF_FIELD && !exposes_private_key(variant) {
+        if *count > MAX_VARIANTS_OF_FIELD && !variant.edit.widens_read_access() {
             hidden.push(variant);
             continue;
         }
@@ -64,11 +64,6 @@ fn merge_owners(variants: Vec<Variant<'_>>) -> Vec<Variant<'_>> {
         }
     }
     merged
-}
-
-fn exposes_private_key(variant: &Variant<'_>) -> bool {
-    let mut subjects = variant.subjects.iter();
-    subjects.any(|subject| variant.edit.exposes_private_key_in(subject))
 }
 
 fn write_variant(variant: &Variant<'_>) -> String {

@@ -52,7 +52,7 @@ pub(super) fn tabulate_changes<'a>(changes: impl Iterator<Item = &'a Change>) ->
             }));
         }
 
-        if let Some(main) = find_main_edit(&others) {
+        if let Some(main) = find_main_edit(change, &others) {
             let subjects = collect_subjects(main, &others);
             table.add(change, &describe_edits(change, main, &others), &subjects);
         } else if change.edits.is_empty() {
@@ -64,7 +64,7 @@ pub(super) fn tabulate_changes<'a>(changes: impl Iterator<Item = &'a Change>) ->
 
 /// One line of Markdown.
 pub(super) fn describe_change(change: &Change) -> String {
-    let Some(main) = find_main_edit(&change.edits) else {
+    let Some(main) = find_main_edit(change, &change.edits) else {
         return format!("see the diff {}", code_cell(&change.id));
     };
     let subjects = collect_subjects(main, &change.edits);
@@ -126,11 +126,11 @@ fn add_condition(description: &str, change: &Change) -> String {
 }
 
 /// An exposed key must not hide behind another edit of the same field. A new item says more than one of its fields.
-fn find_main_edit(edits: &[LocatedEdit]) -> Option<&LocatedEdit> {
+fn find_main_edit<'a>(change: &Change, edits: &'a [LocatedEdit]) -> Option<&'a LocatedEdit> {
     edits.iter().min_by_key(|LocatedEdit { edit, subjects }| {
         let exposes_key = subjects
             .iter()
-            .any(|subject| edit.exposes_private_key_in(subject));
+            .any(|subject| change.exposes_key_by(edit, subject));
         (!exposes_key, edit.whole_item().is_none())
     })
 }

@@ -35,6 +35,9 @@ pub(super) struct Change {
     /// The ID of the change that has the same edit, if this one only adds the files of a real cluster to that.
     #[serde(default)]
     pub(super) extends: Option<String>,
+    /// Those of its files that hold a private key, without their node. Absent in the results of joinder 0.6 and earlier.
+    #[serde(default)]
+    key_files: Option<BTreeSet<Subject>>,
     /// For each earlier release of joinder that could accept it, the blocks that this takes.
     #[serde(default)]
     earlier_headers: Vec<BTreeSet<BlockHeader>>,
@@ -121,7 +124,15 @@ impl Change {
         let shown = list_shown_mode_edits(&self.diff).into_iter();
         stored
             .chain(shown.map(|(subject, edit)| (subject.without_node(), edit)))
-            .filter(|(subject, edit)| edit.exposes_private_key_in(subject))
+            .filter(|(subject, edit)| self.exposes_key_by(edit, subject))
+    }
+
+    pub(super) fn exposes_key_by(&self, edit: &Edit, file: &Subject) -> bool {
+        let holds_key = match &self.key_files {
+            Some(key_files) => key_files.contains(file),
+            None => file.is_named_like_private_key(),
+        };
+        holds_key && edit.widens_read_access()
     }
 
     /// Whether a command has stopped working.
@@ -245,12 +256,27 @@ impl ChangeBuilder<'_> {
             example: Some(self.new[example].example(example)),
             condition,
             extends,
+            key_files: Some(self.list_key_files(group)),
             earlier_headers: earlier_headers
                 .filter_map(|headers| headers.select(&group.parts))
                 .collect(),
             header_in_0_4: None,
             shown_edits: self.list_edits_in(example, group),
         }
+    }
+
+    fn list_key_files(&self, group: &Group<'_>) -> BTreeSet<Subject> {
+        let mut key_files = BTreeSet::new();
+        for part in &group.parts {
+            let Difference {
+                scenario, subject, ..
+            } = &part.difference;
+            let contents = self.new[*scenario].document(subject);
+            if contents.is_some_and(|contents| subject.holds_private_key(contents)) {
+                key_files.insert(subject.without_node());
+            }
+        }
+        key_files
     }
 
     fn find_extended_change(&self, edits: &[LocatedEdit]) -> Option<String> {

@@ -130,7 +130,9 @@ fn compare_documents(subject: &Subject, old: Option<&Fields>, new: Option<&Field
         let mut edits = vec![Edit::of_subject(describe_action(old), describe_action(new))];
         // The contents of a new file follow from its being written, but a readable key does not.
         let mode = Edit::between(MODE_FIELD.to_owned(), &[], values_of(new, MODE_FIELD));
-        edits.extend(mode.filter(|edit| edit.exposes_private_key_in(subject)));
+        let may_hold_key = subject.is_named_like_private_key()
+            || new.is_some_and(|contents| subject.holds_private_key(contents));
+        edits.extend(mode.filter(|edit| may_hold_key && edit.widens_read_access()));
         return edits;
     }
 
@@ -243,17 +245,15 @@ impl Edit {
             .then_some((item, self.removed.is_empty()))
     }
 
-    /// Whether it lets the group or everybody read a file with a private key, which they could not before.
-    pub(super) fn exposes_private_key_in(&self, subject: &Subject) -> bool {
+    /// Whether it lets the group or everybody read a file, which they could not before.
+    pub(super) fn widens_read_access(&self) -> bool {
         let read_bits = |values: &[String]| {
             let mode = values
                 .first()
                 .and_then(|mode| u32::from_str_radix(mode, 8).ok());
             mode.unwrap_or(0) & READ_BY_GROUP_AND_OTHERS
         };
-        self.field == MODE_FIELD
-            && subject.holds_private_key()
-            && read_bits(&self.added) & !read_bits(&self.removed) != 0
+        self.field == MODE_FIELD && read_bits(&self.added) & !read_bits(&self.removed) != 0
     }
 
     pub(super) fn without_secrets(&self) -> Self {

@@ -60,8 +60,22 @@ impl Subject {
         }
     }
 
-    /// Whether it is one of kubeadm's key files, or a kubeconfig with a client's key.
-    pub(super) fn holds_private_key(&self) -> bool {
+    /// Whether these contents have a private key, or the token that a kubeconfig has in its place. A `.key` may have an unknown format.
+    pub(super) fn holds_private_key(&self, contents: &Fields) -> bool {
+        let Self::File(path) = self else {
+            return false;
+        };
+        let has_key_file_name = matches!(path.rsplit_once('.'), Some((_, "key")));
+        let has_token = contents.keys().any(|field| field.ends_with(".user.token"));
+        let mut texts = contents.keys().chain(contents.values().flatten());
+
+        has_key_file_name
+            || has_token
+            || texts.any(|text| text.contains("PRIVATE KEY") || text.contains("client-key-data"))
+    }
+
+    /// joinder 0.6 and earlier took all such files for private keys, and their results and accepted changes depend on that.
+    pub(super) fn is_named_like_private_key(&self) -> bool {
         let Self::File(path) = self else {
             return false;
         };

@@ -527,10 +527,23 @@ fn a_scenario_without_a_result_does_not_move_an_acceptance_to_another_file() {
     assert_eq!(report.conclusion(), Conclusion::Failed);
 }
 
+fn content_of(name: &str) -> &'static str {
+    match name {
+        "admin.conf" | "admin.yaml" => {
+            "kind: Config\nusers: [{name: a, user: {client-key-data: YQ==}}]"
+        }
+        "bootstrap-kubelet.conf" => "kind: Config\nusers: [{name: a, user: {token: a}}]",
+        "kubelet.conf.d/10-kubeadm.conf" => "kind: KubeletConfiguration\nmaxPods: 110",
+        "10-kubeadm.conf" => "[Service]\nRestart=always",
+        _ => "",
+    }
+}
+
 fn wrote_with_modes(files: &[(&str, u32)]) -> Record {
     let files = files.iter().map(|(name, mode)| {
         let file = File {
             mode: *mode,
+            content: content_of(name).to_owned(),
             ..File::default()
         };
         (format!("/etc/kubernetes/{name}"), file)
@@ -547,6 +560,20 @@ fn a_private_key_that_others_can_read_fails_in_every_comparison_until_it_is_acce
         ("pki/ca.key", Some(0o600), 0o644, Conclusion::Failed),
         ("admin.conf", Some(0o600), 0o640, Conclusion::Failed),
         ("pki/new.key", None, 0o644, Conclusion::Failed),
+        ("admin.yaml", None, 0o644, Conclusion::Failed),
+        (
+            "bootstrap-kubelet.conf",
+            Some(0o600),
+            0o644,
+            Conclusion::Failed,
+        ),
+        (
+            "kubelet.conf.d/10-kubeadm.conf",
+            None,
+            0o644,
+            Conclusion::Passed,
+        ),
+        ("10-kubeadm.conf", Some(0o600), 0o644, Conclusion::Passed),
         ("pki/ca.key", Some(0o600), 0o400, Conclusion::Passed),
         ("pki/ca.crt", Some(0o600), 0o644, Conclusion::Passed),
     ] {
