@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::mock_engine;
 use super::searches::stored_search;
 use super::support::{
-    FIFTH, FIRST, FOURTH, Folder, RELEASES, SECOND, THIRD, lost_fields, parse_json,
+    FIFTH, FIRST, FOURTH, Folder, RELEASES, SECOND, SIXTH, THIRD, lost_fields, parse_json,
 };
 
 /// Asserts that `today` has all fields of the output that is stored under this name, for each release that has it.
@@ -68,17 +68,19 @@ fn the_results_of_a_failed_run_keep_their_fields() {
 /// Verdicts need running nodes, so this replays the events of the run whose results the release has printed.
 #[test]
 fn the_results_of_a_run_with_a_cluster_keep_their_fields() {
-    let mut state = RunState::default();
-    for line in FIFTH.read("runs/demo.jsonl.gz").lines() {
-        let record: EventRecord = serde_json::from_str(line).expect("an event");
-        state.apply(&record);
+    for release in [FIFTH, SIXTH] {
+        let mut state = RunState::default();
+        for line in release.read("runs/demo.jsonl.gz").lines() {
+            let record: EventRecord = serde_json::from_str(line).expect("an event");
+            state.apply(&record);
+        }
+        let released = parse_json(&release.read("json/run.json"));
+
+        let cases = results_as_json(&state);
+
+        assert_eq!(lost_fields(&released["cases"], &cases), [""; 0]);
+        assert_eq!(cases[0]["result"], released["cases"][0]["result"]);
     }
-    let released = parse_json(&FIFTH.read("json/run.json"));
-
-    let cases = results_as_json(&state);
-
-    assert_eq!(lost_fields(&released["cases"], &cases), [""; 0]);
-    assert_eq!(cases[0]["result"], released["cases"][0]["result"]);
 }
 
 #[test]
@@ -113,7 +115,7 @@ fn a_manual_procedure_keeps_its_fields() {
 
 #[test]
 fn a_cluster_of_a_release_is_listed_with_the_same_fields() {
-    for release in [SECOND, THIRD, FOURTH, FIFTH] {
+    for release in [SECOND, THIRD, FOURTH, FIFTH, SIXTH] {
         let folder = Folder::new();
         mock_engine::start(&folder, release);
 

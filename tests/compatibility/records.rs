@@ -10,16 +10,17 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::support::{
-    FIFTH, FIRST, FOURTH, Folder, Release, SECOND, THIRD, lost_fields, parse_json, read_text,
+    FIFTH, FIRST, FOURTH, Folder, Release, SECOND, SIXTH, THIRD, lost_fields, parse_json, read_text,
 };
 
-/// Runs in format 4: a join with a fault, etcd without Kubernetes, a failed join with the facts about its cause, and two new clusters.
-const RUNS: [(Release, &str); 5] = [
+/// Runs in format 4: a join with a fault, etcd without Kubernetes, a failed join with the facts about its cause, two new clusters, and a missed expectation.
+const RUNS: [(Release, &str); 6] = [
     (SECOND, "runs/etcd-killed.jsonl.gz"),
     (SECOND, "runs/etcd-grow.jsonl.gz"),
     (THIRD, "runs/list-answer-lost.jsonl.gz"),
     (FOURTH, "runs/create-cluster.jsonl.gz"),
     (FIFTH, "runs/demo.jsonl.gz"),
+    (SIXTH, "runs/demo.jsonl.gz"),
 ];
 const LEDGERS: [&str; 2] = [
     "docs/results/rounds/2026-12-21-parallel.jsonl",
@@ -103,6 +104,7 @@ fn events_of_format_4_give_a_report_and_the_same_verdicts() {
         "tasks 2 passed, 1 failed; verdicts 1 passed, 2 failed",
         "exit code 0",
         "exit code 0",
+        "exit code 100",
     ]) {
         let folder = Folder::new();
         folder.write("run/events.jsonl", &release.read(run));
@@ -159,7 +161,7 @@ fn ledgers_lose_no_key() {
         .map(|name| folder.read(name))
         .into_iter()
         .chain([SECOND, THIRD].map(|release| release.read("qualify/rounds.jsonl.gz")))
-        .chain([FIFTH.read("rounds.jsonl")])
+        .chain([FIFTH, SIXTH].map(|release| release.read("rounds.jsonl")))
     {
         ledger
             .lines()
@@ -287,6 +289,7 @@ fn a_saved_cluster_is_read_and_loses_no_key() {
         (THIRD, "saved-format-2", 2),
         (FOURTH, "saved", 1),
         (FIFTH, "saved", 1),
+        (SIXTH, "saved", 1),
     ] {
         let description = release.read(&format!("{name}/cluster.json"));
         assert_eq!(parse_json(&description)["format"], format);
@@ -312,7 +315,11 @@ fn a_saved_cluster_is_read_and_loses_no_key() {
 
 #[test]
 fn a_file_of_explain_save_gives_the_same_result() {
-    for (release, name) in [(FOURTH, "facts"), (FIFTH, "facts-with-etcd")] {
+    for (release, name) in [
+        (FOURTH, "facts"),
+        (FIFTH, "facts-with-etcd"),
+        (SIXTH, "facts-with-etcd"),
+    ] {
         let folder = Folder::new();
         folder.write("facts.json", &release.read(&format!("explain/{name}.json")));
         let released = parse_json(&release.read(&format!("json/explain-{name}.json")));

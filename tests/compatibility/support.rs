@@ -15,7 +15,8 @@ pub(crate) const SECOND: Release = Release("3386907");
 pub(crate) const THIRD: Release = Release("e096be70");
 pub(crate) const FOURTH: Release = Release("870258d0");
 pub(crate) const FIFTH: Release = Release("ec4a185b");
-pub(crate) const RELEASES: [Release; 5] = [FIRST, SECOND, THIRD, FOURTH, FIFTH];
+pub(crate) const SIXTH: Release = Release("624590a8");
+pub(crate) const RELEASES: [Release; 6] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH];
 
 /// A released commit.
 #[derive(Clone, Copy, Debug)]

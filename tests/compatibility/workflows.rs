@@ -5,7 +5,9 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::support::{FIFTH, FOURTH, Folder, RELEASES, SECOND, THIRD, parse_json, read_text};
+use super::support::{
+    FIFTH, FOURTH, Folder, RELEASES, SECOND, SIXTH, THIRD, parse_json, read_text,
+};
 
 /// These expect more nodes than they have, on purpose, and so have gained a warning.
 const IMPOSSIBLE: [&str; 2] = [
@@ -184,6 +186,13 @@ fn the_action_and_the_reusable_workflow_keep_their_inputs_and_require_no_new_one
         (THIRD, "action.yml", "/inputs", 3),
         (FOURTH, "action.yml", "/inputs", 3),
         (FIFTH, "action.yml", "/inputs", 3),
+        (SIXTH, "action.yml", "/inputs", 3),
+        (
+            SIXTH,
+            ".github/workflows/parts.yml",
+            "/on/workflow_call/inputs",
+            6,
+        ),
         (
             FIFTH,
             ".github/workflows/parts.yml",
