@@ -16,7 +16,7 @@ use super::running_cluster::Cluster;
 use joinder_model::event::Member;
 
 /// Static pods of a control plane, in addition to etcd's.
-const KUBERNETES_COMPONENTS: [&str; 3] = [
+pub(super) const KUBERNETES_COMPONENTS: [&str; 3] = [
     "kube-apiserver",
     "kube-controller-manager",
     "kube-scheduler",
@@ -147,7 +147,11 @@ impl Cluster {
     }
 
     /// Reads the mirror pod of a static pod, which the kubelet names after the component and the Node object.
-    async fn get_static_pod(&self, component: &str, node_name: &str) -> Result<Value, ApiError> {
+    pub(super) async fn get_static_pod(
+        &self,
+        component: &str,
+        node_name: &str,
+    ) -> Result<Value, ApiError> {
         let path = format!("/api/v1/namespaces/kube-system/pods/{component}-{node_name}");
         self.get_json(&path).await
     }

@@ -91,6 +91,23 @@ tasks:
   expect: {writeGap: {max: 90s}}
 "#;
 
+const COPY_OF_MANIFEST: &str = r#"
+version: 2
+cluster: {fast: true}
+tasks:
+- {name: init, init: {}}
+- {name: copy, exec: {nodes: cp1, command: [cp, /etc/kubernetes/manifests/etcd.yaml, /etc/kubernetes/manifests/etcd.yaml.orig]}}
+- {name: the kubelet starts the copy, wait: {time: 70s}}
+- {name: the API is back, wait: {until: api-server}}
+- name: etcd's manifest is outdated
+  exec:
+    nodes: cp1
+    script: |
+      kubectl -n kube-system get configmap kubeadm-config -o yaml |
+        sed 's/^\( *\)dataDir: .*/&\n\1extraEnvs: [{name: UPGRADED, value: "1"}]/' | kubectl apply -f -
+- {name: upgrade, upgrade: {to: current}}
+"#;
+
 /// Creates a folder with a script of an unusual mode and a link to it, for the steps that copy.
 fn create_tree_to_copy(tree: &Path) {
     let script = tree.join("run.sh");
@@ -225,4 +242,21 @@ fn long_a_fast_upgrade_waits_for_a_kubelet_that_starts_slowly() {
 
     assert_exit_code(&output, 0);
     assert_contains(&combined_output(&output), "fast: stopped the old etcd");
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn long_an_upgrade_fails_if_a_copy_of_a_manifest_undoes_it() {
+    let _room = capacity::reserve(3);
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("copy.yaml");
+    std::fs::write(&file, COPY_OF_MANIFEST).expect("written");
+
+    let output = run_workflow(&file, "real-copy", &dir.path().join("artifacts"), &[]);
+
+    assert_exit_code(&output, 100);
+    assert_contains(
+        &combined_output(&output),
+        "etcd.yaml.orig defines the same pod",
+    );
 }

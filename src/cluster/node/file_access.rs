@@ -1,5 +1,6 @@
 //! Reads and writes single files of a node, through the engine.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
@@ -100,12 +101,23 @@ impl Node {
     /// Reads the node's static pod manifests, which show the ports and folders that kubeadm has configured. Returns the
     /// default layout if the node has no folder of manifests.
     pub async fn layout(&self) -> Result<NodeLayout> {
+        let mut manifests = self.read_manifests().await?;
+        Ok(NodeLayout {
+            api_server_manifest: manifests
+                .remove(API_SERVER_MANIFEST_NAME)
+                .unwrap_or_default(),
+            etcd_manifest: manifests.remove(ETCD_MANIFEST_NAME).unwrap_or_default(),
+        })
+    }
+
+    /// Reads all files in the directory of the static pod manifests, by their names. The directory may be missing.
+    pub(crate) async fn read_manifests(&self) -> Result<BTreeMap<String, String>> {
         let tar = match self.read_tar(MANIFESTS_DIR).await {
             Ok(tar) => tar,
-            Err(error) if error.is_not_found() => return Ok(NodeLayout::default()),
+            Err(error) if error.is_not_found() => return Ok(BTreeMap::new()),
             Err(error) => return Err(error),
         };
-        parse_layout(&tar).map_err(|source| NodeError::files(&self.name, source))
+        unpack_directory(&tar).map_err(|source| NodeError::files(&self.name, source))
     }
 
     /// Reads the Kubernetes version of the node's image, such as `v1.36.3`.
@@ -115,17 +127,21 @@ impl Node {
     }
 }
 
-/// Extracts the manifests of the API server and of etcd from an archive of a node's folder of static pod manifests.
-fn parse_layout(tar: &[u8]) -> io::Result<NodeLayout> {
-    let mut layout = NodeLayout::default();
+/// The texts in the archive of one directory, by their names. Subdirectories are left out.
+fn unpack_directory(tar: &[u8]) -> io::Result<BTreeMap<String, String>> {
+    let mut files = BTreeMap::new();
     for entry in tar::Archive::new(tar).entries()? {
         let mut entry = entry?;
         let path = entry.path()?.into_owned();
-        if path.ends_with(API_SERVER_MANIFEST_NAME) {
-            entry.read_to_string(&mut layout.api_server_manifest)?;
-        } else if path.ends_with(ETCD_MANIFEST_NAME) {
-            entry.read_to_string(&mut layout.etcd_manifest)?;
-        }
+        let parts: Vec<_> = path.iter().collect();
+        let [_directory, name] = parts[..] else {
+            continue;
+        };
+
+        let mut bytes = Vec::new();
+        entry.read_to_end(&mut bytes)?;
+        let text = String::from_utf8_lossy(&bytes).into_owned();
+        files.insert(name.to_string_lossy().into_owned(), text);
     }
-    Ok(layout)
+    Ok(files)
 }

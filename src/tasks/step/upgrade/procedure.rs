@@ -12,8 +12,9 @@ use crate::step::{
     prefixed_or_empty,
 };
 use joinder_cluster::node::{Node, Role, path};
-use joinder_cluster::{Cluster, retry_api_query};
+use joinder_cluster::{Cluster, ManifestError, retry_api_query};
 use joinder_system::stop::Stop;
+use joinder_system::wait::{WaitOptions, sample_until};
 
 /// Timeout for importing several images of 100 MB.
 const IMPORT_TIMEOUT: Duration = Duration::from_mins(5);
@@ -21,6 +22,9 @@ const IMPORT_TIMEOUT: Duration = Duration::from_mins(5);
 const DRAIN_TIMEOUT: Duration = Duration::from_mins(3);
 /// Timeout of other commands in a node.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
+/// The kubelet reads the manifests again every 20 s.
+const MANIFEST_TIMEOUT: Duration = Duration::from_secs(30);
+const MANIFEST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 const IMPORT_IMAGES: &str = include_str!("shell/import_images.sh");
 const LINK_PROGRAMS: &str = include_str!("shell/link_programs.sh");
@@ -77,8 +81,37 @@ impl UpgradeProcedure<'_> {
         }
         for node in &joined {
             self.upgrade_kubelet(node).await?;
+            self.check_runs_its_manifests(node).await?;
         }
         Ok(())
+    }
+
+    /// Fails if a control plane runs other static pods than kubeadm has written. This follows the restart of the kubelet, because until
+    /// then it may prefer the file that has changed last.
+    async fn check_runs_its_manifests(&self, node: &Node) -> Result<()> {
+        if node.role != Role::ControlPlane || !self.waits_for_effects() {
+            return Ok(());
+        }
+
+        let check = async || self.cluster.check_runs_its_manifests(node).await;
+        let options = WaitOptions {
+            limit: MANIFEST_TIMEOUT,
+            interval: MANIFEST_POLL_INTERVAL,
+            stop: self.stop.soft.clone(),
+        };
+        match sample_until(&options, check, Result::is_ok).await {
+            Ok(()) => Ok(()),
+            Err(_) if self.stop.soft.is_cancelled() => Err(StepError::Stopped),
+            Err(ManifestError::Outdated(pod)) if pod.has_other_manifest() => {
+                Err(StepError::Failed(pod.to_string()))
+            }
+            // The kubelet or the API server may only be slow.
+            Err(_) => {
+                let condition = format!("{} runs its manifests", node.name);
+                self.wait_for_effect(&condition, async || Ok(check().await?))
+                    .await
+            }
+        }
     }
 
     fn waits_for_effects(&self) -> bool {

@@ -47,7 +47,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// ```
 ///
 /// The new version comes from a node image, which joinder finds as it does the cluster's. The step ends when each node is
-/// Ready and every process is the new version. After a failure, the same step again continues the upgrade.
+/// Ready, every process is the new version, and the static pods are those of the manifests. After a failure, the same step again continues the upgrade.
 /// The kubeadm of `--kubeadm` stays in use, unless it is older than the new version.
 /// The task's default `timeout` is 5 minutes, plus 5 for each control-plane node and 2 for each worker, and at least 10.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
