@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use joinder_model::event::inspection::{FileContent, InspectedFile, Patch, PatchKind};
-use joinder_model::event::{Inspection, Judgement, NotCollected, Verdict};
+use joinder_model::event::{Event, EventRecord, Inspection, Judgement, NotCollected, Verdict};
 use joinder_tasks::invariant::{Invariant, Invariants};
 use serde_json::json;
 
@@ -500,7 +500,29 @@ fn a_difference_that_was_asked_for_excuses_no_other() {
 
 /// The violations after these changes of the first node, and of each one that has joined.
 fn violations_after(change_first: Change, changes_of_joined: &[Change]) -> Vec<Judgement> {
+    violations_in(recorded_with_installer(), change_first, changes_of_joined)
+}
+
+/// The recorded run as if an installer had started each kubeadm.
+fn recorded_with_installer() -> Vec<EventRecord> {
     let mut records = recorded();
+    for record in &mut records {
+        if let Event::KubeadmStarted { pid, .. }
+        | Event::KubeadmLine { pid, .. }
+        | Event::KubeadmPhase { pid, .. }
+        | Event::KubeadmFinished { pid, .. } = &mut record.event
+        {
+            *pid = Some(4711);
+        }
+    }
+    records
+}
+
+fn violations_in(
+    mut records: Vec<EventRecord>,
+    change_first: Change,
+    changes_of_joined: &[Change],
+) -> Vec<Judgement> {
     change_first(inspection(&mut records, FIRST));
     for node in ["joinder-control-plane-2", JOINER] {
         for change in changes_of_joined {
@@ -623,4 +645,36 @@ fn a_patch_that_kubeadm_has_applied_only_on_the_first_node_is_a_flaw() {
             .starts_with(&format!("{JOINER}: --snapshot-count")),
         "{failed:?}"
     );
+}
+
+#[test]
+fn a_readable_copy_of_a_secret_is_a_flaw_whoever_wrote_it() {
+    let copy_admin_conf: Change = |node| {
+        let content = file(node, "admin.conf").content.clone();
+        add_file(node, "join-admin.conf", 0o644, content);
+    };
+    let copy_key: Change =
+        |node| add_file(node, "ca-key.pem", 0o604, FileContent::PrivateKey(None));
+
+    for records in [recorded(), recorded_with_installer()] {
+        for change in [copy_admin_conf, copy_key] {
+            let violations = violations_in(records.clone(), |_| {}, &[change]);
+
+            let is_reported = |violation: &Judgement| violation.actual.contains("holds a secret");
+            assert!(violations.iter().any(is_reported), "{violations:?}");
+        }
+    }
+}
+
+#[test]
+fn without_an_installer_each_new_manifest_is_kubeadms() {
+    let add_manifest: Change =
+        |node| add_file(node, "manifests/extra.yaml", 0o600, FileContent::Other);
+
+    let violations = violations_in(recorded(), |_| {}, &[add_manifest]);
+
+    let [violation] = &violations[..] else {
+        panic!("{violations:?}");
+    };
+    assert!(violation.actual.contains("extra.yaml"), "{violation:?}");
 }

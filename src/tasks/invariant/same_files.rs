@@ -4,8 +4,10 @@ use super::comparison::{ControlPlanePair, short_path};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use joinder_model::event::Inspection;
 use joinder_model::event::inspection::{
-    FileContent, InspectedFile, KUBELET_CONFIGS, KUBELET_FLAGS, MANIFESTS_DIR, SHARED_KEYS,
+    FileContent, InspectedFile, KUBELET_CONFIGS, KUBELET_FLAGS, Kubeconfig, MANIFESTS_DIR,
+    SHARED_KEYS,
 };
+use joinder_model::state::ClusterState;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node has the same files as the first one, with the same permissions, and no secret that everybody can read",
@@ -60,19 +62,53 @@ impl JoinCheck for Files {
     fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, NoVerdict> {
         let nodes = join.pair_with_first_control_plane()?;
 
+        let authors = Authors::of_cluster(join.context.state);
+
         let mut flaws = Vec::new();
         if should_have_the_same_files(nodes)? {
-            flaws = find_missing_and_extra_files(nodes);
+            flaws = find_missing_and_extra_files(nodes, authors);
         }
 
         for (path, file) in &nodes.joined.files {
-            if is_written_by_kubeadm(path, file)
-                && let Some(flaw) = find_flaw_of_file(path, file, nodes.first)
-            {
-                flaws.push(format!("{} {flaw}", short_path(path)));
-            }
+            let flaw = if authors.is_written_by_kubeadm(path, file) {
+                find_flaw_of_file(path, file, nodes.first, authors)
+            } else if file.is_new {
+                find_open_secret(file)
+            } else {
+                None
+            };
+            flaws.extend(flaw.map(|flaw| format!("{} {flaw}", short_path(path))));
         }
         Ok(flaws)
+    }
+}
+
+/// Who can have written the files that appeared while kubeadm ran.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Authors {
+    OnlyKubeadm,
+    /// An installer or a script has started kubeadm, and may add files of its own.
+    KubeadmAndInstaller,
+}
+
+impl Authors {
+    fn of_cluster(state: &ClusterState) -> Self {
+        let mut runs = state.nodes.values().flat_map(|node| &node.kubeadm_runs);
+        // Only a kubeadm that joinder has not started has a process ID.
+        if runs.any(|run| run.pid.is_some() && run.is_milestone()) {
+            Self::KubeadmAndInstaller
+        } else {
+            Self::OnlyKubeadm
+        }
+    }
+
+    fn is_written_by_kubeadm(self, path: &str, file: &InspectedFile) -> bool {
+        let is_installers = self == Self::KubeadmAndInstaller && has_foreign_name(path);
+
+        // The kubelet creates a missing `hostPath` as a directory or an empty file, and kube-vip mounts this one on all nodes.
+        let is_mount_point = path == SUPER_ADMIN
+            && matches!(file.content, FileContent::Folder | FileContent::Invalid(_));
+        file.is_new && !is_installers && !is_mount_point
     }
 }
 
@@ -93,15 +129,15 @@ fn may_write_files(phase: &str) -> bool {
 
 /// Describes the files that kubeadm has written on only one of the two control planes.
 /// `super-admin.conf` is rightly missing, because `kubeadm join` does not write it.
-fn find_missing_and_extra_files(nodes: ControlPlanePair<'_>) -> Vec<String> {
+fn find_missing_and_extra_files(nodes: ControlPlanePair<'_>, authors: Authors) -> Vec<String> {
     let mut flaws = Vec::new();
-    for path in written_paths(nodes.first) {
+    for path in written_paths(nodes.first, authors) {
         let is_optional = path == SUPER_ADMIN || is_key_of_external_ca(path, nodes.joined);
         if !is_optional && !nodes.joined.files.contains_key(path) {
             flaws.push(format!("{} is missing", short_path(path)));
         }
     }
-    for path in written_paths(nodes.joined) {
+    for path in written_paths(nodes.joined, authors) {
         if !nodes.first.files.contains_key(path) {
             flaws.push(format!(
                 "has {}, which the first control plane does not have",
@@ -114,25 +150,20 @@ fn find_missing_and_extra_files(nodes: ControlPlanePair<'_>) -> Vec<String> {
 
 /// Returns the paths of the files that kubeadm has written on a node. Folders are left out, because whether a folder
 /// exists depends only on the files in it or on the configuration.
-fn written_paths(node: &Inspection) -> impl Iterator<Item = &str> {
+fn written_paths(node: &Inspection, authors: Authors) -> impl Iterator<Item = &str> {
     node.files
         .iter()
-        .filter(|(path, file)| {
-            is_written_by_kubeadm(path, file) && file.content != FileContent::Folder
+        .filter(move |(path, file)| {
+            authors.is_written_by_kubeadm(path, file) && file.content != FileContent::Folder
         })
         .map(|(path, _)| path.as_str())
 }
 
-fn is_written_by_kubeadm(path: &str, file: &InspectedFile) -> bool {
+/// Whether this is a kubeconfig or a manifest that released versions of kubeadm do not write.
+fn has_foreign_name(path: &str) -> bool {
     let (directory, name) = path.rsplit_once('/').unwrap_or_default();
     let is_kubeconfig = directory == "/etc/kubernetes" && path != PKI_DIR && path != MANIFESTS_DIR;
-    let is_foreign =
-        (is_kubeconfig || directory == MANIFESTS_DIR) && !KUBECONFIGS_AND_MANIFESTS.contains(&name);
-
-    // The kubelet creates a missing `hostPath` as a directory or an empty file, and kube-vip mounts this one on all nodes.
-    let is_mount_point = path == SUPER_ADMIN
-        && matches!(file.content, FileContent::Folder | FileContent::Invalid(_));
-    file.is_new && !is_foreign && !is_mount_point
+    (is_kubeconfig || directory == MANIFESTS_DIR) && !KUBECONFIGS_AND_MANIFESTS.contains(&name)
 }
 
 /// A node that was given a CA's certificate and its own certificates does not need that CA's key.
@@ -146,9 +177,14 @@ fn is_key_of_external_ca(path: &str, node: &Inspection) -> bool {
 
 /// Describes the first thing that is wrong with a file on the joined control plane: other
 /// permissions than on the first control plane, or else a flaw of the file itself.
-fn find_flaw_of_file(path: &str, file: &InspectedFile, first_node: &Inspection) -> Option<String> {
+fn find_flaw_of_file(
+    path: &str,
+    file: &InspectedFile,
+    first_node: &Inspection,
+    authors: Authors,
+) -> Option<String> {
     if let Some(file_on_first) = first_node.files.get(path)
-        && is_written_by_kubeadm(path, file_on_first)
+        && authors.is_written_by_kubeadm(path, file_on_first)
         && let Some(difference) = compare_permissions(path, file_on_first, file)
     {
         return Some(difference);
@@ -204,12 +240,25 @@ fn check_file_by_itself(path: &str, file: &InspectedFile) -> Option<String> {
         return Some("belongs only on the first control plane".into());
     }
 
-    let is_open_to_others = file.mode & ACCESS_BY_OTHERS != 0;
     match &file.content {
         FileContent::Invalid(reason) => Some(format!("is {reason}")),
-        FileContent::PrivateKey(_) | FileContent::Kubeconfig(_) if is_open_to_others => {
-            Some(format!("holds a secret, and has mode {:o}", file.mode))
-        }
-        _ => None,
+        _ => find_open_secret(file),
     }
+}
+
+fn find_open_secret(file: &InspectedFile) -> Option<String> {
+    let holds_secret = match &file.content {
+        FileContent::PrivateKey(_) => true,
+        FileContent::Kubeconfig(kubeconfig) => has_credentials(kubeconfig),
+        _ => false,
+    };
+    let is_open_to_others = file.mode & ACCESS_BY_OTHERS != 0;
+    (holds_secret && is_open_to_others)
+        .then(|| format!("holds a secret, and has mode {:o}", file.mode))
+}
+
+/// A kubeconfig for discovery only names a server and its CA.
+fn has_credentials(kubeconfig: &Kubeconfig) -> bool {
+    let settings = &kubeconfig.other_settings;
+    kubeconfig.client.is_some() || settings.contains("token") || settings.contains("password")
 }
