@@ -25,6 +25,13 @@ impl TimeRange {
     pub fn contains(self, time: Stamp) -> bool {
         self.start <= time && time <= self.end
     }
+
+    /// Returns the time that two ranges have in common, or `None` if they at most touch.
+    pub fn intersection(self, other: Self) -> Option<Self> {
+        let start = self.start.max(other.start);
+        let end = self.end.min(other.end);
+        (start < end).then(|| Self::new(start, end))
+    }
 }
 
 /// A duration that is only known within bounds, or may be chosen within them.

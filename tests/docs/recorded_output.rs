@@ -1,7 +1,7 @@
 //! The output that the pages show is what joinder prints for recorded runs and logs.
 //!
 //! A comment `<!-- Output of: joinder ARGUMENTS -->` stands directly before its block. The command runs in `tests/data`. It may end
-//! in `| head -N`, `| tail -N` or `| grep TEXT`.
+//! in `| head -N`, `| tail -N`, `| grep TEXT` or `| grep -v TEXT`.
 
 use std::process::Command;
 
@@ -52,6 +52,8 @@ fn output_of(pipeline: &str) -> String {
             lines.truncate(count.parse().expect("a number"));
         } else if let Some(count) = filter.strip_prefix("tail -") {
             lines.drain(..lines.len() - count.parse::<usize>().expect("a number"));
+        } else if let Some(text) = filter.strip_prefix("grep -v ") {
+            lines.retain(|line| !line.contains(text));
         } else {
             let text = filter.strip_prefix("grep ").expect("head, tail or grep");
             lines.retain(|line| line.contains(text));

@@ -215,3 +215,23 @@ async fn without_a_load_nobody_calls() {
 
     assert!(client_calls(&run.events).is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_clients_of_the_api_server_outlive_their_node() {
+    for fault in [
+        "kill: {what: node, nodes: cp1}",
+        "pause: {what: node, nodes: cp1}",
+    ] {
+        let tasks = format!(
+            "{{name: stop, fault: {{id: gone, do: {{{fault}}}}}}}, {{name: move, wait: {{time: 5s}}}}, \
+             {{name: wait, wait: {{time: 10s}}}},"
+        );
+
+        let run = run_tasks(&Rig::new(), &tasks).await;
+
+        let without_first =
+            &run.events[run.position_of_task_end("move")..run.position_of_task_end("wait")];
+        let write_count = calls_of(without_first, "api-writer").len();
+        assert!((9..=11).contains(&write_count), "{fault}: {write_count}");
+    }
+}

@@ -43,7 +43,7 @@ pub(crate) fn judge(enabled: &Invariants, records: &[EventRecord]) -> Vec<Judgem
         .collect()
 }
 
-/// Adds a client that writes from the first member list to the last sample, and a proxied call for each announced member.
+/// Adds writes to each node in turn from the first member list to the last sample, and a proxied call for each announced member.
 fn add_calls(original: Vec<EventRecord>) -> Vec<EventRecord> {
     let first_list = original
         .iter()
@@ -54,13 +54,16 @@ fn add_calls(original: Vec<EventRecord>) -> Vec<EventRecord> {
     let mut next_write = first_list.expect("a list").time;
     let writes_end = last_sample.expect("a sample").time;
 
+    let mut nodes = [FIRST, "joinder-control-plane-2", JOINER]
+        .into_iter()
+        .cycle();
     let mut records = Vec::new();
     for record in original {
         let time = record.time;
         while next_write <= time && next_write <= writes_end {
             records.push(unnumbered_record(
                 next_write,
-                acknowledged_write(next_write),
+                acknowledged_write(next_write, nodes.next().expect("a node")),
             ));
             next_write = next_write.after(WRITE_INTERVAL);
         }
@@ -96,10 +99,10 @@ fn unnumbered_record(time: Stamp, event: Event) -> EventRecord {
     }
 }
 
-fn acknowledged_write(time: Stamp) -> Event {
+fn acknowledged_write(time: Stamp, node: &str) -> Event {
     let call = ClientCall {
         client: "writer".into(),
-        node: FIRST.into(),
+        node: node.into(),
         kind: CallKind::Write,
         key: "k".into(),
         value: Some(1),

@@ -175,3 +175,48 @@ fn files_and_older_data_are_copied_into_nodes_that_have_no_shell() {
     let returned = std::fs::read_to_string(dir.join("returned")).expect("copied");
     assert_eq!(returned, "hello");
 }
+
+fn run_with_etcd(name: &str, cluster: &str, tasks: &str) -> std::process::Output {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("workflow.yaml");
+    let text = format!(
+        "{{version: 2, cluster: {{etcd: {cluster}}}, tasks: [{{name: init, init: {{}}}}, {tasks}]}}"
+    );
+    std::fs::write(&file, text).expect("written");
+
+    run_workflow(&file, name, &dir.path().join("artifacts"), &[])
+}
+
+/// In one of the rounds, a removal and the next addition fall into the same second.
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn a_learner_is_added_again_right_after_its_removal() {
+    let _room = capacity::reserve(1);
+    let rounds = [1, 2, 3].map(|round| {
+        format!(
+            "{{name: add {round}, member: {{add: {{node: etcd2, within: 20s}}}}}}, \
+             {{name: remove {round}, member: {{remove: {{node: etcd2, within: 20s}}}}}}"
+        )
+    });
+
+    let output = run_with_etcd(
+        "real-etcd-again",
+        "{members: 1, nodes: 2}",
+        &rounds.join(", "),
+    );
+
+    assert_exit_code(&output, 0);
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn a_voter_that_a_script_has_added_does_not_excuse_the_lost_quorum() {
+    // On a busy machine, `alive-at-end` is inconclusive.
+    let _room = capacity::reserve_all();
+    let add_voter = "{name: add, exec: {nodes: etcd1, command: [etcdctl, member, add, new, '--peer-urls=https://127.0.0.1:9']}}";
+
+    let output = run_with_etcd("real-etcd-phantom", "{members: 1}", add_voter);
+
+    assert_exit_code(&output, 100);
+    assert_contains(&combined_output(&output), "etcd has no quorum");
+}

@@ -1,6 +1,7 @@
 //! Observes nodes while they join: samplers in the nodes, and joinder's own clients of etcd.
 
 mod agent_restart;
+mod api_clients;
 mod client_supervisor;
 mod data_hashes;
 mod observer;

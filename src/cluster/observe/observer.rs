@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::agent_restart::wait_for_new_agent;
+use super::api_clients::supervise_api_clients;
 use super::client_supervisor::{
     ClientContext, LoadSettings, Voters, supervise_clients, track_voters,
 };
@@ -42,8 +43,8 @@ pub struct Observer {
     sample_interval: Duration,
     stop: CancellationToken,
     nodes: BTreeMap<String, ObservedNode>,
-    /// The same nodes, for the task that compares their data.
-    nodes_to_compare: SharedNodes,
+    /// The same nodes, for the tasks that compare their data and place the clients of the API server.
+    shared_nodes: SharedNodes,
     /// `None` until joinder's clients are started.
     clients: Option<ClientContext>,
 }
@@ -76,7 +77,7 @@ impl Observer {
             events: events.clone(),
             stop: CancellationToken::new(),
             nodes: BTreeMap::new(),
-            nodes_to_compare: SharedNodes::default(),
+            shared_nodes: SharedNodes::default(),
             clients: None,
         };
 
@@ -84,7 +85,7 @@ impl Observer {
             observer.add_node(node);
         }
         observer.tasks.spawn(compare_data_regularly(
-            observer.nodes_to_compare.clone(),
+            observer.shared_nodes.clone(),
             events.clone(),
             observer.stop.clone(),
         ));
@@ -101,8 +102,7 @@ impl Observer {
             stop: stop.clone(),
         };
         self.nodes.insert(node.name.clone(), observed);
-        // this second map is shared with the code that compares the hashes of the members' data
-        lock(&self.nodes_to_compare).insert(node.name.clone(), node.clone());
+        lock(&self.shared_nodes).insert(node.name.clone(), node.clone());
 
         if node.role.has_member() {
             let interval = self.sample_interval;
@@ -130,7 +130,7 @@ impl Observer {
         if let Some(observed) = self.nodes.remove(node) {
             observed.stop.cancel();
         }
-        lock(&self.nodes_to_compare).remove(node);
+        lock(&self.shared_nodes).remove(node);
 
         self.events.publish(Event::NodeChanged {
             node: node.to_owned(),
@@ -140,10 +140,11 @@ impl Observer {
 
     /// Compares the hashes of all voters' data, unless there is a learner.
     pub async fn compare_data(&self) {
-        data_hashes::publish_hashes(&self.nodes_to_compare, &self.events).await;
+        data_hashes::publish_hashes(&self.shared_nodes, &self.events).await;
     }
 
-    /// Starts joinder's own etcd and API clients. They run in each node while its member is a voter, also in nodes that are added later.
+    /// Starts joinder's own etcd and API clients. Those of etcd run in each node while its member is a voter, also in nodes that are
+    /// added later.
     pub fn start_clients(&mut self, settings: LoadSettings) {
         if self.clients.is_some() {
             return;
@@ -161,6 +162,7 @@ impl Observer {
             settings,
             events: self.events.clone(),
             voters,
+            reported_failures: Arc::default(),
         };
         for ObservedNode { node, stop } in self.nodes.values() {
             if node.role.has_member() {
@@ -171,6 +173,11 @@ impl Observer {
                 ));
             }
         }
+        self.tasks.spawn(supervise_api_clients(
+            self.shared_nodes.clone(),
+            context.clone(),
+            self.stop.clone(),
+        ));
         self.clients = Some(context);
     }
 

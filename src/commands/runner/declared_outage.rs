@@ -3,7 +3,7 @@
 use joinder_cluster::Cluster;
 use joinder_model::event::Operation;
 use joinder_model::event::upstream::etcd::Alarm;
-use joinder_model::state::{ClusterState, NodeState};
+use joinder_model::state::{ClusterState, NodeState, VotersAddedBy};
 use joinder_model::workflow::Endpoint;
 use joinder_system::clock::Stamp;
 use joinder_tasks::expect::WriteGap;
@@ -45,6 +45,15 @@ impl<'a> DeclaredOutage<'a> {
         }
     }
 
+    fn who_adds_voters(&self) -> VotersAddedBy {
+        let mut tasks = self.plan.all_tasks();
+        if tasks.any(|task| matches!(&task.step, Step::Member(member) if member.adds_member())) {
+            VotersAddedBy::Steps
+        } else {
+            VotersAddedBy::Others
+        }
+    }
+
     /// Says why the cluster does not have to be alive now; `None` if it has to.
     pub(super) fn find_exemption(&self, cluster: &Cluster, state: &ClusterState) -> Option<String> {
         let invariants = &self.plan.invariants;
@@ -64,7 +73,9 @@ impl<'a> DeclaredOutage<'a> {
         if invariants.accepts_violation_of(Invariant::NoAlarm) && has_alarm(state) {
             return Some("etcd has an alarm, which the workflow accepts".into());
         }
-        if state.is_quorum_stopped_by_steps() || has_reset_all_behind_endpoint(cluster, state) {
+        if state.is_quorum_stopped_by_steps(self.who_adds_voters())
+            || has_reset_all_behind_endpoint(cluster, state)
+        {
             return Some("the workflow's steps have taken the cluster down".into());
         }
 

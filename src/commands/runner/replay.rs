@@ -19,6 +19,8 @@ use joinder_tasks::invariant::InvariantChecker;
 use joinder_tasks::plan::{Plan, PlanOptions, plan_text};
 
 #[cfg(test)]
+mod coverage_tests;
+#[cfg(test)]
 mod damage_tests;
 
 /// A recorded run, as far as its events were read.

@@ -1,25 +1,28 @@
 //! Damage that waiting cannot heal. Nothing but a known bug with that very damage excuses it, in `run`, `qualify` and `explore` alike.
 
-use serde::{Deserialize, Serialize};
-
 use super::{CheckId, ExpectationKey, Judgement, Verdict};
 use joinder_system::clock::Stamp;
+use joinder_system::string_enum;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum DamageKind {
-    LostWrites,
-    /// Voters have different data or member lists.
-    MembersDisagree,
-    SecondCluster,
-    /// A voter has never started, and no join is left that would start it.
-    UnstartedVoter,
-    /// A member is still listed, but its node was reset or deleted.
-    LostMember,
+string_enum! {
+    /// Damage to etcd that waiting cannot heal.
+    #[derive(PartialOrd, Ord)]
+    DamageKind {
+        /// Acknowledged writes are gone.
+        LostWrites = "lost-writes",
+        /// Voters have different data or member lists.
+        MembersDisagree = "members-disagree",
+        /// The members have split into two clusters.
+        SecondCluster = "second-cluster",
+        /// A voter has never started, and no join is left that would start it.
+        UnstartedVoter = "unstarted-voter",
+        /// A member is still listed, but its node was reset or deleted.
+        LostMember = "lost-member",
+    }
 }
 
 impl DamageKind {
-    const ALL: [Self; 5] = [
+    pub const ALL: [Self; 5] = [
         Self::LostWrites,
         Self::MembersDisagree,
         Self::SecondCluster,

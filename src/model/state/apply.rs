@@ -32,6 +32,10 @@ impl ClusterState {
         self.apply_kubeadm_event(entry);
         let mut derived_events = self.apply_etcd_event(entry);
         self.track_member_damage(entry);
+        self.track_coverage(entry);
+        if let Event::EtcdSampled { node, .. } = &entry.event {
+            self.track_split(node);
+        }
 
         if let Some(join) = self.join_tracker.apply(entry, &self.members) {
             derived_events.extend(self.report_join(&join));

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::client_stats::LongestWriteGap;
+use super::coverage::Coverage;
 use super::damage_evidence::DamageEvidence;
 use super::fault_log::FaultKey;
 use super::join_tracker::JoinTracker;
 use super::kubeadm_run::UnseenKubeadm;
 use super::measurements::Measurements;
+use super::split::{Split, SplitEvidence};
 use super::{
     ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, OperationRecord,
     StableValue,
@@ -19,6 +21,7 @@ use crate::event::{
     Collected, EtcdSample, Inspection, Member, MemberId, MemberMilestone, MemberStatus, Operation,
 };
 use joinder_system::clock::Stamp;
+use joinder_system::time_range::TimeRange;
 
 /// The last answer of a member expires after this time: samples come at least once a second.
 const MAX_SAMPLE_AGE: Duration = Duration::from_secs(5);
@@ -97,6 +100,15 @@ impl Downtime {
     }
 }
 
+/// Who may have added the voters that have not started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VotersAddedBy {
+    /// They wait for the step that starts them.
+    Steps,
+    /// Such as a script.
+    Others,
+}
+
 /// What the voter on a node has recently answered.
 #[derive(Clone, Copy, Debug)]
 pub struct VoterReport<'a> {
@@ -125,6 +137,7 @@ pub struct ClusterState {
     pub nodes: BTreeMap<String, NodeState>,
     /// Resource usage, and how reliable the measurements were.
     pub measurements: Measurements,
+    pub(super) coverage: Coverage,
     /// Operations on the whole cluster.
     pub operations: Vec<OperationRecord>,
 
@@ -135,6 +148,9 @@ pub struct ClusterState {
     /// Whether the newest list has a voter that never started. It counts for the quorum.
     pub(super) has_unstarted_voter: bool,
     pub(super) member_damage: DamageEvidence,
+    /// The first time that two members ran in different clusters.
+    pub split: Option<Split>,
+    pub(super) split_evidence: SplitEvidence,
     /// The last list that any member returned, for when none answers.
     pub(super) fallback_member_list: Vec<Member>,
     /// The peers that each member last reported to be connected to.
@@ -198,6 +214,11 @@ impl ClusterState {
             .find(|record| record.operation == Operation::Delete);
         let end = deletion.map_or(self.now, |deletion| deletion.began);
         Some(end.since(self.init_ended?))
+    }
+
+    /// From before the first event until now.
+    pub fn whole_case(&self) -> TimeRange {
+        TimeRange::new(Stamp::default(), self.now)
     }
 
     /// The value if it was reported recently.
@@ -284,9 +305,17 @@ impl ClusterState {
         last_join.is_some_and(|run| !run.passed())
     }
 
+    /// Whether `kubeadm init` or `join` has succeeded on this node, and no reset has followed. `None` if none of them was recorded there.
+    pub fn is_set_up(&self, name: &str) -> Option<bool> {
+        let mut runs = self.nodes.get(name)?.kubeadm_runs.iter();
+        let last_run =
+            runs.rfind(|run| matches!(run.command.as_str(), "init" | "join" | "reset"))?;
+        Some(last_run.command != "reset" && last_run.passed())
+    }
+
     /// The last status of a node's member, however old.
     pub fn last_status(&self, node: &str) -> Option<&MemberStatus> {
-        self.nodes.get(node)?.last_status.as_ref()
+        self.nodes.get(node)?.last_status()
     }
 
     pub fn last_sample(&self, node: &str) -> Option<&EtcdSample> {
@@ -311,6 +340,13 @@ impl ClusterState {
             }
         }
         None
+    }
+
+    /// Whether the workflow currently keeps the node's member stopped or disconnected.
+    pub fn is_kept_down(&self, node: &str) -> bool {
+        self.downtimes
+            .iter()
+            .any(|downtime| downtime.node == node && downtime.released.is_none())
     }
 
     fn was_ever_taken_down(&self, node: &str) -> bool {
@@ -351,6 +387,15 @@ impl ClusterState {
         let mut nodes = self.voter_nodes();
         nodes.retain(|node| self.is_answering(node));
         nodes
+    }
+
+    /// Whether the node's member has named a leader in a recent sample.
+    pub fn knows_leader(&self, node: &str) -> bool {
+        let status = self
+            .nodes
+            .get(node)
+            .and_then(|node| self.if_fresh(node.status.as_ref()));
+        self.lost_reason(node).is_none() && status.is_some_and(|status| status.value.knows_leader())
     }
 
     fn is_answering(&self, node: &str) -> bool {
@@ -458,7 +503,7 @@ impl ClusterState {
     }
 
     /// Whether the workflow's steps keep so many voters from running that the others are no quorum.
-    pub fn is_quorum_stopped_by_steps(&self) -> bool {
+    pub fn is_quorum_stopped_by_steps(&self, added_by: VotersAddedBy) -> bool {
         let voters: Vec<&MemberHistory> = self
             .members
             .values()
@@ -466,14 +511,16 @@ impl ClusterState {
             .collect();
         let stopped_count = voters
             .iter()
-            .filter(|voter| self.is_stopped_by_step(voter))
+            .filter(|voter| self.is_stopped_by_step(voter, added_by))
             .count();
         stopped_count > 0 && voters.len() - stopped_count < quorum(voters.len())
     }
 
-    fn is_stopped_by_step(&self, member: &MemberHistory) -> bool {
+    fn is_stopped_by_step(&self, member: &MemberHistory, added_by: VotersAddedBy) -> bool {
         // Without kubeadm, a member only starts if a step starts it.
-        let awaits_first_start = !self.has_kubeadm && !member.has_reached(MemberMilestone::Started);
+        let awaits_first_start = !self.has_kubeadm
+            && added_by == VotersAddedBy::Steps
+            && !member.has_reached(MemberMilestone::Started);
         let awaits_restart = self.downtimes.iter().any(|downtime| {
             member.is_on_node(&downtime.node)
                 && downtime.fault.is_none()

@@ -27,6 +27,18 @@ impl ClusterState {
         damage
     }
 
+    /// When the node of the last started member was reset or deleted; `None` while a member is left.
+    pub fn time_of_teardown(&self) -> Option<Stamp> {
+        let members = self.newest_member_list()?.iter();
+
+        let mut last_wipe = None;
+        for member in members.filter(|member| member.has_started()) {
+            let wipe = self.member_damage.wiped_members.get(&member.id)?;
+            last_wipe = last_wipe.max(Some(wipe.since));
+        }
+        last_wipe
+    }
+
     fn find_unstarted_voter(&self, member: &Member) -> Option<Damage> {
         let history = self.members.get(&member.id)?;
         let has_run = history.has_reached(MemberMilestone::Started)

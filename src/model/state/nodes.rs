@@ -282,6 +282,10 @@ impl NodeState {
             .map(move |process| TimeRange::new(process.began, process.waited_until.unwrap_or(now)))
     }
 
+    pub(super) fn last_status(&self) -> Option<&MemberStatus> {
+        self.last_status.as_ref()
+    }
+
     /// The id of the member that last answered on it.
     pub(super) fn member_id(&self) -> Option<MemberId> {
         self.last_status.as_ref().map(|status| status.id)

@@ -131,7 +131,8 @@ pub(super) fn describe_by_name(check: &CheckId, actual: &str) -> Sentence {
             Sentence::from_text(actual.split([':', ';']).next().unwrap_or(actual))
         }
         (Some(DamageKind::SecondCluster), [first, second, ..]) => Sentence::from_text(&format!(
-            "{first} and {second} are in different etcd clusters"
+            "{first} and {second} are in different etcd clusters\n{}",
+            actual.replace("; ", "\n")
         )),
         (Some(DamageKind::SecondCluster), _) => Sentence::from_text("the cluster was replaced"),
         _ => fill_template(find_template(check), nodes.first(), actual),

@@ -1,7 +1,7 @@
 //! A verdict with its reason, from which expectations build their judgements.
 
 use joinder_model::event::{CheckId, Judgement, Verdict};
-use joinder_model::state::Noise;
+use joinder_model::state::{ClusterState, Noise, Silence};
 
 /// What the events show about an expectation, or about a part of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,6 +98,25 @@ impl Conclusion {
             ),
         };
         Self { actual, ..self }
+    }
+
+    /// Makes a pass inconclusive if a sampler or client that it depends on was silent. A failure that was seen stands.
+    pub(super) fn doubt_pass_after(self, silence: Option<Silence>, state: &ClusterState) -> Self {
+        match silence {
+            Some(silence) if self.verdict != Verdict::Fail => {
+                Self::inconclusive_after(&self.actual, &silence, state).with_evidence(self.evidence)
+            }
+            _ => self,
+        }
+    }
+
+    /// `actual` is what was seen in the rest of the time.
+    pub(super) fn inconclusive_after(
+        actual: &str,
+        silence: &Silence,
+        state: &ClusterState,
+    ) -> Self {
+        Self::inconclusive(format!("{actual}; but {}", silence.describe(state)))
     }
 
     /// Completes the conclusion to the verdict that is published, with the name of the check and

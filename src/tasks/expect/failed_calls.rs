@@ -5,10 +5,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CheckContext, Conclusion, Expectation, JudgeContext, TimeScope};
-use joinder_model::event::{CheckId, ExpectationKey, Judgement};
-use joinder_model::state::most_frequent_cause;
+use joinder_model::event::{CallKind, CheckId, ExpectationKey, Judgement};
+use joinder_model::state::{CallTarget, ClusterState, Silence, most_frequent_cause};
 use joinder_model::text::style::count_of;
 use joinder_model::workflow::{Bounds, When};
+use joinder_system::time_range::TimeRange;
 
 /// How many reads and writes of joinder's own clients have failed or timed out.
 ///
@@ -19,8 +20,8 @@ use joinder_model::workflow::{Bounds, When};
 ///     failedCalls: {throughApi: {max: 2}}
 /// ```
 ///
-/// This shows an endpoint that loses every second call, which `writeGap` does not. Inconclusive if no client wrote, or if too many calls
-/// failed while the machine was busy.
+/// This shows an endpoint that loses every second call, which `writeGap` does not. Inconclusive if no client ran for 3 s,
+/// as when all control-plane nodes are stopped, or if too many calls failed while the machine was busy.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct FailedCalls {
@@ -39,6 +40,19 @@ struct Limit {
     key: &'static str,
     is_through_api_server: bool,
     bounds: Bounds<usize>,
+}
+
+impl Limit {
+    /// Finds a time in which calls could have failed without being counted.
+    fn find_silence(&self, state: &ClusterState, range: TimeRange) -> Option<Silence> {
+        if self.is_through_api_server {
+            return state.find_time_without_writer(CallTarget::ApiServer, range);
+        }
+        state
+            .find_time_without_writer(CallTarget::Etcd, range)
+            .or_else(|| state.find_silent_client(CallKind::Write, range))
+            .or_else(|| state.find_silent_client(CallKind::Read, range))
+    }
 }
 
 impl FailedCalls {
@@ -101,11 +115,16 @@ impl FailedCalls {
                 .unwrap_or_default()
         );
 
-        let is_too_many = limit
-            .bounds
-            .max
-            .or(limit.bounds.equals)
-            .is_some_and(|max| count > max);
+        let max = limit.bounds.max.or(limit.bounds.equals);
+        let is_too_many = max.is_some_and(|max| count > max);
+        let is_certainly_enough = max.is_none() && limit.bounds.contains(count);
+        if !is_too_many
+            && !is_certainly_enough
+            && let Some(silence) = limit.find_silence(context.state, range)
+        {
+            return Conclusion::inconclusive_after(&actual, &silence, context.state);
+        }
+
         match context.find_signs_of_busy_machine() {
             Some(signs) if is_too_many => {
                 Conclusion::inconclusive(actual).mention_busy_machine(Some(&signs))

@@ -323,15 +323,20 @@ impl<'a> GatherContext<'a> {
     }
 
     /// Runs the query on the nodes with an etcd member, one after the other, and returns the first
-    /// successful answer. If all fail, the error has the failure of each node.
+    /// successful answer. Members without a leader come last, because they may hang. If all fail, the error has the failure of each node.
     pub(super) async fn query_any_member<T, E: Display>(
         &self,
         query: impl AsyncFn(&Node) -> Result<T, E>,
     ) -> Result<T, QueryError<E>> {
         let cluster = self.case.cluster().map_err(QueryError::NoCluster)?;
 
+        let mut nodes: Vec<_> = cluster.member_nodes().collect();
+        self.read_current(|current| {
+            nodes.sort_by_key(|node| !current.state.knows_leader(&node.name));
+        });
+
         let mut errors = Vec::new();
-        for node in cluster.member_nodes() {
+        for node in nodes {
             match query(node).await {
                 Ok(answer) => return Ok(answer),
                 Err(error) => errors.push(error),

@@ -134,7 +134,9 @@ impl Leader {
             actual.push_str("; currently no answering member knows a leader");
         }
 
+        let range = context.covered_range(self.time_scope);
         Conclusion::new(verdict, actual)
+            .doubt_pass_after(context.state.find_silent_sampler(range), context.state)
             .with_sentence(format!(
                 "etcd had {}\nits leaders: {leaders}",
                 count_of(change_count, "election")

@@ -7,8 +7,8 @@ use serde::Deserialize;
 use super::register_writes::{ReadAnomaly, RegisterWrites};
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, final_read};
 use joinder_model::event::{
-    CallOutcome, ClientCall, Damage, DamageKind, ExpectationKey, FinalRead, Judgement, Verdict,
-    write_ids,
+    CallKind, CallOutcome, ClientCall, Damage, DamageKind, ExpectationKey, FinalRead, Judgement,
+    Verdict, write_ids,
 };
 use joinder_model::state::ClientHistory;
 use joinder_model::workflow::When;
@@ -67,6 +67,11 @@ impl Expectation for LostWrites {
             }
             None => Conclusion::inconclusive("could not read from etcd: nothing was read"),
         };
+
+        let silence = context
+            .state
+            .find_silent_client(CallKind::Write, context.window);
+        let conclusion = conclusion.doubt_pass_after(silence, context.state);
         vec![conclusion.into_judgement(ExpectationKey::LostWrites, self.describe())]
     }
 }
@@ -100,7 +105,7 @@ impl LostWrites {
     }
 }
 
-/// Reads the clients' writes back after a failed step, so that no excuse for the failure can hide their loss.
+/// Reads the clients' writes back after a step without `lostWrites`, so that neither its success nor an excuse for its failure hides their loss.
 pub async fn look_for_lost_writes(context: &GatherContext<'_>) {
     let can_be_read = context.read_current(|current| {
         let state = current.state;

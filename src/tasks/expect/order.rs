@@ -192,8 +192,10 @@ impl Expectation for ExpectedOrder {
         }
 
         let verdict = judge_sequence(&observations);
-        let mut conclusion =
-            Conclusion::new(verdict, descriptions.join(", ")).with_evidence(evidence);
+        let silence = context.state.find_silent_sampler(context.window);
+        let mut conclusion = Conclusion::new(verdict, descriptions.join(", "))
+            .doubt_pass_after(silence, context.state)
+            .with_evidence(evidence);
         let mut pairs = observations.windows(2);
         if let Some(index) = pairs.position(|pair| judge_sequence(pair) == Verdict::Fail) {
             let (first, second) = (&self.moments()[index], &self.moments()[index + 1]);
@@ -323,7 +325,9 @@ fn earliest_mono(observation: Observation) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::expect::fixture::{apply_event, assert_judgement, at_ms, between_ms, judge_first};
+    use crate::expect::fixture::{
+        apply_event, assert_judgement, at_ms, between_ms, empty_sample, judge_first,
+    };
     use joinder_model::event::{Event, MemberId, Notice};
     use joinder_model::state::{ClusterState, MemberHistory};
 
@@ -364,6 +368,12 @@ mod tests {
 
         let mut state = ClusterState::default();
         record_cp3_ready(&mut state, 1, 1);
+        for time in (1..19).map(|second| at_ms(second * 1_000)) {
+            for node in ["joinder-control-plane-2", "joinder-control-plane-3"] {
+                let (node, sample) = (node.to_owned(), empty_sample(time));
+                apply_event(&mut state, 2, time, Event::EtcdSampled { node, sample });
+            }
+        }
         record_cp3_ready(&mut state, 19_000, 9);
         state.members = [(MemberId(2), second), (MemberId(3), third)].into();
 

@@ -210,7 +210,10 @@ impl Expectation for Promotion {
         let busy_signs = context.find_signs_of_busy_machine();
         let mut judgements = Vec::new();
         for learner in learners {
-            let conclusion = self.judge_learner(learner, context, busy_signs.as_ref());
+            let silence = context.state.find_silent_sampler(context.window);
+            let conclusion = self
+                .judge_learner(learner, context, busy_signs.as_ref())
+                .doubt_pass_after(silence, context.state);
             judgements.push(self.judgement_on(display_name(learner), conclusion));
         }
         for node in nodes_with_unobserved_learner(context) {

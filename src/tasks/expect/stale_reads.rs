@@ -86,7 +86,12 @@ impl Expectation for StaleReads {
             audit.missing_evidence.push(reason);
         }
 
-        let conclusion = audit.conclude(self.max);
+        let (state, range) = (context.state, context.covered_range(self.time_scope));
+        let silence = [CallKind::Read, CallKind::Write]
+            .into_iter()
+            .find_map(|kind| state.find_silent_client(kind, range));
+
+        let conclusion = audit.conclude(self.max).doubt_pass_after(silence, state);
         vec![conclusion.into_judgement(ExpectationKey::StaleReads, self.describe())]
     }
 }

@@ -11,9 +11,10 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use self::gap_judge::{GapJudge, GapKind, MAX_TIME_WITHOUT_WRITE};
+use self::gap_judge::{GapJudge, GapKind};
 use super::{CheckContext, Expectation, GatherContext, JudgeContext, TimeScope};
 use joinder_model::event::{CheckId, ExpectationKey, Judgement};
+use joinder_model::state::{MAX_TIME_WITHOUT_WRITE, VotersAddedBy};
 use joinder_model::workflow::{Bounds, DurationSpec, When};
 
 /// The longest time in which no write to etcd is acknowledged, while there should be a quorum.
@@ -111,7 +112,8 @@ impl WriteGap {
     /// Whether no write has succeeded since the step, although nothing keeps the cluster down on purpose.
     fn awaits_end_of_gap(&self, context: &JudgeContext<'_>) -> bool {
         let state = context.state;
-        if state.active_fault().is_some() || state.is_quorum_stopped_by_steps() {
+        if state.active_fault().is_some() || state.is_quorum_stopped_by_steps(VotersAddedBy::Steps)
+        {
             return false;
         }
 

@@ -99,6 +99,9 @@ impl InvariantChecker {
             if info.needs_all_samples {
                 result = require_all_samples(result, &context);
             }
+            if info.needs_one_cluster {
+                result = require_one_cluster(result, state);
+            }
             if let Some(unseen) = &state.last_unseen_kubeadm
                 && (info.needs_kubeadm_events || info.needs_inspection)
             {
@@ -134,17 +137,32 @@ fn invert_where_violation_is_expected(
     }
 }
 
-/// Turns the result "held" into "inconclusive" if joinder stopped getting samples of some etcd
-/// member before the end, because a violation could then have gone unseen. Other results are
-/// returned unchanged.
+/// Turns the result "held" into "inconclusive" if joinder got no samples of some etcd member for a
+/// while, because a violation could then have gone unseen. Other results are returned unchanged.
 fn require_all_samples(result: RuleResult, context: &RuleContext) -> RuleResult {
-    if matches!(result, RuleResult::Held { .. })
-        && context.setup.requires_etcd_samples()
-        && let Some(UnwatchedMember { node, reason }) = context.state.unwatched_member()
-    {
+    if !matches!(result, RuleResult::Held { .. }) || !context.setup.requires_etcd_samples() {
+        return result;
+    }
+
+    let state = context.state;
+    if let Some(UnwatchedMember { node, reason }) = state.unwatched_member() {
         return RuleResult::Inconclusive(format!("{node} was not watched until the end: {reason}"));
     }
-    result
+    match state.find_silent_sampler(state.whole_case()) {
+        Some(silence) => RuleResult::Inconclusive(silence.describe(state)),
+        None => result,
+    }
+}
+
+/// After a split, nothing has held for all members. That is no failure of its own, because `one-cluster` reports or accepts the split.
+fn require_one_cluster(result: RuleResult, state: &ClusterState) -> RuleResult {
+    match (&result, &state.split) {
+        (RuleResult::Held { .. }, Some(split)) => RuleResult::NotApplicable(format!(
+            "{} and {} were in different clusters",
+            split.first.node, split.second.node
+        )),
+        _ => result,
+    }
 }
 
 /// Cuts a long list of events down to `MAX_EVIDENCE`, keeping the first events and the last one.

@@ -11,8 +11,10 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "at the same revision, all voters have the same data",
     evidence: "each voter's `HashKV` at the end of each task, and every 10 s while there is no learner; compared where revision and compacted revision are equal",
     tolerance: "it differs twice in a row: a running compaction shows in one round only",
-    inconclusive_if: "the voters were asked in a quiet cluster, and no two responded for the same revision; or their last hashes differed",
+    inconclusive_if: "the voters were asked in a quiet cluster, and one of them gave no hash at all, or none the last two times; or their last hashes differed",
     origin: "etcd-io/etcd#13766, #14139",
+    needs_all_samples: true,
+    needs_one_cluster: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -34,6 +36,12 @@ struct HashReport {
     seq: u64,
 }
 
+/// The times that a voter gave no hash, although nothing disturbed etcd.
+struct HashErrors {
+    first_reason: String,
+    count: usize,
+}
+
 #[derive(Default)]
 pub(super) struct DataEqual {
     reports: BTreeMap<DataVersion, Vec<HashReport>>,
@@ -44,8 +52,9 @@ pub(super) struct DataEqual {
     equal_count: u64,
     last_equal_revision: u64,
     last_equal_evidence: Vec<u64>,
-    /// The first error of a voter that gave no hash, although nothing disturbed etcd.
-    first_hash_error: Option<String>,
+    compared_nodes: BTreeSet<String>,
+    /// By node, since its hash was last compared.
+    hash_errors: BTreeMap<String, HashErrors>,
 }
 
 impl Rule for DataEqual {
@@ -83,7 +92,11 @@ impl Rule for DataEqual {
                 self.compare_hash(version, report)?;
             }
             Notice::NoDataHash { reason } if is_expected_to_answer(node, context) => {
-                self.first_hash_error.get_or_insert_with(|| reason.clone());
+                let errors = self.hash_errors.entry(node.clone()).or_insert(HashErrors {
+                    first_reason: reason.clone(),
+                    count: 0,
+                });
+                errors.count += 1;
             }
             _ => {}
         }
@@ -104,6 +117,18 @@ impl Rule for DataEqual {
             ));
         }
         if self.equal_count > 0 {
+            // A single timeout leaves little unseen.
+            let unchecked = self
+                .hash_errors
+                .iter()
+                .find(|(node, errors)| errors.count > 1 || !self.compared_nodes.contains(*node));
+            if let Some((node, errors)) = unchecked {
+                let reason = &errors.first_reason;
+                return RuleResult::Inconclusive(format!(
+                    "{node} gave no hash to compare: {reason}"
+                ));
+            }
+
             let actual = format!(
                 "equal {} times, at last at revision {}",
                 self.equal_count, self.last_equal_revision
@@ -112,9 +137,10 @@ impl Rule for DataEqual {
         }
 
         // No two hashes were ever compared.
-        match &self.first_hash_error {
-            Some(error) => RuleResult::Inconclusive(format!(
-                "no two voters gave the hash of one revision: {error}"
+        match self.hash_errors.values().next() {
+            Some(errors) => RuleResult::Inconclusive(format!(
+                "no two voters gave the hash of one revision: {}",
+                errors.first_reason
             )),
             None if context.state.max_voters == 1 => RuleResult::NotApplicable(ONE_VOTER.into()),
             None => RuleResult::NotApplicable("there were never two working voters to ask".into()),
@@ -172,6 +198,8 @@ impl DataEqual {
 
         if first.hash == second.hash {
             self.differing_pairs.remove(&node_pair);
+            self.hash_errors.retain(|node, _| !node_pair.contains(node));
+            self.compared_nodes.extend(node_pair);
             self.equal_count += 1;
             self.last_equal_revision = revision;
             self.last_equal_evidence = vec![first.seq, second.seq];
@@ -272,6 +300,24 @@ mod tests {
             .reports_hash(1, 100, 10, 7)
             .reports_hash(2, 100, 10, 8);
         assert_eq!(twice.verdict(INVARIANT), Verdict::Fail);
+    }
+
+    #[test]
+    fn it_does_not_hold_for_a_voter_that_was_not_compared() {
+        let two_agree = |events: EventFixture| {
+            events
+                .reports_hash(1, 100, 10, 7)
+                .reports_hash(2, 100, 10, 7)
+        };
+        let never = two_agree(EventFixture::three_voters()).gives_no_hash(3);
+        let missed_one =
+            two_agree(two_agree(EventFixture::three_voters()).reports_hash(3, 100, 10, 7))
+                .gives_no_hash(3);
+        let missed_two = two_agree(missed_one.clone()).gives_no_hash(3);
+
+        assert_eq!(never.verdict(INVARIANT), Verdict::Inconclusive);
+        assert_eq!(missed_one.verdict(INVARIANT), Verdict::Pass);
+        assert_eq!(missed_two.verdict(INVARIANT), Verdict::Inconclusive);
     }
 
     #[test]

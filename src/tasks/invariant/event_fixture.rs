@@ -110,6 +110,24 @@ impl EventFixture {
         self
     }
 
+    /// For this many seconds, each node's sampler repeats its last sample.
+    pub(super) fn repeat_samples(self, seconds: u64) -> Self {
+        let mut last_samples = BTreeMap::new();
+        for record in &self.entries {
+            if let Event::EtcdSampled { node, sample } = &record.event {
+                last_samples.insert(node.clone(), sample.clone());
+            }
+        }
+
+        self.each_second(seconds, |mut events| {
+            for (node, mut sample) in last_samples.clone() {
+                sample.observed_at = events.now();
+                events = events.publish(Event::EtcdSampled { node, sample });
+            }
+            events
+        })
+    }
+
     /// Three voters report the same list once a second.
     pub(super) fn sample_for(self, seconds: u64) -> Self {
         self.each_second(seconds, Self::all_list_three_voters)
@@ -389,11 +407,16 @@ impl EventFixture {
     }
 
     pub(super) fn acknowledged_write(self, took_ms: u64) -> Self {
-        self.ends_write(took_ms, CallOutcome::Ok)
+        self.ends_write(1, took_ms, CallOutcome::Ok)
     }
 
     pub(super) fn unanswered_write(self, took_ms: u64) -> Self {
+        self.unanswered_write_to(1, took_ms)
+    }
+
+    pub(super) fn unanswered_write_to(self, node: u64, took_ms: u64) -> Self {
         self.ends_write(
+            node,
             took_ms,
             CallOutcome::Unknown {
                 reason: "late".into(),
@@ -401,14 +424,19 @@ impl EventFixture {
         )
     }
 
+    pub(super) fn gives_no_hash(self, node: u64) -> Self {
+        let reason = "no answer in time".to_owned();
+        self.publish_notice(node, Notice::NoDataHash { reason })
+    }
+
     /// Adds a write of a test client that ends now, after `took_ms` milliseconds.
-    fn ends_write(self, took_ms: u64, outcome: CallOutcome) -> Self {
+    fn ends_write(self, node: u64, took_ms: u64, outcome: CallOutcome) -> Self {
         let ended = self.now();
         let began = ended.before(Duration::from_millis(took_ms));
 
         let call = ClientCall {
-            client: "writer cp-1".into(),
-            node: node_name(1),
+            client: format!("writer cp-{node}"),
+            node: node_name(node),
             kind: CallKind::Write,
             key: "k".into(),
             value: Some(1),

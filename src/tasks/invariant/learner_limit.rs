@@ -13,6 +13,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "each voter's list",
     inconclusive_if: "no voter returned a list",
     origin: "etcd enforces it; the evidence shows how long each learner held the slot",
+    needs_all_samples: true,
     ..InvariantInfo::DEFAULTS
 };
 

@@ -17,6 +17,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     origin: "the join would hang until kubeadm's own timeouts end it",
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,
+    needs_all_samples: true,
     ..InvariantInfo::DEFAULTS
 };
 

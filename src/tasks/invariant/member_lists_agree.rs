@@ -17,6 +17,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     origin: "etcd-io/etcd#19557, #20995",
     needs_all_samples: true,
     compares_nodes: true,
+    needs_one_cluster: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -190,7 +191,7 @@ mod tests {
         assert_eq!(
             actual,
             "for 3.0s, the list of cp-2 was cp-1, cp-2, and that of cp-1 was cp-1, cp-2, cp-3. \
-             If that is intended, add `invariants: {off: [same-list]}` to the workflow"
+             If that is intended, add `invariants: {off: [same-list]}`, which also turns off damage-members-disagree"
         );
     }
 

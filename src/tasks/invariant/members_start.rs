@@ -17,6 +17,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     origin: "kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269",
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,
+    needs_all_samples: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -318,19 +319,21 @@ mod tests {
     fn a_member_may_start_late_or_be_removed() {
         let late = joining()
             .ends_kubeadm(2, Some(0), None)
-            .wait_ms(9_900)
+            .does_not_answer(2)
+            .repeat_samples(9)
+            .wait_ms(900)
             .lists_new_learner(1, 2)
             .wait_ms(50)
             .lists_voters(1, &[1, 2])
-            .wait_ms(20_000)
-            .lists_voters(1, &[1, 2]);
+            .repeat_samples(20);
         assert_eq!(late.verdict(INVARIANT), Verdict::Pass);
         let removed = joining()
             .ends_kubeadm(2, Some(1), None)
-            .wait_ms(9_900)
+            .does_not_answer(2)
+            .repeat_samples(9)
+            .wait_ms(900)
             .lists_voters(1, &[1])
-            .wait_ms(9_900)
-            .lists_voters(1, &[1]);
+            .repeat_samples(10);
         assert_eq!(removed.verdict(INVARIANT), Verdict::Pass);
         assert_eq!(
             EventFixture::new(1).initialized().verdict(INVARIANT),

@@ -1,19 +1,19 @@
-//! I1: all running members have the same cluster ID, including those that are in no member list, and no installer replaces its cluster.
+//! I1: all running members have the same cluster ID and history, including those that are in no member list, and no installer replaces its cluster.
 
 use std::collections::BTreeSet;
 
 use super::replaced_cluster::ReplacedCluster;
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::{Event, EventRecord, MemberId};
-use joinder_model::state::ClusterState;
+use joinder_model::state::{ClusterState, Split, SplitKind};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(1),
-    requirement: "all running members have the same cluster ID",
-    evidence: "the cluster ID in the status of each member, including those in no member list; for an installer, a second `kubeadm init` after which etcd's log begins again",
-    tolerance: "the workflow's own steps and scripts may replace the cluster; an installer may repeat an `init` that has failed",
+    requirement: "all running members have the same cluster ID and history",
+    evidence: "the cluster ID in the status of each member, including those in no member list; a leader that does not list a running member, if that one leads too or has log entries that the leader lacks; for an installer, a second `kubeadm init` after which etcd's log begins again",
+    tolerance: "3 s for two histories with the same ID; the workflow's own steps and scripts may replace the whole cluster; an installer may repeat an `init` that has failed",
     inconclusive_if: "no member reported a cluster ID",
-    origin: "k0sproject/k0s#5149, gardener/etcd-druid#361",
+    origin: "k0sproject/k0s#5149, gardener/etcd-druid#361, etcd-io/etcd#19307",
     needs_all_samples: true,
     ..InvariantInfo::DEFAULTS
 };
@@ -39,7 +39,7 @@ struct ClusterReport {
 
 impl Rule for OneCluster {
     /// Checks that each sampled member reports the same cluster ID as the first member that
-    /// reported one.
+    /// reported one, and that no two histories run at the same time.
     fn check_event(
         &mut self,
         record: &EventRecord,
@@ -78,6 +78,13 @@ impl Rule for OneCluster {
             return Err(Violation::new(actual, [first.seq, record.seq]));
         }
 
+        if let Some(split) = &context.state.split
+            && self.replacement.violation().is_none()
+        {
+            let evidence = [split.first.seq, split.second.seq];
+            return Err(Violation::new(describe_split(split), evidence));
+        }
+
         self.members.insert(status.id);
         self.last_report_seq = record.seq;
         Ok(())
@@ -93,6 +100,20 @@ impl Rule for OneCluster {
 
         let actual = format!("{}, of {} members", first.cluster_id, self.members.len());
         RuleResult::held(actual, [first.seq, self.last_report_seq])
+    }
+}
+
+fn describe_split(split: &Split) -> String {
+    let (first, second) = (&split.first.node, &split.second.node);
+    match split.kind {
+        SplitKind::ClusterIdsDiffer => format!("{first} and {second} have different cluster IDs"),
+        SplitKind::HistoryRestarted => format!(
+            "{first} leads a new history under the old cluster ID, at Raft index {}; {second} still has the old history, at index {}",
+            split.first.raft_index, split.second.raft_index
+        ),
+        SplitKind::TwoLeaders => {
+            format!("{first} and {second} each lead a cluster of their own, with the same ID")
+        }
     }
 }
 
@@ -131,6 +152,113 @@ mod tests {
             (verdict, actual.as_str()),
             (Verdict::Fail, "cp-3 is in cluster bad, but cp-1 is in c1")
         );
+    }
+
+    /// All three members have committed 600 entries.
+    fn working_cluster() -> EventFixture {
+        EventFixture::three_voters()
+            .at_index(1, 600)
+            .at_index(2, 600)
+            .at_index(3, 600)
+            .sample_for(2)
+    }
+
+    #[test]
+    fn a_first_member_that_founds_an_empty_cluster_with_the_same_id_breaks_it() {
+        let events = working_cluster()
+            .at_index(1, 7)
+            .follows(2, 7, 0)
+            .each_second(5, |events| {
+                events.lists_voters(1, &[1]).lists_voters(2, &[1, 2, 3])
+            });
+
+        let (verdict, actual) = events.clone().judge(INVARIANT);
+        assert_eq!(verdict, Verdict::Fail);
+        assert!(actual.starts_with("cp-1 leads a new history"), "{actual}");
+        assert_eq!(events.verdict(Invariant::SameList), Verdict::NotApplicable);
+    }
+
+    #[test]
+    fn an_old_member_that_returns_after_the_new_log_has_overtaken_its_own_breaks_it() {
+        let events = working_cluster()
+            .does_not_answer(2)
+            .does_not_answer(3)
+            .starts_kubeadm(1, "init")
+            .at_index(1, 7)
+            .lists_voters(1, &[1])
+            .at_index(1, 900)
+            .lists_voters(1, &[1])
+            .follows(3, 7, 0)
+            .each_second(5, |events| {
+                events.lists_voters(1, &[1]).lists_voters(3, &[1, 2, 3])
+            });
+
+        assert_eq!(events.verdict(INVARIANT), Verdict::Fail);
+    }
+
+    #[test]
+    fn an_old_member_that_misses_every_second_sample_breaks_it() {
+        let events = working_cluster().at_index(1, 7).follows(2, 7, 0);
+
+        let events = events.each_second(5, |events| {
+            events
+                .lists_voters(1, &[1])
+                .lists_voters(2, &[1, 2, 3])
+                .does_not_answer(2)
+        });
+
+        assert_eq!(events.verdict(INVARIANT), Verdict::Fail);
+    }
+
+    #[test]
+    fn a_member_with_the_address_of_no_sampled_node_needs_no_samples() {
+        let events = EventFixture::new(2)
+            .in_cluster(1, 0xc1)
+            .each_second(15, |events| events.lists_new_learner(1, 2));
+
+        assert_eq!(events.verdict(INVARIANT), Verdict::Pass);
+    }
+
+    #[test]
+    fn a_forced_new_cluster_next_to_the_old_one_breaks_it() {
+        let events = working_cluster()
+            .follows(3, 8, 3)
+            .at_index(3, 603)
+            .each_second(5, |events| {
+                events.lists_voters(1, &[1, 2, 3]).lists_voters(3, &[3])
+            });
+
+        let (verdict, actual) = events.judge(INVARIANT);
+        assert_eq!(verdict, Verdict::Fail);
+        assert!(actual.contains("each lead a cluster"), "{actual}");
+    }
+
+    #[test]
+    fn members_that_lead_no_cluster_of_their_own_are_no_split() {
+        let all_rewound = working_cluster()
+            .at_index(1, 500)
+            .at_index(2, 500)
+            .at_index(3, 500)
+            .sample_for(5);
+        let one_wiped = working_cluster()
+            .follows(3, 0, 0)
+            .at_index(3, 0)
+            .sample_for(5);
+        let removed_unknowingly = working_cluster()
+            .at_index(1, 650)
+            .follows(3, 7, 0)
+            .each_second(5, |events| {
+                events.lists_voters(1, &[1, 2]).lists_voters(3, &[1, 2, 3])
+            });
+        let caught_up_again = working_cluster()
+            .at_index(1, 7)
+            .lists_voters(1, &[1])
+            .at_index(1, 610)
+            .sample_for(5);
+
+        for events in [all_rewound, one_wiped, removed_unknowingly, caught_up_again] {
+            assert_eq!(events.judge(INVARIANT).0, Verdict::Pass);
+        }
     }
 
     #[test]

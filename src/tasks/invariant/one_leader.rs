@@ -15,6 +15,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "no member named a leader",
     origin: "Raft's election safety",
     needs_all_samples: true,
+    needs_one_cluster: true,
     ..InvariantInfo::DEFAULTS
 };
 

@@ -27,6 +27,8 @@ pub struct InvariantInfo {
     pub excused_by_known_join_failure: bool,
     /// Does it need the samples of every member in order to hold?
     pub needs_all_samples: bool,
+    /// Does it say nothing about the members once they have split into two clusters?
+    pub needs_one_cluster: bool,
     /// Does it need the inspection of each control plane that kubeadm has set up?
     pub needs_inspection: bool,
     /// Does it need to know of each kubeadm that has run? One that needs inspections does so anyway.
@@ -46,6 +48,7 @@ impl InvariantInfo {
         compares_nodes: false,
         excused_by_known_join_failure: false,
         needs_all_samples: false,
+        needs_one_cluster: false,
         needs_inspection: false,
         needs_kubeadm_events: false,
     };

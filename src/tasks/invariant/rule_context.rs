@@ -172,7 +172,11 @@ impl Violation {
         }
 
         let name = context.invariant.as_str();
-        let advice = format!("add `invariants: {{off: [{name}]}}` to the workflow");
+        let side_effect = match context.invariant.damage_accepted_with_it() {
+            Some(damage) => format!(", which also turns off {}", damage.check_id()),
+            None => " to the workflow".to_owned(),
+        };
+        let advice = format!("add `invariants: {{off: [{name}]}}`{side_effect}");
         Self {
             actual: [
                 self.actual.as_str(),

@@ -6,7 +6,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
 use super::Invariant;
-use joinder_model::event::CheckId;
+use joinder_model::event::{CheckId, DamageKind};
 
 /// Which invariants are checked, and what a violation does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -56,6 +56,13 @@ impl Invariants {
         self.off.contains(&invariant) || self.violated.contains(&invariant)
     }
 
+    /// Whether `off` or `violated` has each invariant that would report this damage.
+    pub fn accepts_damage(&self, kind: DamageKind) -> bool {
+        Invariant::reporters_of(kind)
+            .iter()
+            .all(|invariant| self.accepts_violation_of(*invariant))
+    }
+
     /// Whether an enabled invariant needs the files and settings of each control plane to be read
     /// after `init` or `join`.
     pub fn need_inspections(&self) -> bool {
@@ -65,6 +72,23 @@ impl Invariants {
 }
 
 impl Invariant {
+    fn reporters_of(damage: DamageKind) -> &'static [Self] {
+        match damage {
+            // With two clusters, the writes may be read from the wrong one.
+            DamageKind::LostWrites | DamageKind::SecondCluster => &[Self::OneCluster],
+            DamageKind::MembersDisagree => &[Self::SameList],
+            DamageKind::UnstartedVoter => &[Self::Started, Self::Truthful],
+            DamageKind::LostMember => &[Self::AliveAtEnd],
+        }
+    }
+
+    /// The damage that is no longer reported either if this invariant alone is turned off.
+    pub(super) fn damage_accepted_with_it(self) -> Option<DamageKind> {
+        DamageKind::ALL
+            .into_iter()
+            .find(|damage| Self::reporters_of(*damage) == [self])
+    }
+
     /// Its name in verdicts, which includes its number if it has one: `I2 same-list`.
     pub fn check_id(self) -> CheckId {
         CheckId::invariant(self.info().number, self.as_str())

@@ -14,6 +14,8 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "no voter named a leader",
     origin: "joins were measured to change no leader; kubeadm's own tests allow one change",
     needs_kubeadm_events: true,
+    needs_all_samples: true,
+    needs_one_cluster: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -242,7 +244,7 @@ mod tests {
 
         let rebooted = EventFixture::three_voters()
             .does_not_answer(1)
-            .wait_ms(60_000)
+            .repeat_samples(60)
             .lists_voters(1, &[1, 2, 3])
             .all_follow(9, 2)
             .sample_for(5);
@@ -262,7 +264,8 @@ mod tests {
             .follows(1, 2, 1)
             .lists_voters(1, &[1])
             .lists_nameless_voter(1, 2)
-            .wait_ms(60_000)
+            .does_not_answer(2)
+            .repeat_samples(60)
             .follows(1, 3, 1)
             .lists_voters(1, &[1, 2])
             .sample_for(5);

@@ -15,8 +15,10 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "with a quorum, a write is acknowledged at least every 5s; every 10s while the second voter joins",
     evidence: "calls of joinder's own clients, and the members' statuses",
     tolerance: "counted from the latest of: the first write that waits, the last acknowledgement, 5 s after a member was unavailable, a reset or a fault",
-    inconclusive_if: "the clients ran, and no write was acknowledged",
+    inconclusive_if: "the clients ran, and no write was acknowledged, or the writer of a voter was silent",
     origin: "with two voters instead of one, every write needs both",
+    needs_all_samples: true,
+    needs_one_cluster: true,
     ..InvariantInfo::DEFAULTS
 };
 
@@ -67,8 +69,13 @@ impl Rule for WritesAcknowledged {
     /// The invariant has held if etcd acknowledged any write of joinder's test clients. It is not
     /// applicable if the workflow has turned them off (`load`).
     fn final_result(&self, context: &RuleContext) -> RuleResult {
+        let state = context.state;
+        if let Some(silence) = state.find_silent_client(CallKind::Write, state.whole_case()) {
+            return RuleResult::Inconclusive(silence.describe(state));
+        }
+
         if self.acknowledged_count > 0 {
-            let final_gap = match context.state.etcd_write_gap.ongoing() {
+            let final_gap = match state.etcd_write_gap.ongoing() {
                 Some(gap) => format!(
                     " while there was a quorum, and no write in the last {}",
                     human_duration(gap.duration())
@@ -254,19 +261,19 @@ mod tests {
     fn a_paused_load_a_lost_quorum_and_no_writes_do_not_break_it() {
         let paused = EventFixture::three_voters()
             .acknowledged_write(10)
-            .wait_ms(60_000)
-            .lists_voters(1, &[1, 2, 3])
+            .sample_for(60)
             .acknowledged_write(10);
-        assert_eq!(paused.verdict(INVARIANT), Verdict::Pass);
+        assert_eq!(paused.verdict(INVARIANT), Verdict::Inconclusive);
         let mut lost = EventFixture::three_voters()
             .acknowledged_write(10)
             .does_not_answer(2)
             .does_not_answer(3);
         for _ in 0..20 {
             lost = lost
-                .wait_ms(1_000)
-                .lists_voters(1, &[1, 2, 3])
-                .unanswered_write(1_000);
+                .repeat_samples(1)
+                .unanswered_write_to(1, 1_000)
+                .unanswered_write_to(2, 1_000)
+                .unanswered_write_to(3, 1_000);
         }
         let (verdict, actual) = lost.judge(INVARIANT);
         assert_eq!(verdict, Verdict::Pass);

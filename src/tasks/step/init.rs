@@ -22,7 +22,7 @@ use joinder_cluster::{
     Cluster, FIRST_CONTROL_PLANE, NodeSetup, PartialCluster, Topology, member_list,
 };
 use joinder_model::event::Operation;
-use joinder_model::workflow::{EtcdPlacement, Findings, KeyPath, Load, Size};
+use joinder_model::workflow::{Findings, KeyPath, Load, Size};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::stop::Stop;
 use joinder_system::wait::{FOREVER, WaitOptions};
@@ -292,14 +292,14 @@ async fn start_client_load(
 
 pub(super) fn load_settings(context: &CaseContext, load: Load) -> LoadSettings {
     let topology = &context.topology;
-    let etcd_has_own_nodes = topology.spec.etcd.external == Some(EtcdPlacement::OwnNodes);
+    let has_external_etcd = topology.spec.etcd.external.is_some();
     LoadSettings {
         writes_per_second: load.write_rate(),
         reads_per_second: load.read_rate(),
         value_size: usize::try_from(load.effective_value_size().bytes()).unwrap_or(usize::MAX),
         run_id: context.run_id.clone(),
         waits_for_init: false,
-        api_node: etcd_has_own_nodes.then(|| topology.nodes[0].name.clone()),
+        first_node_of_external_etcd: has_external_etcd.then(|| topology.nodes[0].name.clone()),
     }
 }
 

@@ -158,6 +158,11 @@ impl CallFailure {
             },
         }
     }
+
+    /// Whether etcd has answered with gRPC's `NotFound`, as in `member not found`.
+    pub fn is_not_found(self) -> bool {
+        matches!(self, Self::Refused { code: 5, .. })
+    }
 }
 
 /// Why etcd refused a call, where the gRPC code is not specific enough.

@@ -8,13 +8,12 @@ use super::quorum::{is_near_promotion, planned_outages, second_voter_promotions}
 use crate::expect::Conclusion;
 use crate::expect::duration_verdict::{Machine, judge_duration};
 use joinder_model::event::Verdict;
-use joinder_model::state::{ClusterState, Noise, Observation, WriteAttempt};
+use joinder_model::state::{
+    CallTarget, ClusterState, MAX_TIME_WITHOUT_WRITE, Noise, Observation, Silence, WriteAttempt,
+};
 use joinder_model::workflow::{Bounds, DurationSpec};
 use joinder_system::clock::human_duration;
 use joinder_system::time_range::{DurationRange, TimeRange};
-
-/// Clients write at least once a second, and give up a write after two.
-pub(super) const MAX_TIME_WITHOUT_WRITE: Duration = Duration::from_secs(3);
 
 /// The kinds of gaps that have separate bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,8 +73,31 @@ impl<'a> GapJudge<'a> {
         let busy_signs =
             busy_signs_in_range.or_else(|| self.busy_signs_during_failing_gap(&gaps, bounds));
         let machine = Machine::busy_if_any(busy_signs.as_ref());
-        self.judge_gaps(kind, &gaps, bounds, machine)
+        let conclusion = self.judge_gaps(kind, &gaps, bounds, machine);
+
+        // A time without a client counts towards the gap around it. So it explains an inconclusive verdict, and only spoils a pass
+        // if it came before the first write.
+        let silence = self.find_time_without_writer(kind).filter(|silence| {
+            conclusion.verdict == Verdict::Inconclusive || self.precedes_first_write(silence, kind)
+        });
+        conclusion
+            .doubt_pass_after(silence, self.state)
             .mention_busy_machine(busy_signs.as_ref())
+    }
+
+    /// The writers of etcd are the first clients to call, so only the one of the API server can be late.
+    fn precedes_first_write(&self, silence: &Silence, kind: GapKind) -> bool {
+        let first_write = self.state.client_history.api_writes.front();
+        kind == GapKind::ThroughApiServer
+            && first_write.is_some_and(|write| silence.range.start < write.began)
+    }
+
+    fn find_time_without_writer(&self, kind: GapKind) -> Option<Silence> {
+        let target = match kind {
+            GapKind::ThroughApiServer => CallTarget::ApiServer,
+            _ => CallTarget::Etcd,
+        };
+        self.state.find_time_without_writer(target, self.range)
     }
 
     /// Returns the gaps between acknowledged writes that are of this kind. An outage is a time in which the workflow

@@ -50,7 +50,7 @@ impl Gap {
         let mut rest = self.range;
 
         for outage in outages {
-            let Some(overlap) = intersection(*outage, rest) else {
+            let Some(overlap) = outage.intersection(rest) else {
                 continue;
             };
 
@@ -78,13 +78,6 @@ impl Gap {
             evidence: self.evidence.clone(),
         }
     }
-}
-
-/// Returns the time that two ranges have in common, or `None` if they at most touch.
-fn intersection(first: TimeRange, second: TimeRange) -> Option<TimeRange> {
-    let start = first.start.max(second.start);
-    let end = first.end.min(second.end);
-    (start < end).then(|| TimeRange::new(start, end))
 }
 
 /// Why there is no gap to judge.

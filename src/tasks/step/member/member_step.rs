@@ -71,6 +71,10 @@ pub enum Change {
 }
 
 impl Member {
+    pub fn adds_member(&self) -> bool {
+        matches!(self.change, Change::Add(_))
+    }
+
     /// The etcd version whose image it needs.
     fn etcd_version(&self) -> Option<&str> {
         if let Change::Start(start) = &self.change {

@@ -103,12 +103,23 @@ pub(super) async fn send_request(
     request: Call,
     limit: Duration,
 ) -> Result<Vec<Member>, RequestFailure> {
+    let is_addition = matches!(
+        request,
+        Call::ChangeMembers {
+            change: MemberChange::Add { .. },
+            ..
+        }
+    );
+
     match via.agent().request(request, limit).await {
         Ok(CallResult::Members { members }) => Ok(members),
         // The agent has answered, but its call to etcd has failed.
         Ok(CallResult::Refused { reason, failure }) => {
             let reason = format!("{}: {reason}", via.name);
-            Err(RequestFailure::of_etcd_call(description, reason, failure))
+            let mut refusal = RequestFailure::of_etcd_call(description, reason, failure);
+            // etcd derives a new member's ID from its URL and the current second, and refuses the ID of a removed member.
+            refusal.is_temporary |= is_addition && failure.is_not_found();
+            Err(refusal)
         }
         Ok(_) => Ok(Vec::new()),
         Err(agent_error) => Err(RequestFailure {
