@@ -44,7 +44,9 @@ tasks:
 - name: join the third
   timeout: 4m
   join: {nodes: cp3}
-  expect: {joins: ok}
+  expect:
+    joins: ok
+    writeGap: {throughApi: {max: 30s}}
 - name: the endpoint answers without the holder
   timeout: 1m
   exec: {nodes: secondaries, script: "until kubectl get node --request-timeout=5s; do sleep 1; done"}
