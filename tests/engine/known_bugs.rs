@@ -97,6 +97,9 @@ async fn a_known_error_excuses_damage_only_if_the_bug_names_it() {
     for (fails, code) in [
         ("error: too many learner", 100),
         ("error: too many learner, residue: voter", 0),
+        ("error: too many learner, residue: voter, damage: []", 100),
+        ("error: too many learner, damage: [lost-member]", 100),
+        ("error: too many learner, damage: [unstarted-voter]", 0),
     ] {
         let rig = Rig::new();
         rig.nodes.set_behavior(

@@ -18,7 +18,7 @@ invariants: {off: [started]}
 knownBad:
 - kubeadm: {"1.29": "<1.29.10", "1.30": "<1.30.6", "1.31": "<1.31.2"}
   issue: kubernetes/kubeadm#3111
-  fails: {step: join, error: Peer URLs already exists, residue: unnamed-learner, also: [members]}
+  fails: {step: join, error: Peer URLs already exists, residue: unnamed-learner, also: [members], damage: []}
 tasks:
 - name: init
   timeout: 4m

@@ -20,7 +20,7 @@ invariants: {off: [write-gap], aliveAtEnd: true}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: the backup is intact, error: the backup is damaged}
+  fails: {step: the backup is intact, error: the backup is damaged, damage: []}
 tasks:
 - name: init
   timeout: 6m

@@ -16,10 +16,10 @@ invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: init, error: phase addon/coredns}
+  fails: {step: init, error: phase addon/coredns, damage: []}
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: init, error: error to get token reference}
+  fails: {step: init, error: error to get token reference, damage: []}
 tasks:
 - name: init
   timeout: 5m

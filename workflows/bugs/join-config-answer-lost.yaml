@@ -18,7 +18,7 @@ invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: join, error: failed to get component configs}
+  fails: {step: join, error: failed to get component configs, damage: []}
 tasks:
 - name: init
   timeout: 4m

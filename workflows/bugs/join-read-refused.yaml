@@ -19,7 +19,7 @@ invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: join, error: refused by joinder's fault}
+  fails: {step: join, error: refused by joinder's fault, damage: []}
 tasks:
 - name: init
   timeout: 4m

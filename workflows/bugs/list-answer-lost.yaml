@@ -29,7 +29,7 @@ knownBad:
     "1.36": "<1.36.7"
     "1.37": "<1.37.3"
   issue: kubernetes/kubernetes#143356
-  fails: {step: join, error: context deadline exceeded}
+  fails: {step: join, error: context deadline exceeded, damage: []}
 tasks:
 - name: init
   timeout: 4m

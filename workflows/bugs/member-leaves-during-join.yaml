@@ -18,7 +18,7 @@ invariants: {off: [started, cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: join, error: is not started, residue: unnamed-learner}
+  fails: {step: join, error: is not started, residue: unnamed-learner, damage: []}
 tasks:
 - name: init
   timeout: 4m

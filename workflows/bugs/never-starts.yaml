@@ -24,7 +24,7 @@ invariants: {off: [started]}
 knownBad:
 - kubeadm: {"1.29": ">=1.29.0", "1.30": ">=1.30.0", "1.31": ">=1.31.0", "1.32": "<1.32.12", "1.33": "<1.33.8", "1.34": "<1.34.4", "1.35": "<1.35.1"}
   issue: kubernetes/kubeadm#3269
-  fails: {step: join, error: in sync with leader, residue: unnamed-learner}
+  fails: {step: join, error: in sync with leader, residue: unnamed-learner, damage: []}
 tasks:
 - name: init
   timeout: 4m

@@ -24,7 +24,7 @@ knownBad:
     "1.36": "<1.36.7"
     "1.37": "<1.37.3"
   issue: kubernetes/kubernetes#143356
-  fails: {step: etcd has a quorum, error: the member is still in the list}
+  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [lost-member]}
 tasks:
 - name: init
   timeout: 4m

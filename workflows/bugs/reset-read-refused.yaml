@@ -17,7 +17,7 @@ invariants: {off: [write-gap, stable-leader], aliveAtEnd: true}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: etcd has a quorum, error: the member is still in the list}
+  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [lost-member]}
 tasks:
 - name: init
   timeout: 4m

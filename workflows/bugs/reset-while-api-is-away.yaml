@@ -28,7 +28,7 @@ knownBad:
     "1.37": ">=1.37.0"
     "1.38": ">=1.38.0"
   issue: kubernetes/kubeadm#3225
-  fails: {step: etcd has a quorum, error: the member is still in the list}
+  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [lost-member]}
 tasks:
 - name: init
   timeout: 4m

@@ -22,7 +22,7 @@ invariants: {off: [no-alarm]}
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
   issue: kubernetes/kubernetes#143087
-  fails: {step: etcd answers, error: tocommit}
+  fails: {step: etcd answers, error: tocommit, damage: []}
 tasks:
 - name: init
   timeout: 4m

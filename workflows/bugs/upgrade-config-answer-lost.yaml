@@ -18,7 +18,7 @@ invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: could not download the}
+  fails: {step: upgrade, error: could not download the, damage: []}
 tasks:
 - name: init
   timeout: 5m

@@ -14,7 +14,7 @@ invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: already exists}
+  fails: {step: upgrade, error: already exists, damage: []}
 tasks:
 - name: init
   timeout: 5m

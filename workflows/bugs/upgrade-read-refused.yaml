@@ -27,13 +27,13 @@ invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: refused by joinder's fault}
+  fails: {step: upgrade, error: refused by joinder's fault, damage: []}
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: couldn't list all nodes}
+  fails: {step: upgrade, error: couldn't list all nodes, damage: []}
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: Unable to fetch cluster version}
+  fails: {step: upgrade, error: Unable to fetch cluster version, damage: []}
 tasks:
 - name: init
   timeout: 5m

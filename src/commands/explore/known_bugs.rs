@@ -10,8 +10,8 @@ use super::point::{CallPoint, Point};
 use super::symptom::{Severity, Symptom};
 use crate::runner::list_examples;
 use joinder_agent::CallAction;
+use joinder_model::event::Verdict;
 use joinder_model::event::cluster_facts::ETCD;
-use joinder_model::event::{DamageKind, Verdict};
 use joinder_model::workflow::Residue;
 use joinder_tasks::expect::{Build, Builds, FailedPart, FailedTask, Failure, KnownBad, Residues};
 use joinder_tasks::fault::{Fault, TriggerCause};
@@ -131,6 +131,7 @@ impl KnownBug {
                 expectation_count: 0,
             };
             task.explain(&self.entries, &builds).verdict == Verdict::KnownFailure
+                && symptom.damage.iter().all(|kind| entry.names_damage(*kind))
         })
     }
 
@@ -173,22 +174,19 @@ impl KnownBug {
     }
 }
 
-/// The error with which a workflow in `bugs/` reports this symptom. `None` if no such error covers all its damage.
+/// The error with which a workflow in `bugs/` reports this symptom. `None` if there is no such error.
 fn describe_as_workflow_would(symptom: &Symptom, residue: Residue) -> Option<&str> {
     let skips_deployment = symptom
         .missing_writes
         .iter()
         .any(|write| write.contains("deployments"));
-    let text = match symptom.severity {
+    match symptom.severity {
         Severity::CleanFailure | Severity::FailureWithRemains => symptom.error.as_deref(),
         Severity::LostQuorum if symptom.error.is_none() => Some(MEMBER_IS_KEPT),
         Severity::FalseSuccess if residue == Residue::Voter => Some(MEMBER_IS_KEPT),
         Severity::FalseSuccess if skips_deployment => Some(COREDNS_IS_NOT_UPDATED),
         Severity::LostData | Severity::LostQuorum | Severity::FalseSuccess => None,
-    }?;
-
-    let is_named = |kind: &DamageKind| *kind == DamageKind::LostMember && text == MEMBER_IS_KEPT;
-    symptom.damage.iter().all(is_named).then_some(text)
+    }
 }
 
 /// The member of `node` that should not be in etcd's list.

@@ -73,9 +73,9 @@ pub async fn run_case(
         observer.stop().await;
     }
     invariants.finish(&mut facts);
-    facts.member_damage = context
+    context
         .events
-        .read_state(|state| state.cluster.find_member_damage());
+        .read_state(|state| facts.record_final_state(&state.cluster));
     facts.record_signal_if_any(stop);
 
     publish_final_verdicts(decide_case(plan, &facts), &context.events)
@@ -427,8 +427,11 @@ fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
     for invariant in decision.invariants {
         events.publish(invariant_event(invariant.judgement));
     }
-    for damage in decision.damage {
+    for damage in decision.damage.unexpected {
         events.publish(invariant_event(damage.into_judgement()));
+    }
+    for warning in decision.damage.warnings {
+        events.warn(warning);
     }
     if decision.has_timed_out_by_starvation {
         let verdict = events.read_state(starvation::inconclusive_verdict);

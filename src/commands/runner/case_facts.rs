@@ -1,8 +1,11 @@
 //! Everything that the result of a case depends on. A live run collects it as it goes, and a replay from the events.
 
+use std::collections::BTreeSet;
+
 use joinder_model::event::{
     CheckId, Damage, ExpectationKey, Judgement, Outcome, StepFailure, Verdict,
 };
+use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
 use joinder_tasks::expect::{Assessment, Build, Builds};
@@ -20,6 +23,10 @@ pub(super) struct CaseFacts {
     pub(super) invariant_verdicts: Vec<InvariantVerdict>,
     /// The damage that etcd's members have at the end of the case, whether it is expected or not.
     pub(super) member_damage: Vec<Damage>,
+    /// When the whole cluster was reset or deleted node by node.
+    pub(super) time_of_teardown: Option<Stamp>,
+    /// The nodes whose last `kubeadm join` has exited, and was not killed.
+    pub(super) nodes_with_ended_join: BTreeSet<String>,
     /// How many tasks had ended when a signal was noticed.
     pub(super) tasks_before_signal: Option<usize>,
     /// Whether something could not be removed.
@@ -27,6 +34,18 @@ pub(super) struct CaseFacts {
 }
 
 impl CaseFacts {
+    pub(super) fn record_final_state(&mut self, state: &ClusterState) {
+        self.member_damage = state.find_member_damage();
+        self.time_of_teardown = state.time_of_teardown();
+
+        for (name, node) in &state.nodes {
+            let last_join = node.kubeadm_runs.iter().rfind(|run| run.command == "join");
+            if last_join.is_some_and(|run| run.exit_code.is_some()) {
+                self.nodes_with_ended_join.insert(name.clone());
+            }
+        }
+    }
+
     /// If a signal such as Ctrl-C has requested a stop, records how many tasks have ended by now.
     /// Only the first such count is kept.
     pub(super) fn record_signal_if_any(&mut self, stop: &Stop) {

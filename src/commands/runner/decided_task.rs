@@ -53,6 +53,12 @@ impl DecidedTask<'_, '_> {
             .any(|top_level| top_level.index == self.planned.index)
     }
 
+    /// Whether `other` is this task, or a task of its group.
+    pub(super) fn includes(&self, other: &DecidedTask<'_, '_>) -> bool {
+        let mut parts = self.planned.with_group_tasks();
+        parts.any(|part| part.index == other.planned.index)
+    }
+
     pub(super) fn has_hit_known_bug(&self) -> bool {
         matches!(self.decision.failure, TaskFailure::Known { .. })
     }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use super::case_facts::{CaseFacts, TaskFacts};
 use super::conclusion::Conclusion;
-use super::damage::find_unexpected_damage;
+use super::damage::{DamageReview, is_named_by_shown_bug, review_damage};
 use super::decided_task::{DecidedTask, TaskDecision, TaskFailure};
 use super::starvation;
-use joinder_model::event::{Damage, Judgement, Outcome, Verdict};
+use joinder_model::event::{DamageKind, Judgement, Outcome, Verdict};
 use joinder_tasks::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad, TaskPass};
 use joinder_tasks::invariant::{Invariant, InvariantVerdict};
 use joinder_tasks::plan::{Plan, Task};
@@ -50,8 +50,7 @@ pub(super) struct Decision<'plan> {
     /// The verdicts on invariants, with those violations marked as known that belong to a known failure.
     pub(super) invariants: Vec<InvariantVerdict>,
     pub(super) absent_bugs: Vec<AbsentBug<'plan>>,
-    /// The unexpected damage of a case that has not simply passed. It makes the case fail.
-    pub(super) damage: Vec<Damage>,
+    pub(super) damage: DamageReview,
     /// Whether it is inconclusive instead of failed, because the machine was overloaded.
     pub(super) has_timed_out_by_starvation: bool,
 }
@@ -65,15 +64,14 @@ pub(super) struct AbsentBug<'plan> {
 
 /// Decides whether a case has passed, from the facts that were collected while it ran.
 ///
-/// A case fails by the first of these: a failed task, a failed fault, a violated invariant, or a
-/// task that passed although the workflow lists it as a known bug (`knownBad`). With unexpected
-/// damage, it also fails if it would otherwise be excused, or be inconclusive.
+/// A case fails by the first of these: a failed task, a failed fault, a violated invariant,
+/// unexpected damage, or a task that passed although the workflow lists it as a known bug (`knownBad`).
 pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decision<'plan> {
     let tasks = decide_tasks(plan, facts);
     let invariants: Vec<InvariantVerdict> = facts
         .invariant_verdicts
         .iter()
-        .map(|verdict| excuse_if_caused_by_known_bug(verdict, &tasks))
+        .map(|verdict| excuse_if_caused_by_known_bug(verdict, plan, &tasks))
         .collect();
 
     let stopped = signal_came_before_any_failure(plan, facts, &tasks);
@@ -81,14 +79,13 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
     let has_hit_known_bug = tasks.iter().any(DecidedTask::has_hit_known_bug);
     let lacks_evidence = is_case_inconclusive(&tasks, facts, &invariants);
 
-    let needs_excuse = failure.is_some() || has_hit_known_bug || lacks_evidence;
     // A signal may itself have interrupted a join.
-    let damage = if needs_excuse && !stopped {
-        find_unexpected_damage(plan, facts, &tasks)
+    let damage = if stopped {
+        DamageReview::default()
     } else {
-        Vec::new()
+        review_damage(plan, facts, &tasks)
     };
-    let failure = failure.or_else(|| Some(damage.first()?.kind.check_id().to_string()));
+    let failure = failure.or_else(|| Some(damage.unexpected.first()?.kind.check_id().to_string()));
 
     // Only a case that ran to its end without any failure shows that a known bug did not occur.
     let has_ended_badly = failure.is_some() || stopped || has_hit_known_bug;
@@ -99,7 +96,7 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
     };
 
     let has_timed_out_by_starvation = failure.is_some()
-        && damage.is_empty()
+        && damage.unexpected.is_empty()
         && starvation_explains_all_failures(plan, facts, &tasks, &invariants);
     let failure = failure.filter(|_| !has_timed_out_by_starvation);
 
@@ -393,19 +390,22 @@ fn first_task_that_should_have_failed(absent_bugs: &[AbsentBug<'_>]) -> Option<S
 }
 
 /// Returns the result for an invariant. A violation is changed to `KnownFailure` if it can follow from a failed join,
-/// and a known bug has made a task fail on that node.
+/// and a known bug has made a task fail on that node, or if it is damage that such a bug names.
 fn excuse_if_caused_by_known_bug(
     result: &InvariantVerdict,
+    plan: &Plan,
     tasks: &[DecidedTask<'_, '_>],
 ) -> InvariantVerdict {
-    let mut result = result.clone();
-    let may_follow_from_failed_join = result.judgement.verdict == Verdict::Fail
-        && result.invariant.info().excused_by_known_join_failure;
+    let follows_from_failed_join = result.invariant.info().excused_by_known_join_failure
+        && result
+            .node
+            .as_ref()
+            .is_some_and(|node| tasks.iter().any(|task| task.has_hit_known_bug_on(node)));
+    let is_named_damage = DamageKind::shown_by(&result.judgement.name)
+        .is_some_and(|kind| is_named_by_shown_bug(kind, plan, tasks));
 
-    if may_follow_from_failed_join
-        && let Some(node) = &result.node
-        && tasks.iter().any(|task| task.has_hit_known_bug_on(node))
-    {
+    let mut result = result.clone();
+    if result.judgement.verdict == Verdict::Fail && (follows_from_failed_join || is_named_damage) {
         result.judgement.verdict = Verdict::KnownFailure;
     }
     result

@@ -7,11 +7,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::case_facts::CaseFacts;
 use joinder_model::event::{
-    Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Verdict,
+    DamageKind, Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Verdict,
 };
 use joinder_model::state::{Bus, RunState};
 use joinder_system::lock;
 use joinder_system::stop::Stop;
+use joinder_tasks::expect::KnownBad;
 use joinder_tasks::invariant::{InvariantChecker, InvariantVerdict, Invariants};
 use joinder_tasks::plan::Plan;
 
@@ -41,8 +42,7 @@ struct MonitorState {
     /// The indexes of the tasks in which a user's command runs kubeadm.
     tasks_with_own_kubeadm: BTreeSet<usize>,
     running_tasks: BTreeSet<usize>,
-    /// Does the workflow list known failures?
-    workflow_has_known_bugs: bool,
+    known_bugs: Vec<KnownBad>,
     /// The invariants that were reported as violated before any signal.
     violations_during_tasks: Vec<InvariantVerdict>,
     /// The invariant whose violation has stopped the tasks.
@@ -107,7 +107,7 @@ impl MonitorState {
             settings: plan.invariants.clone(),
             tasks_with_own_kubeadm: installers.map(|task| task.index).collect(),
             running_tasks: BTreeSet::new(),
-            workflow_has_known_bugs: !plan.known_bad.is_empty(),
+            known_bugs: plan.known_bad.clone(),
             violations_during_tasks: Vec::new(),
             fatal_violation: None,
             postponed_verdicts: Vec::new(),
@@ -126,12 +126,10 @@ impl MonitorState {
         for violation in violations {
             // A workflow may expect an invariant to be violated. That violation then has the verdict `Pass`.
             let is_expected = violation.judgement.verdict == Verdict::Pass;
-            let may_be_known_bug = self.workflow_has_known_bugs
-                && violation.invariant.info().excused_by_known_join_failure;
 
             if is_expected {
                 events.push(invariant_event(violation.judgement));
-            } else if may_be_known_bug {
+            } else if self.may_be_known_bug(&violation) {
                 // Whether a known bug explains it can only be decided at the end of the case.
                 self.postponed_verdicts.push(violation);
             } else {
@@ -140,6 +138,14 @@ impl MonitorState {
             }
         }
         Some(events)
+    }
+
+    fn may_be_known_bug(&self, violation: &InvariantVerdict) -> bool {
+        let damage = DamageKind::shown_by(&violation.judgement.name);
+        self.known_bugs.iter().any(|bug| {
+            violation.invariant.info().excused_by_known_join_failure
+                || damage.is_some_and(|kind| bug.names_damage(kind))
+        })
     }
 
     fn track_running_tasks(&mut self, event: &Event) {

@@ -403,7 +403,7 @@ impl ReplayedCase {
         }
 
         self.finish_invariants(state);
-        self.facts.member_damage = state.find_member_damage();
+        self.facts.record_final_state(state);
         let replayed = decide_case(&self.plan, &self.facts).result;
         let before = describe_result(recorded);
         let now = describe_result(&replayed);

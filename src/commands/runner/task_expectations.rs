@@ -1,5 +1,6 @@
 //! Collects the evidence for a task's expectations, and judges them.
 
+use super::damage::must_keep_all_writes;
 use joinder_model::event::{Event, Evidence};
 use joinder_model::state::Bus;
 use joinder_system::stop::Stop;
@@ -55,17 +56,22 @@ pub(super) async fn judge_expectations(
         step.evidence_before,
     );
 
+    let has_failed = step.failed_unexpectedly && !task.ignore_error;
     // Evidence is needed for the expectations, and to tell what a failure has left in etcd.
-    let may_have_done_damage = step.failed_unexpectedly && !task.ignore_error;
-    let needs_evidence =
-        !task.expect.is_empty() || may_have_done_damage || has_failed_joins(&gathering);
-    if !needs_evidence {
-        return Some(gathering.read_current(|observed| task.expect.assess(observed)));
+    let needs_evidence = !task.expect.is_empty() || has_failed || has_failed_joins(&gathering);
+    if needs_evidence {
+        gather_evidence(task, &gathering, &context.events).await;
     }
 
-    gather_evidence(task, &gathering, &context.events).await;
-    if may_have_done_damage {
+    if has_failed {
         look_for_lost_writes(&gathering).await;
+    } else if must_keep_all_writes(task) {
+        let search = look_for_lost_writes(&gathering);
+        stop.soft.run_until_cancelled(search).await;
+    }
+
+    if !needs_evidence {
+        return Some(gathering.read_current(|observed| task.expect.assess(observed)));
     }
     // Unlike `read_current`, this gives `None` if a wait was cut short.
     gathering

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Conclusion, FailedPart, Failure, Residues};
-use joinder_model::event::{CheckId, Judgement, Verdict};
+use joinder_model::event::{CheckId, DamageKind, Judgement, Verdict};
 use joinder_model::workflow::{Residue, VersionConstraint};
 
 /// Begins the verdict on a known bug whose symptom the user's own build has shown. Ledgers store it, so it must not change.
@@ -58,6 +58,8 @@ pub struct FailurePattern {
     /// Expectations of the task that fail as a consequence, as in `[members, nodes]`. Default: none.
     #[serde(default)]
     pub also: Vec<String>,
+    /// The [damage](invariants.md#damage) that the bug does; any other fails the case. Default: the damage that `error` or `residue` may imply, with a warning.
+    pub damage: Option<Vec<DamageKind>>,
 }
 
 /// The programs that a task ran with.
@@ -254,6 +256,15 @@ impl KnownBad {
     /// Such a verdict also fails if the task has passed, or has failed in another way.
     pub fn is_shown_by_custom_build(verdict_text: &str) -> bool {
         verdict_text.starts_with(SHOWN_BY_CUSTOM_BUILD)
+    }
+
+    /// Whether this bug excuses that kind of damage once it has shown. `run`, `qualify` and `explore` all decide by this.
+    pub fn names_damage(&self, kind: DamageKind) -> bool {
+        self.fails
+            .damage
+            .iter()
+            .flatten()
+            .any(|named| *named == kind)
     }
 
     /// Whether the kubeadm and the etcd that ran have this known bug. If the bug lists versions

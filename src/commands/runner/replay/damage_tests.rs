@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::Replay;
 use crate::runner::conclusion::{Conclusion, InconclusivePolicy, ResultCode, decide_exit_code};
+use crate::runner::damage::DamageReview;
 use crate::runner::decision::{CaseResult, decide_case};
 
 /// One for each seed. Each has two voters that answer while a later node joins.
@@ -46,7 +47,11 @@ struct Record(Vec<Value>);
 
 impl Record {
     fn read(name: &str) -> Self {
-        let file = File::open(format!("tests/data/runs/{name}.jsonl.gz")).expect("opened");
+        Self::read_file(&format!("tests/data/runs/{name}.jsonl.gz"))
+    }
+
+    fn read_file(path: &str) -> Self {
+        let file = File::open(path).expect("opened");
         let text = read_to_string(GzDecoder::new(file)).expect("read");
         let events = text.lines().map(serde_json::from_str);
         Self(events.collect::<Result<_, _>>().expect("events"))
@@ -214,13 +219,52 @@ impl Record {
         self
     }
 
+    /// Ends the record after its joins with a third task, in which the last voter is reset and stays in the member list.
+    fn with_reset_in(mut self, task: Value, error: Option<&str>, reset_nodes: usize) -> Self {
+        let join_end = self
+            .0
+            .iter()
+            .position(|event| event["type"] == "task-finished" && event["index"] == 2);
+        self.0.truncate(join_end.expect("a join") + 1);
+        self.0[1]["plan"]["workflow"]["tasks"][2] = task;
+        self.push(
+            1,
+            json!({"type": "task-started", "index": 3, "name": "third"}),
+        );
+        let began = self.now();
+
+        let mut samples = self.voter_samples();
+        for _ in 0..reset_nodes {
+            let node = &samples.pop().expect("a voter")["node"];
+            let reset = json!({"type": "kubeadm-started", "node": node, "pid": 9999, "argv": ["kubeadm", "reset", "-f"]});
+            self.push(1, reset.clone());
+            self.finish_kubeadm(&reset, None);
+            self.sample(&mut samples, false);
+        }
+
+        let outcome = error.map_or(
+            json!({"is": "passed"}),
+            |reason| json!({"is": "failed", "reason": reason}),
+        );
+        let took = json!({"secs": 1, "nanos": 0});
+        self.push(1, json!({"type": "evidence", "index": 3, "found": "step", "outcome": outcome, "kubernetes": "v1.36.3", "began": began, "ended": self.now()}));
+        self.push(1, json!({"type": "task-finished", "index": 3, "name": "third", "outcome": outcome, "counts": false, "took": took}));
+        self.push(1, json!({"type": "case-finished", "index": 1, "failed": null, "undecided": false, "left": false, "took": took}));
+        self
+    }
+
     fn judge(self) -> CaseResult {
+        self.decide().0
+    }
+
+    fn decide(self) -> (CaseResult, DamageReview) {
         let mut replay = Replay::default();
         for event in self.0 {
             replay.apply(&serde_json::from_value(event).expect("an event"));
         }
         let case = replay.case.expect("a case");
-        decide_case(&case.plan, &case.facts).result
+        let decision = decide_case(&case.plan, &case.facts);
+        (decision.result, decision.damage)
     }
 }
 
@@ -306,4 +350,65 @@ fn starvation_does_not_explain_a_wrong_result() {
 
         assert!(starved.judge().first_failure.is_some(), "{name}");
     }
+}
+
+#[test]
+fn an_installer_that_succeeds_fails_by_its_damage_unless_it_has_reset_the_whole_cluster() {
+    let installer = json!({"name": "third", "install": {"cmd": "./scale-down.sh"}});
+
+    for (reset_nodes, failure) in [
+        (1, Some("damage-lost-member")),
+        (2, Some("damage-lost-member")),
+        (3, None),
+    ] {
+        let record =
+            Record::read("join-serial").with_reset_in(installer.clone(), None, reset_nodes);
+
+        assert_eq!(
+            record.judge().first_failure.as_deref(),
+            failure,
+            "{reset_nodes}"
+        );
+    }
+}
+
+#[test]
+fn a_known_bug_excuses_only_the_damage_that_it_names() {
+    let script = json!({"name": "third", "exec": {"nodes": "cp1", "script": "./check-backup.sh"}});
+    let record =
+        Record::read("join-serial").with_reset_in(script, Some("the backup is damaged"), 1);
+
+    for (damage, is_excused, has_warning) in [
+        (json!(["lost-member"]), true, false),
+        (json!(["unstarted-voter", "lost-writes"]), false, false),
+        (json!([]), false, false),
+        (Value::Null, true, true),
+    ] {
+        let mut fails = json!({"step": "third", "error": "the backup is damaged"});
+        if !damage.is_null() {
+            fails["damage"] = damage.clone();
+        }
+        let mut edited = record.clone();
+        edited.0[1]["plan"]["workflow"]["knownBad"] =
+            json!([{"issue": "x/y#1", "kubeadm": {"1.36": ">=1.36.0"}, "fails": fails}]);
+
+        let (result, review) = edited.decide();
+
+        assert_eq!(result.first_failure.is_none(), is_excused, "{damage}");
+        let names_key = |warning: &String| warning.contains("`damage: [lost-member]`");
+        assert_eq!(
+            review.warnings.iter().any(names_key),
+            has_warning,
+            "{damage}"
+        );
+    }
+}
+
+/// A violation of `learner-first` has ended this join before its voter could start.
+#[test]
+fn what_fail_fast_has_interrupted_is_no_damage() {
+    let (result, review) = Record::read_file("tests/data/accounts/learner-first.jsonl.gz").decide();
+
+    assert_eq!(result.first_failure.as_deref(), Some("learner-first"));
+    assert_eq!(review.unexpected, []);
 }
