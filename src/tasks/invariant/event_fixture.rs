@@ -424,6 +424,23 @@ impl EventFixture {
         )
     }
 
+    pub(super) fn starts_task(self, index: usize) -> Self {
+        let name = format!("task {index}");
+        self.publish(Event::TaskStarted { index, name })
+    }
+
+    pub(super) fn verdict_with_leader_moved_by(
+        self,
+        task_index: usize,
+        invariant: Invariant,
+    ) -> Verdict {
+        let setup = CaseSetup {
+            tasks_that_move_leader: [task_index].into(),
+            ..CaseSetup::default()
+        };
+        self.judge_with(&settings_with_only(invariant), setup).0
+    }
+
     pub(super) fn gives_no_hash(self, node: u64) -> Self {
         let reason = "no answer in time".to_owned();
         self.publish_notice(node, Notice::NoDataHash { reason })

@@ -35,6 +35,8 @@ pub struct CaseSetup {
     pub nodes_expected_to_fail: BTreeSet<String>,
     /// The indexes of the `install` tasks, except those with `ignoreError`.
     pub installer_tasks: BTreeSet<usize>,
+    /// The indexes of the tasks with `moveLeader`.
+    pub tasks_that_move_leader: BTreeSet<usize>,
 }
 
 impl Default for CaseSetup {
@@ -47,6 +49,7 @@ impl Default for CaseSetup {
             adds_learners: true,
             nodes_expected_to_fail: BTreeSet::new(),
             installer_tasks: BTreeSet::new(),
+            tasks_that_move_leader: BTreeSet::new(),
         }
     }
 }

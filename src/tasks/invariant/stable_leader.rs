@@ -10,7 +10,7 @@ use joinder_system::clock::Stamp;
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "the leader changes only if a member or a fault gave cause, and at most once more for each join",
     evidence: "the highest term in which a voter names a leader",
-    tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started responding, a voter that never started, a reset, a fault",
+    tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started responding, a voter that never started, a reset, a fault, `moveLeader`",
     inconclusive_if: "no voter named a leader",
     origin: "joins were measured to change no leader; kubeadm's own tests allow one change",
     needs_kubeadm_events: true,
@@ -31,6 +31,8 @@ pub(super) struct StableLeader {
     /// Changes whose cause may still be observed.
     recent_changes: Vec<LeaderChange>,
     unexplained_changes: Vec<LeaderChange>,
+    /// When a task last began to move the leadership.
+    last_requested_move: Option<Stamp>,
 }
 
 /// A term, and the event that first showed its leader.
@@ -58,6 +60,11 @@ impl Rule for StableLeader {
         if record.event.begins_cluster() {
             *self = Self::default();
         }
+        if let Event::TaskStarted { index, .. } = &record.event
+            && context.setup.tasks_that_move_leader.contains(index)
+        {
+            self.last_requested_move = Some(record.time);
+        }
         let Event::EtcdSampled { node, sample } = &record.event else {
             return Ok(());
         };
@@ -68,7 +75,7 @@ impl Rule for StableLeader {
             return Err(self.violation_for_too_many_changes(context.state));
         }
 
-        self.record_term_if_new(node, sample, record.seq);
+        self.record_term_if_new(node, sample, record.seq, context.state);
         Ok(())
     }
 
@@ -124,7 +131,13 @@ impl StableLeader {
     /// If the sampled voter names a leader in a higher Raft term than any before, remembers that
     /// term. Every such term but the first is a change of leader. `seq` is the number of the
     /// sample's event.
-    fn record_term_if_new(&mut self, node: &str, sample: &EtcdSample, seq: u64) {
+    fn record_term_if_new(
+        &mut self,
+        node: &str,
+        sample: &EtcdSample,
+        seq: u64,
+        state: &ClusterState,
+    ) {
         let Some(status) = &sample.status else {
             return;
         };
@@ -143,11 +156,17 @@ impl StableLeader {
                 "{leader} became leader in term {}, after term {}, according to {node}",
                 status.term, previous.number
             );
-            self.recent_changes.push(LeaderChange {
-                time: sample.observed_at,
-                description,
-                seq,
-            });
+            let margin = state.extend_for_slow_machine(CAUSE_MARGIN_BEFORE);
+            let is_requested = self
+                .last_requested_move
+                .is_some_and(|requested| sample.observed_at.since(requested) <= margin);
+            if !is_requested {
+                self.recent_changes.push(LeaderChange {
+                    time: sample.observed_at,
+                    description,
+                    seq,
+                });
+            }
             self.change_count += 1;
         }
         self.highest_term = Some(Term {
@@ -270,6 +289,19 @@ mod tests {
             .lists_voters(1, &[1, 2])
             .sample_for(5);
         assert_eq!(started_late.verdict(INVARIANT), Verdict::Pass);
+    }
+
+    #[test]
+    fn a_task_that_moves_the_leadership_explains_a_change_that_follows_it() {
+        for (seconds_later, verdict) in [(1, Verdict::Pass), (30, Verdict::Fail)] {
+            let events = EventFixture::three_voters()
+                .starts_task(2)
+                .sample_for(seconds_later)
+                .all_follow(8, 2)
+                .sample_for(5);
+
+            assert_eq!(events.verdict_with_leader_moved_by(2, INVARIANT), verdict);
+        }
     }
 
     #[test]

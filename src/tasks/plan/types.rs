@@ -129,6 +129,11 @@ impl Plan {
                 || patches.cluster_setting("/etcd/external").is_some(),
             adds_learners,
             nodes_expected_to_fail: self.nodes_expected_to_fail(),
+            tasks_that_move_leader: self
+                .all_tasks()
+                .filter(|task| matches!(&task.step, Step::Member(member) if member.moves_leader()))
+                .map(|task| task.index)
+                .collect(),
             installer_tasks: self
                 .all_tasks()
                 .filter(|task| matches!(task.step, Step::Install(_)) && !task.ignore_error)

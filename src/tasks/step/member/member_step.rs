@@ -71,6 +71,10 @@ pub enum Change {
 }
 
 impl Member {
+    pub(crate) fn moves_leader(&self) -> bool {
+        matches!(self.change, Change::MoveLeader(_))
+    }
+
     pub fn adds_member(&self) -> bool {
         matches!(self.change, Change::Add(_))
     }
