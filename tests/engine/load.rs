@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use joinder_model::event::{
-    CallKind, ClientCall, Event, ExpectationKey, Judgement, MemberMilestone, Operation, Verdict,
+    CallKind, ClientCall, Event, Evidence, ExpectationKey, Judgement, MemberMilestone, Operation,
+    Verdict,
 };
 
 use crate::assertions::assert_contains;
@@ -234,4 +235,25 @@ async fn the_clients_of_the_api_server_outlive_their_node() {
         let write_count = calls_of(without_first, "api-writer").len();
         assert!((9..=11).contains(&write_count), "{fault}: {write_count}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn writes_are_read_back_after_a_restart_that_succeeds_and_expects_nothing() {
+    let tasks = "{name: restart, restart: {nodes: cp2}}, {name: wait, wait: {time: 5s}},";
+
+    let run = run_tasks(&Rig::new(), tasks).await;
+
+    run.assert_no_failure();
+    let tasks_with_read: Vec<usize> = run
+        .events
+        .iter()
+        .filter_map(|event| match event {
+            Event::Evidence {
+                task_index,
+                evidence: Evidence::FinalRead { read: Ok(_) },
+            } => Some(*task_index),
+            _ => None,
+        })
+        .collect();
+    assert_eq!(tasks_with_read, [2, 3], "the join and the restart");
 }

@@ -412,3 +412,20 @@ fn what_fail_fast_has_interrupted_is_no_damage() {
     assert_eq!(result.first_failure.as_deref(), Some("learner-first"));
     assert_eq!(review.unexpected, []);
 }
+
+#[test]
+fn a_split_is_known_only_if_the_bug_names_it() {
+    let record = Record::read_file("tests/data/split-with-same-id.jsonl.gz");
+
+    for (damage, failure) in [
+        ("second-cluster", None),
+        ("lost-member", Some("I1 one-cluster")),
+    ] {
+        let fails = json!({"step": "check", "damage": [damage]});
+        let mut edited = record.clone();
+        edited.0[1]["plan"]["workflow"]["knownBad"] =
+            json!([{"issue": "x/y#1", "kubeadm": {"1.36": ">=1.36.0"}, "fails": fails}]);
+
+        assert_eq!(edited.judge().first_failure.as_deref(), failure);
+    }
+}
