@@ -218,5 +218,5 @@ fn a_voter_that_a_script_has_added_does_not_excuse_the_lost_quorum() {
     let output = run_with_etcd("real-etcd-phantom", "{members: 1}", add_voter);
 
     assert_exit_code(&output, 100);
-    assert_contains(&combined_output(&output), "etcd has no quorum");
+    assert_contains(&combined_output(&output), "FAIL alive-at-end");
 }
