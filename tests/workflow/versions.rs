@@ -69,6 +69,23 @@ fn an_example_is_planned_as_if_it_named_the_default_version() {
 }
 
 #[test]
+fn a_staged_join_is_refused_if_a_feature_gate_turns_its_phase_off() {
+    for (version, gate, is_planned) in [
+        ("v1.34.3", "false", false),
+        ("v1.33", "false", false),
+        ("v1.34.3", "true", true),
+    ] {
+        let text = format!(
+            "{{version: 2, cluster: {{kubernetes: {version}, controlPlanes: 3,
+              kubeadm: '{{kind: ClusterConfiguration, featureGates: {{ControlPlaneKubeletLocalMode: {gate}}}}}'}},
+              tasks: [{{name: init, init: {{}}}}, {{name: join, join: {{order: staged}}}}]}}"
+        );
+        let result = plan_workflow_text(Path::new("x.yaml"), &text, &PlanOptions::default());
+        assert_eq!(result.is_ok(), is_planned, "{version} {gate}");
+    }
+}
+
+#[test]
 fn a_staged_join_is_refused_only_if_no_fitting_patch_has_the_command() {
     for (version, is_planned) in [
         ("v1.32", false),

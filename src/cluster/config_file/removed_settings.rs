@@ -156,3 +156,17 @@ fn parse_version(text: &str) -> Option<Version> {
     let release = VersionRequest::parse(text).ok()?.oldest_release();
     Version::parse(release.trim_start_matches('v')).ok()
 }
+
+#[cfg(test)]
+mod tests {
+    use joinder_model::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
+
+    use super::*;
+
+    #[test]
+    fn the_list_reaches_the_newest_known_version() {
+        let newest = REMOVALS.iter().map(|removal| removal.minor).max();
+
+        assert_eq!(newest, Some(NEWEST_KNOWN_MINOR));
+    }
+}

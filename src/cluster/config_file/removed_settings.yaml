@@ -107,3 +107,12 @@
     ResilientWatchCacheInitialization, RetryGenerateName, SchedulerQueueingHints, SidecarContainers,
     StreamingCollectionEncodingToJSON, StreamingCollectionEncodingToProtobuf, StructuredAuthenticationConfiguration,
     WorkloadAwarePreemption]
+
+- minor: 38
+  gates: [AggregatedDiscoveryRemoveBetaType, AllowOverwriteTerminationGracePeriodSeconds, CRDValidationRatcheting,
+    CustomResourceFieldSelectors, DisableAllocatorDualWrite, DynamicResourceAllocation, ExecProbeTimeout,
+    InPlacePodVerticalScaling, JobManagedBy, KubeletTracing, MatchLabelKeysInPodAffinity, MultiCIDRServiceAllocator,
+    NFTablesProxyMode, NodeSwap, PodGroupPreemptionPolicy, PodSchedulingReadiness, PreferSameTrafficDistribution,
+    RecoverVolumeExpansionFailure, RecursiveReadOnlyMounts, RelaxedEnvironmentVariableValidation, SeparateTaintEvictionController,
+    ServiceAccountTokenJTI, ServiceAccountTokenNodeBinding, ServiceAccountTokenNodeBindingValidation,
+    ServiceAccountTokenPodNodeInfo, SupplementalGroupsPolicy, SystemdWatchdog, WinDSR, WinOverlay, WindowsHostNetwork]

@@ -7,6 +7,9 @@ use super::api_versions::{V1BETA3, V1BETA4};
 use joinder_containers::image::kubernetes_releases::has_change;
 use joinder_model::event::upstream::etcd;
 
+/// Until 1.34, this feature gate of kubeadm can turn the phase `etcd-join` off.
+pub(super) const LOCAL_MODE_GATE: &str = "ControlPlaneKubeletLocalMode";
+
 /// The rules for one version of Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VersionRules {
@@ -36,6 +39,14 @@ pub enum VersionError {
         "kubeadm {kubeadm} starts etcd with flags that {etcd} does not have; use etcd 3.6 or newer, or Kubernetes 1.35 or older"
     )]
     EtcdTooOld { kubeadm: Version, etcd: String },
+    #[error(
+        "kubeadm {kubeadm} starts etcd with flags that {etcd} has removed; use etcd 3.6 or older, or Kubernetes 1.34 or newer"
+    )]
+    EtcdTooNew { kubeadm: Version, etcd: String },
+    #[error(
+        "with `{LOCAL_MODE_GATE}: false`, kubeadm skips the phase etcd-join, which `order: staged` needs; remove that feature gate, or use `order: parallel`"
+    )]
+    SkippedEtcdJoinPhase,
     #[error(
         "kubeadm {0} has no phase etcd-join, which `order: staged` needs; use Kubernetes 1.33 or newer, or `order: parallel`"
     )]
@@ -151,18 +162,23 @@ impl VersionRules {
         Ok(())
     }
 
-    /// Checks that this kubeadm can start an etcd of this version. Since 1.36, kubeadm always passes flags that came with etcd 3.6
-    /// (`phases/etcd/local.go`). A version that cannot be parsed is accepted.
+    /// Checks that this kubeadm can start an etcd of this version. Since 1.36, kubeadm always passes flags that came with etcd 3.6,
+    /// and up to 1.33 two `--experimental-*` flags that 3.7 has removed (`phases/etcd/local.go`). A version that cannot be parsed is
+    /// accepted.
     pub fn check_can_start_etcd(&self, etcd_version: &str) -> Result<(), VersionError> {
-        let is_etcd_before_3_6 =
-            Version::parse(etcd_version).is_ok_and(|etcd| (etcd.major, etcd.minor) < (3, 6));
-        if is_etcd_before_3_6 && self.is_at_least_minor(36) {
-            return Err(VersionError::EtcdTooOld {
-                kubeadm: self.version.clone(),
-                etcd: etcd_version.to_owned(),
-            });
+        let Ok(Version { major, minor, .. }) = Version::parse(etcd_version) else {
+            return Ok(());
+        };
+
+        let kubeadm = self.version.clone();
+        let etcd = etcd_version.to_owned();
+        if (major, minor) < (3, 6) && self.is_at_least_minor(36) {
+            Err(VersionError::EtcdTooOld { kubeadm, etcd })
+        } else if (major, minor) >= (3, 7) && !self.is_at_least_minor(34) {
+            Err(VersionError::EtcdTooNew { kubeadm, etcd })
+        } else {
+            Ok(())
         }
-        Ok(())
     }
 
     /// Returns whether `kubeadm join` has the separate phase `etcd-join`. Before 1.33, etcd joins as a part of
@@ -293,12 +309,16 @@ mod tests {
     }
 
     #[test]
-    fn an_etcd_before_3_6_needs_kubeadm_before_1_36() {
+    fn etcd_must_have_the_flags_that_kubeadm_passes() {
         for (kubernetes, etcd, can_start) in [
             ("v1.35.4", "3.5.35", true),
             ("v1.36.3", "3.6.0", true),
             ("v1.36.3", "3.7.4", true),
             ("v1.36.3", "3.5.35", false),
+            ("v1.29.4", "3.7.0", false),
+            ("v1.33.13", "3.7.0-rc.0", false),
+            ("v1.33.4", "3.6.16", true),
+            ("v1.34.0", "3.7.4", true),
         ] {
             assert_eq!(
                 rules(kubernetes).check_can_start_etcd(etcd).is_ok(),

@@ -5,7 +5,7 @@ use thiserror::Error;
 use super::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides,
 };
-use super::version_rules::VersionRules;
+use super::version_rules::{LOCAL_MODE_GATE, VersionError, VersionRules};
 
 const FIRST_MINOR_WITH_V1BETA4: u64 = 31;
 /// An older kubeadm ignores these, so a test would not have the cluster that it asks for.
@@ -28,7 +28,7 @@ const V1BETA4_FIELDS: [(&str, &str); 13] = [
 const SWITCHABLE_GATES: [(&str, u64, u64); 4] = [
     ("EtcdLearnerMode", 27, 31),
     ("WaitForAllControlPlaneComponents", 30, 33),
-    ("ControlPlaneKubeletLocalMode", 31, 34),
+    (LOCAL_MODE_GATE, 31, 34),
     ("NodeLocalCRISocket", 32, 35),
 ];
 
@@ -66,8 +66,7 @@ impl KubeadmOverrides {
         }
 
         for (gate, first, last) in SWITCHABLE_GATES {
-            let value = self.cluster_setting(&format!("/featureGates/{gate}"));
-            let Some(is_enabled) = value.and_then(serde_json::Value::as_bool) else {
+            let Some(is_enabled) = self.feature_gate(gate) else {
                 continue;
             };
             // The next version has locked the gate, and the one after it has removed it.
@@ -83,6 +82,19 @@ impl KubeadmOverrides {
             }
         }
         Ok(())
+    }
+
+    /// Checks that this kubeadm, with the user's feature gates, has a phase `etcd-join` that can be run alone.
+    pub fn check_can_join_in_stages(&self, rules: &VersionRules) -> Result<(), VersionError> {
+        if rules.has_etcd_join_phase() && self.feature_gate(LOCAL_MODE_GATE) == Some(false) {
+            return Err(VersionError::SkippedEtcdJoinPhase);
+        }
+        rules.check_can_join_in_stages()
+    }
+
+    fn feature_gate(&self, gate: &str) -> Option<bool> {
+        self.cluster_setting(&format!("/featureGates/{gate}"))?
+            .as_bool()
     }
 }
 

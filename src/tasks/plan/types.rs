@@ -202,7 +202,7 @@ impl Plan {
         for task in self.all_tasks() {
             let needs_stages =
                 joins_in_stages(&task.step) && is_enabled_for_versions(task, kubernetes, etcd);
-            if needs_stages && let Err(cause) = rules.check_can_join_in_stages() {
+            if needs_stages && let Err(cause) = overrides.check_can_join_in_stages(&rules) {
                 let task_name = task.name.clone();
                 return Err(UnsupportedPlan::StagedJoin { task_name, cause });
             }
