@@ -6,11 +6,6 @@ ARG RUST_IMAGE=docker.io/library/rust:1.95-bookworm
 FROM $RUST_IMAGE AS compiler
 RUN apt-get update && apt-get install --yes --no-install-recommends protobuf-compiler libprotobuf-dev jq
 
-# For scripts/test.
-FROM compiler AS tests
-RUN apt-get install --yes --no-install-recommends chromium
-RUN cargo clippy --version && cargo fmt --version || rustup component add clippy rustfmt
-
 FROM compiler AS build
 WORKDIR /source
 COPY scripts/lib.sh scripts/
@@ -23,3 +18,8 @@ FROM scratch AS local
 COPY --from=build /image /
 ENV PATH=/usr/local/bin:/usr/bin:/usr/sbin
 ENTRYPOINT ["/joinder"]
+
+# For scripts/test. It is last, because without buildx Docker builds all stages before its target.
+FROM compiler AS tests
+RUN apt-get install --yes --no-install-recommends chromium
+RUN cargo clippy --version && cargo fmt --version || rustup component add clippy rustfmt

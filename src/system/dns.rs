@@ -14,6 +14,8 @@ use hickory_resolver::proto::rr::{Name, RecordType};
 use hickory_resolver::{Hosts, TokioResolver, system_conf};
 use thiserror::Error;
 
+const RESOLV_CONF: &str = "/etc/resolv.conf";
+
 /// A name has no address. The resolver's own error is no source, because it prints whole queries.
 #[derive(Debug, Error)]
 #[error("failed to lookup address information for {host}: {reason}")]
@@ -58,6 +60,27 @@ fn single_name_server(address: IpAddr) -> ResolverConfig {
     ResolverConfig::from_parts(domain, search_domains, vec![server])
 }
 
+/// If the text names no server, the one on this machine is asked, as glibc does.
+fn parse_resolv_conf(text: &str) -> (ResolverConfig, ResolverOpts) {
+    let lines: Vec<String> = text.lines().map(without_invalid_domains).collect();
+    system_conf::parse_resolv_conf(lines.join("\n")).unwrap_or_else(|_| {
+        let servers = single_name_server(Ipv4Addr::LOCALHOST.into());
+        (servers, ResolverOpts::default())
+    })
+}
+
+/// Routers hand out search domains such as `-`, for which hickory would reject the whole file.
+fn without_invalid_domains(line: &str) -> String {
+    let mut words = line.split_whitespace();
+    let Some(keyword @ ("search" | "domain")) = words.next() else {
+        return line.to_owned();
+    };
+    let domains: Vec<&str> = words
+        .filter(|domain| Name::from_str_relaxed(domain).is_ok())
+        .collect();
+    format!("{keyword} {}", domains.join(" "))
+}
+
 /// Where names are looked up.
 struct Sources {
     hosts: Hosts,
@@ -66,16 +89,10 @@ struct Sources {
 }
 
 impl Sources {
-    /// Reads `/etc/resolv.conf` and `/etc/hosts`. Without a usable `resolv.conf`, the name server on this machine is asked, as
-    /// glibc does.
+    /// Reads `/etc/resolv.conf` and `/etc/hosts`.
     fn from_system() -> Self {
-        let (servers, options) = match system_conf::read_system_conf() {
-            Ok(configured) => configured,
-            Err(_) => (
-                single_name_server(Ipv4Addr::LOCALHOST.into()),
-                ResolverOpts::default(),
-            ),
-        };
+        let contents = std::fs::read(RESOLV_CONF).unwrap_or_default();
+        let (servers, options) = parse_resolv_conf(&String::from_utf8_lossy(&contents));
 
         Self {
             hosts: Hosts::from_system().unwrap_or_default(),
@@ -208,6 +225,20 @@ mod tests {
         match sources.resolve(host).await {
             Ok(addresses) => format!("{addresses:?}"),
             Err(error) => error.to_string(),
+        }
+    }
+
+    #[test]
+    fn an_invalid_search_domain_costs_neither_the_server_nor_the_other_domains() {
+        for (line, valid_count) in [
+            ("search -", 0),
+            ("search\thome\\032net corp.test", 1),
+            ("domain a..b", 0),
+        ] {
+            let (config, _) = parse_resolv_conf(&format!("{line}\nnameserver 192.0.2.53\n"));
+
+            assert_eq!(config.name_servers()[0].ip.to_string(), "192.0.2.53");
+            assert_eq!(config.search().len(), valid_count, "{line}");
         }
     }
 

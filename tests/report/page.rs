@@ -12,11 +12,13 @@ use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::measurements::with_measurements;
 
@@ -29,23 +31,55 @@ const BROWSER_ATTEMPTS: usize = 3;
 const HOSTILE: &str = "</title></style></script><script>document.title='owned'</script><img src=x onerror=\"document.title='owned'\">\
      ' onmouseover='x' \" autofocus onfocus=\"x\" {{ 7 * 7 }} {% raw %} &lt;b&gt; \u{1b}[2J\u{0}\u{202e}";
 
-/// The path of Chromium. If it is not installed, this says that the test is skipped and returns `None`, or panics in CI.
+/// The path of Chromium. If it cannot be used, this says that the test is skipped and returns `None`, or panics in CI.
 fn chromium() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let found = std::env::split_paths(&path)
-        .map(|dir| dir.join("chromium"))
-        .find(|program| program.is_file());
-    if found.is_none() {
-        let why = "did NOT run: there is no chromium in PATH (Debian: apt-get install --no-install-recommends chromium)";
-        assert!(!joinder_system::env::in_ci(), "{why}");
+    static CHROMIUM: LazyLock<Result<PathBuf, &str>> = LazyLock::new(find_chromium);
+
+    if let Err(why) = *CHROMIUM {
+        assert!(!joinder_system::env::in_ci(), "did NOT run: {why}");
         // `eprintln!` would not do: the test harness hides what passing tests print.
         let line = format!(
-            "{}: {why}\n",
+            "{}: did NOT run: {why}\n",
             std::thread::current().name().unwrap_or("a test")
         );
         let _ = std::io::stderr().write_all(line.as_bytes());
     }
-    found
+    CHROMIUM.clone().ok()
+}
+
+fn find_chromium() -> Result<PathBuf, &'static str> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let chromium = std::env::split_paths(&path)
+        .map(|dir| dir.join("chromium"))
+        .find(|program| program.is_file())
+        .ok_or("there is no chromium in PATH (Debian: apt-get install --no-install-recommends chromium)")?;
+
+    if !can_read_pages(&chromium) {
+        return Err(
+            "chromium cannot read this checkout; a snap only reads below the home directory",
+        );
+    }
+    Ok(chromium)
+}
+
+fn can_read_pages(chromium: &Path) -> bool {
+    const TEXT: &str = "this page is readable";
+    let dir = create_browser_dir();
+    let page = dir.path().join("page.html");
+    std::fs::write(&page, TEXT).expect("written");
+
+    let (dom, _) = run_browser(
+        chromium_command(chromium, dir.path(), "light")
+            .arg("--dump-dom")
+            .arg(format!("file://{}", page.display())),
+    );
+    dom.contains(TEXT)
+}
+
+/// Not below `/tmp`: Ubuntu's Chromium is a snap, which has a `/tmp` of its own.
+fn create_browser_dir() -> TempDir {
+    std::fs::create_dir_all(screenshots_dir()).expect("made");
+    TempDir::with_prefix_in("browser-", screenshots_dir()).expect("a folder")
 }
 
 fn recorded_events(name: &str) -> Vec<Value> {
@@ -143,7 +177,7 @@ fn urls_requested_by_page(net_log: &Path) -> Vec<String> {
 
 /// Loads a page twice: once for a screenshot `SCHEME.png` next to it, and once for its DOM, console and requests.
 fn open(chromium: &Path, page: &Path, fragment: &str, color_scheme: &str) -> LoadedPage {
-    let profile = tempfile::tempdir().expect("a folder");
+    let profile = create_browser_dir();
     let url = format!("file://{}{fragment}", page.display());
 
     let screenshot = page.with_file_name(format!("{color_scheme}.png"));
@@ -172,7 +206,7 @@ fn open(chromium: &Path, page: &Path, fragment: &str, color_scheme: &str) -> Loa
 
 /// Runs Chromium, and returns its standard output and standard error.
 fn run_browser(command: &mut Command) -> (String, String) {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = create_browser_dir();
     let stdout_path = dir.path().join("out");
     let stderr_path = dir.path().join("err");
 

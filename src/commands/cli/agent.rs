@@ -10,6 +10,10 @@ use super::{CommandResult, Exit, stderr, stdout};
 use joinder_agent::traffic::TrafficCommand;
 use joinder_agent::{HealthCheck, VirtualAddress};
 use joinder_system::wait::set_patience_factor;
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+
+/// Not the hard limit, which may be a billion: the agent's child processes inherit it, and some close each possible file.
+const AGENT_OPEN_FILES: u64 = 65_536;
 
 #[derive(Debug, Args)]
 pub(super) struct AgentArgs {
@@ -55,6 +59,7 @@ pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
 
     // On a slow machine, all time limits are multiplied by this factor.
     set_patience_factor(args.patience);
+    raise_open_file_limit();
 
     let result = if let Some(port) = args.balancer_port {
         joinder_agent::run_load_balancer(port, args.health_check()).await
@@ -76,6 +81,15 @@ pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
         .context("the agent failed")
         .map_err(|error| Exit::Unexpected.because(error))?;
     Ok(Exit::Passed)
+}
+
+/// Docker 29 gives a container a soft limit of 1,024, which Go programs raise too. A proxy needs two files for each connection.
+fn raise_open_file_limit() {
+    if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        let wanted = hard.min(AGENT_OPEN_FILES).max(soft);
+        // With the lower limit, the agent still works in all but the largest clusters.
+        let _ = setrlimit(Resource::RLIMIT_NOFILE, wanted, hard);
+    }
 }
 
 /// The host quotes the output in a message of its own, so an error gets no prefix.

@@ -30,7 +30,7 @@ pub(super) struct Facts {
     /// `fs.file-max` minus the open files.
     pub(super) files_left: Option<u64>,
     pub(super) joinder_file_limit: Option<u64>,
-    /// Containers inherit it.
+    /// The hard limit, which containers inherit.
     pub(super) engine_file_limit: Option<u64>,
     /// In bytes, where the engine stores its data.
     pub(super) free_disk: Option<u64>,

@@ -31,7 +31,7 @@ const KMSG_DEVICE: &str = "/dev/kmsg";
 pub(super) async fn gather_facts(nodes: u64) -> Facts {
     let mut facts = Facts {
         nodes,
-        joinder_file_limit: read_open_file_limit("/proc/self/limits"),
+        joinder_file_limit: read_open_file_limits("/proc/self/limits").map(|limits| limits.soft),
         proxy_variables: PROXY_VARIABLES
             .into_iter()
             .filter(|name| env::var(name).is_some())
@@ -149,7 +149,8 @@ fn process_name(pid: i32) -> Option<String> {
 /// Adds to `facts` the capabilities and the limit of open files of the engine's process, and whether it has `/dev/kmsg`.
 fn add_engine_process(facts: &mut Facts, pid: i32) {
     facts.capabilities = read_capabilities(pid);
-    facts.engine_file_limit = read_open_file_limit(&format!("/proc/{pid}/limits"));
+    facts.engine_file_limit =
+        read_open_file_limits(&format!("/proc/{pid}/limits")).map(|limits| limits.hard);
 
     // joinder's own `/dev` only tells about the engine's if both are the same file system, which is not so in a container or sandbox.
     let joinder_dev = dev_file_system(Process::myself());
@@ -194,14 +195,26 @@ fn read_available_memory() -> Option<u64> {
     Some(kibibytes << 10)
 }
 
-/// Reads a process's soft limit on open files from its file `/proc/PID/limits`.
-fn read_open_file_limit(path: &str) -> Option<u64> {
-    let limit = read_field(path, "Max open files")?;
-    if limit == "unlimited" {
-        Some(u64::MAX)
-    } else {
-        limit.parse().ok()
-    }
+#[derive(Debug, PartialEq, Eq)]
+struct OpenFileLimits {
+    soft: u64,
+    hard: u64,
+}
+
+/// Reads a process's file `/proc/PID/limits`.
+fn read_open_file_limits(path: &str) -> Option<OpenFileLimits> {
+    let text = read_trimmed(path)?;
+    let columns = text
+        .lines()
+        .find_map(|line| line.strip_prefix("Max open files"))?;
+    let mut limits = columns.split_whitespace().map(|limit| match limit {
+        "unlimited" => Some(u64::MAX),
+        number => number.parse().ok(),
+    });
+    Some(OpenFileLimits {
+        soft: limits.next()??,
+        hard: limits.next()??,
+    })
 }
 
 /// In a file such as `/proc/meminfo`, finds the line that begins with `name`, and returns the first word after that.
@@ -251,6 +264,8 @@ fn is_inotify_instance(file: &FDInfo) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use nix::sys::resource::{Resource, getrlimit};
+
     use std::time::Duration;
 
     use tokio_util::sync::CancellationToken;
@@ -259,9 +274,13 @@ mod tests {
     use joinder_system::wait::{Attempt, WaitOptions, wait};
 
     #[test]
-    fn this_process_has_a_limit_of_open_files() {
-        assert!(read_open_file_limit("/proc/self/limits").is_some_and(|limit| limit > 0));
-        assert_eq!(read_open_file_limit("/proc/self/no-such"), None);
+    fn both_limits_of_open_files_are_read() {
+        let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("limits");
+
+        let limits = read_open_file_limits("/proc/self/limits");
+
+        assert_eq!(limits, Some(OpenFileLimits { soft, hard }));
+        assert_eq!(read_open_file_limits("/proc/self/no-such"), None);
     }
 
     fn has_inotify_instance(pid: u32) -> bool {

@@ -45,7 +45,7 @@ const FILES_PER_NODE: u64 = 2000;
 const JOINDER_FILES_BASE: u64 = 64;
 /// joinder's connections to each node.
 const JOINDER_FILES_PER_NODE: u64 = 8;
-/// A container's processes inherit the engine's limit; etcd and kube-apiserver need a file for each connection.
+/// etcd, kube-apiserver and the agent need a file for each connection. Each raises its soft limit, so only the hard one counts.
 const CONTAINER_FILES: u64 = 4096;
 
 /// The file in which fixes keep the kernel's settings for the next boot.
