@@ -16,6 +16,7 @@ mod labelled_inputs;
 mod lost_evidence;
 mod output_safety;
 mod own_files;
+mod patch_versions;
 mod pods;
 mod results;
 mod support;

@@ -14,6 +14,7 @@ pub(crate) fn command(args: &[&str]) -> Command {
         .args(args)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .env("DOCKER_HOST", "unix:///nonexistent/engine.sock")
+        .env("JOINDER_RELEASES", "/nonexistent/releases")
         .env("JOINDER_TEST_CLOCK", CLOCK)
         .env("COLUMNS", "100");
     command

@@ -39,7 +39,6 @@ fn labels_and_minor_versions_become_exact_versions() {
         ),
         ("explore join release/stable-1.36", "Kubernetes v1.36.9"),
         ("qualify ci/latest --against v1.36", "new:    v1.37.1-5+abc"),
-        ("qualify v1.37 --against v1.36", "old:    v1.36."),
         ("build node-image --kubernetes v1.36", "v1.36.9"),
         (
             "build node-image --kubernetes release/stable-1.36",

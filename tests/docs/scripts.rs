@@ -28,6 +28,7 @@ fn the_commands_that_ci_takes_from_the_readme_can_be_planned() {
         let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
             .args(arguments)
             .arg("--dry-run")
+            .env("JOINDER_RELEASES", empty_directory.path())
             .current_dir(&empty_directory)
             .output()
             .expect("joinder starts");
@@ -46,7 +47,7 @@ fn commands_are_found_in_tables_and_blocks_and_their_absence_is_an_error() {
         "joinder run a/b\njoinder explore join --dry-run\n"
     );
 
-    let none = extract_commands(Some("Run `joinder run a/b`.\n"));
+    let none = extract_commands(Some("Call `joinder run` for that.\n"));
     assert_eq!(none.status.code(), Some(1), "{none:?}");
 }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use joinder_containers::engine::api::read_single_file;
-use joinder_containers::engine::{ContainerEngine, label};
+use joinder_containers::engine::{ContainerEngine, TarBuilder, label};
 use joinder_containers::image::container_that_may_mount;
 
 use crate::assertions::assert_contains;
@@ -169,4 +169,39 @@ fn a_binary_that_does_not_fit_is_refused() {
         assert_exit_code(&output, 2);
         assert_contains(&combined_output(&output), error);
     }
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn a_ci_label_is_compared_in_the_image_that_was_derived_for_it() {
+    const CI_VERSION: &str = "v1.36.99-5+0123456789abcd";
+    const SCENARIO: &str = "5cce163e";
+    let _room = capacity::reserve(1);
+    let server = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(server.path().join("ci")).expect("created");
+    std::fs::write(server.path().join("ci/latest.txt"), CI_VERSION).expect("written");
+
+    // `scripts/verify internet` also derives the image, which takes a minute.
+    let derived = format!("joinder/release:{}", CI_VERSION.replace('+', "_"));
+    block_on(async {
+        let (base, _) = read_release("real-qualify-label").await;
+        let dockerfile = format!("FROM {base}\nLABEL {}={CI_VERSION}\n", label::KUBERNETES);
+        let mut context = TarBuilder::default();
+        context
+            .add_file("/Dockerfile", 0o644, dockerfile.as_bytes())
+            .expect("added");
+        let context = context.finish().expect("packed");
+        let built = engine().await.build_image(&derived, context).await;
+        built.expect("built");
+    });
+
+    let output = joinder(&["qualify", "ci/latest", "--against", VERSION, "--quick"])
+        .args(["--scenario", SCENARIO])
+        .env("JOINDER_RELEASES", server.path())
+        .output()
+        .expect("joinder starts");
+    block_on(async { engine().await.remove_image(&derived).await }).expect("removed");
+
+    assert_exit_code(&output, 0);
+    assert_contains(&combined_output(&output), "the new kubeadm: exit code 0");
 }

@@ -20,7 +20,7 @@ use super::kinder::variant::{ArtifactsArgs, VariantArgs};
 use super::load_images::LoadArgs;
 use super::migrate::MigrateArgs;
 use super::pod::PodCommand;
-use super::qualify::QualifyArgs;
+use super::qualify_args::QualifyArgs;
 use super::save_and_fork::{ForkArgs, SaveArgs};
 use super::scale::ScaleArgs;
 

@@ -1,35 +1,27 @@
-//! `joinder qualify`: its flags, and the order of its work.
+//! `joinder qualify`: the order of its work.
 
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use clap::Args;
-use clap::builder::NonEmptyStringValueParser;
 use semver::Version;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::arg_parsers::{Partition, parse_duration, parse_version};
-use super::args::{CountAs, inconclusive_policy};
-use super::placement::{Placement, PlacementArgs, is_stream};
-use super::qualify_kubeadm::{KubeadmComparison, QuickArgs};
-use super::qualify_versions::{PatchSource, choose_exact_version};
+use super::placement::Placement;
+use super::qualify_args::QualifyArgs;
+use super::qualify_kubeadm::KubeadmComparison;
+use super::qualify_versions::{choose_versions, pin_versions};
 use super::signals::{connect_engine_unless_stopped, open_engine_client};
 use super::stdout::Printout;
-use super::{
-    CommandResult, Exit, Failure, OutputFormat, Signals, UsageError, doctor, stderr, stdout,
-};
+use super::{CommandResult, Exit, Failure, OutputFormat, Signals, doctor, stderr, stdout};
 use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::qualify::{
-    self, Candidate, Comparison, ComparisonFolder, Exemption, Gap, ImagePair, Page, RoundReceiver,
-    RoundRunner, ScenarioId, Side, Test, VersionPair, next_round,
+    self, Comparison, ComparisonFolder, Exemption, Gap, ImagePair, KnownLosses, Page,
+    RoundReceiver, RoundRunner, ScenarioId, Side, Test, VersionPair, has_tests_to_run, next_round,
 };
-use crate::runner::{
-    ARTIFACTS_ROOT, ChildExecutor, ClusterOptions, Conclusion, check_program_files,
-    decide_exit_code,
-};
+use crate::runner::{ChildExecutor, Conclusion};
 use joinder_containers::engine::EngineInfo;
 use joinder_containers::image::ImageProvider;
 use joinder_model::workflow::DurationSpec;
@@ -39,211 +31,6 @@ const CLUSTER_NAME: &str = "qualify";
 /// The cluster of `--quick` mostly waits for its upgrade, so both builds run it at the same time if the machine has room.
 const QUICK_NODE_COUNT: usize = 3;
 
-const IMAGE_HELP: &str =
-    "Test this node image, which has the version in question [default: the release]";
-
-const AFTER_HELP: &str = "\
-Compares what the two builds of kubeadm write and send. Then runs the most valuable tests first: joins, unusual clusters, upgrades, known bugs, faults, recovery. Each release gets the etcd that its \
-kubeadm installs. If you call it again, it continues where it stopped. docs/guides/qualify.md explains the page.
-
---image, --kubeadm, --kubelet and --etcd name the build in question. The other options for clusters apply to both sides.
-
-Exit codes: 0 no new problem in the tests that have run, 100 a new problem, damage, or a change that is not accepted, 102 no test has finished, a test is inconclusive, a failure \
-is unexplained in both versions or not compared yet, a ledger is damaged, the comparison of kubeadm is missing or incomplete, or with --merge a part is missing.
-
-Examples:
-  joinder qualify v1.37 --against v1.36
-  joinder qualify v1.37 --kubeadm ./kubeadm --against v1.37 --quick
-  joinder qualify v1.37 --image my/node:fix --against v1.37
-  joinder qualify v1.37 --against v1.36 --on kubernetes --parts 20
-  joinder qualify v1.37 --against v1.36 --part 1/4 --artifacts part-1
-  joinder qualify v1.37 --against v1.36 --merge part-*/rounds.jsonl
-  joinder qualify --list";
-
-#[derive(Debug, Args)]
-#[command(after_help = AFTER_HELP)]
-#[command(mut_arg("image", |arg| arg.help(IMAGE_HELP).value_parser(NonEmptyStringValueParser::new())))]
-pub(super) struct QualifyArgs {
-    /// The version of Kubernetes in question, as in v1.37.0, v1.37 or ci/latest
-    #[arg(value_name = "VERSION", value_parser = parse_version, required_unless_present = "list", requires = "against")]
-    pub(super) new: Option<String>,
-    /// The version that it is compared with
-    #[arg(long, value_name = "VERSION", value_parser = parse_version, required_unless_present = "list", requires = "new")]
-    pub(super) against: Option<String>,
-    #[command(flatten)]
-    cluster: ClusterOptions,
-    /// Compare with this node image, which has the version of --against [default: the release]
-    #[arg(long, value_name = "IMAGE", value_parser = NonEmptyStringValueParser::new())]
-    against_image: Option<String>,
-    /// Compare with this kubeadm [default: that of the image]
-    #[arg(long, value_name = "PATH")]
-    against_kubeadm: Option<PathBuf>,
-    #[command(flatten)]
-    quick: QuickArgs,
-    /// Start no more tests after this time, which includes pulling and building images [default: run all tests]
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    budget: Option<DurationSpec>,
-    /// Run only this part of the tests, as in 2/6, chosen by position; --part balances the parts
-    #[arg(long, value_name = "PART/PARTS", conflicts_with = "part", hide = true)]
-    partition: Option<Partition>,
-    /// Folder for the page, the ledger and the logs [default: ./_artifacts/qualify-VERSION, or qualify-VERSION-custom with your own build]
-    #[arg(long, value_name = "DIR")]
-    artifacts: Option<PathBuf>,
-    /// Run nothing, and print the page of these ledgers, which other machines have written
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["partition", "part", "on", "artifacts", "dry_run", "list"])]
-    merge: Vec<PathBuf>,
-    /// What an inconclusive or incomplete comparison counts as [default: exit code 102, but 0 if the budget has only kept tests from starting]
-    #[arg(long, value_name = "RESULT")]
-    inconclusive: Option<CountAs>,
-    /// Print what would be compared and which tests have a result, and touch nothing
-    #[arg(long)]
-    dry_run: bool,
-    /// List the tests, the most valuable first, and touch nothing
-    #[arg(long, conflicts_with = "dry_run")]
-    list: bool,
-    /// Output format of the list [default: a table on a terminal, else names]
-    #[arg(long, short, requires = "list")]
-    output: Option<OutputFormat>,
-    #[command(flatten)]
-    placement: PlacementArgs,
-}
-
-impl QualifyArgs {
-    /// The new and the old version. They can only be missing with `--list`.
-    async fn choose_versions(
-        &self,
-        placement: &Placement,
-    ) -> Result<Option<[Version; 2]>, Failure> {
-        let (Some(new), Some(old)) = (&self.new, &self.against) else {
-            return Ok(None);
-        };
-        let new_source = self.patch_source(self.cluster.image.as_deref(), placement);
-        let old_source = self.patch_source(self.against_image.as_deref(), placement);
-        let exact_new = choose_exact_version(new, new_source).await?;
-        let exact_old = if new == old && !self.names_an_image() {
-            exact_new.clone()
-        } else {
-            choose_exact_version(old, old_source).await?
-        };
-        Ok(Some([exact_new, exact_old]))
-    }
-
-    fn patch_source<'a>(
-        &'a self,
-        image: Option<&'a str>,
-        placement: &Placement,
-    ) -> PatchSource<'a> {
-        match image {
-            _ if !self.merge.is_empty() => PatchSource::Ledgers(&self.merge),
-            Some(name) if !self.dry_run && !self.list => PatchSource::Image(name),
-            _ if matches!(placement, Placement::StartsPods) => PatchSource::PublishedImages,
-            _ => PatchSource::PresentImages,
-        }
-    }
-
-    fn names_an_image(&self) -> bool {
-        self.cluster.image.is_some() || self.against_image.is_some()
-    }
-
-    fn check_images_are_pinned(&self) -> Result<(), UsageError> {
-        self.placement
-            .check_image_is_pinned(self.cluster.image.as_deref())?;
-        self.placement
-            .check_image_is_pinned(self.against_image.as_deref())
-    }
-
-    fn old_cluster(&self) -> ClusterOptions {
-        ClusterOptions {
-            image: self.against_image.clone(),
-            kubeadm: self.against_kubeadm.clone(),
-            ..self.cluster.without_own_build()
-        }
-    }
-
-    fn input_files(&self) -> impl Iterator<Item = &Path> {
-        self.cluster
-            .input_files()
-            .chain(self.against_kubeadm.as_deref())
-    }
-
-    /// Of the processes that share the tests, only the first compares kubeadm without a cluster.
-    fn is_first_part(&self, placement: &Placement) -> bool {
-        placement.part().is_none_or(|part| part.number() == 1)
-            && self
-                .partition
-                .is_none_or(|partition| !partition.select(vec![()]).is_empty())
-    }
-
-    /// Each test reads these files again, in a process of its own.
-    fn check_input_files(&self) -> Result<(), Failure> {
-        if let Some(path) = self.input_files().find(|path| is_stream(path)) {
-            let message = format!(
-                "{} can be read only once, but each test reads it; save it as a file",
-                path.display()
-            );
-            return Err(UsageError(message).into());
-        }
-        check_program_files(&self.old_cluster())?;
-        Ok(check_program_files(&self.cluster)?)
-    }
-
-    fn time_limit(&self) -> Duration {
-        self.budget.map_or(Duration::MAX, DurationSpec::duration)
-    }
-
-    fn exit_code(&self, conclusions: Vec<Conclusion>) -> Exit {
-        decide_exit_code(conclusions, inconclusive_policy(self.inconclusive)).into()
-    }
-
-    fn list_format(&self) -> OutputFormat {
-        self.output.unwrap_or_else(OutputFormat::default_for_stdout)
-    }
-
-    /// The tests that this process is responsible for. `role` says whether it runs all of them, or shares them with
-    /// other processes.
-    fn load_tests(
-        &self,
-        versions: Option<VersionPair<'_>>,
-        role: &Placement,
-    ) -> Result<Vec<Test>, Failure> {
-        let durations = self.placement.load_durations_of_qualification()?;
-        if self.quick.quick {
-            return self.quick.load_tests(&self.cluster, &durations);
-        }
-
-        let mut tests = qualify::load_tests(versions, &self.cluster, &durations)?;
-
-        let is_work_divided = !matches!(role, Placement::Here)
-            || self.partition.is_some()
-            || self.placement.asks_for_jobs();
-        if is_work_divided {
-            // A test that compares durations needs a machine to itself. It is repeated less often, so that the others
-            // wait less.
-            qualify::limit_timed_rounds(&mut tests);
-        }
-        // `--partition` selects tests by their position in the list.
-        if let Some(partition) = self.partition {
-            tests = partition.select(tests);
-        }
-        // `--part` and pods select them by their durations, so that all shares take about equally long.
-        if let Some(part) = role.part() {
-            tests = qualify::select_part(&tests, part);
-        }
-        Ok(tests)
-    }
-
-    fn folder(&self, new_version: &Version) -> ComparisonFolder {
-        if let Some(path) = &self.artifacts {
-            return ComparisonFolder::new(path.clone());
-        }
-        let has_own_build = self.cluster.has_own_build() || self.old_cluster().has_own_build();
-        let suffix = if has_own_build { "-custom" } else { "" };
-        ComparisonFolder::new(
-            Path::new(ARTIFACTS_ROOT).join(format!("qualify-v{new_version}{suffix}")),
-        )
-    }
-}
-
 /// Runs `joinder qualify`, which runs the same tests with two versions of Kubernetes and writes a page about the differences.
 /// Instead it may only list the tests (`--list`), combine results of other machines (`--merge`), or say what is left to run
 /// (`--dry-run`).
@@ -251,7 +38,7 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     let placement = args.placement.resolve()?;
     args.check_images_are_pinned()?;
     args.check_input_files()?;
-    let exact_versions = args.choose_versions(&placement).await?;
+    let exact_versions = choose_versions(args, &placement).await?;
     let versions = exact_versions
         .as_ref()
         .map(|[new, old]| VersionPair { new, old });
@@ -323,9 +110,7 @@ fn new_comparison(
     tests: Vec<Test>,
     placement: &Placement,
 ) -> Result<Comparison, Failure> {
-    let new = Candidate::new(format!("v{}", versions.new), args.cluster.clone());
-    let old = Candidate::new(format!("v{}", versions.old), args.old_cluster());
-
+    let [new, old] = args.candidates(versions);
     if new == old {
         let error = anyhow!(
             "both versions are {}; name an older one with --against, or your own build with --image or --kubeadm",
@@ -334,6 +119,7 @@ fn new_comparison(
         return Err(Exit::BadCommandLine.because(error));
     }
     let mut comparison = Comparison::new(new, old, tests);
+    comparison.known_losses = KnownLosses::load()?;
     comparison.is_quick = args.quick.quick;
     comparison.is_part = placement.part().is_some();
     comparison.gate = args.quick.read_gate(versions)?;
@@ -366,7 +152,7 @@ async fn repeat_scenario(
     let kubeadm = KubeadmComparison {
         args: &args.quick,
         versions,
-        images: &provide_images(&mut comparison, &signals).await?,
+        images: &provide_images(args, versions, &mut comparison, &signals).await?,
         folder,
         signals: &signals,
         outbox: None,
@@ -397,7 +183,7 @@ async fn run_missing_tests(
         stderr::print(&describe_estimate(&comparison));
     }
     let images = if needs_images {
-        Some(provide_images(&mut comparison, &signals).await?)
+        Some(provide_images(args, versions, &mut comparison, &signals).await?)
     } else {
         None
     };
@@ -537,13 +323,20 @@ fn describe_kubernetes_job(
     };
     let input_files = args.input_files().map(Path::to_owned).collect();
     let work_item_count = comparison.tests().len() * Side::BOTH.len();
-    args.placement
-        .job_request(input_files, work_item_count, identity, stderr::warn)
+    let mut request =
+        args.placement
+            .job_request(input_files, work_item_count, identity, stderr::warn)?;
+
+    let [new, old] = Side::BOTH.map(|side| comparison.candidate(side).version.as_str());
+    pin_versions(&mut request.arguments, new, old);
+    Ok(request)
 }
 
 /// Checks the machine, and finds, pulls or builds the node images of the old and the new version of Kubernetes, which
 /// are the two sides of `comparison`.
 async fn provide_images(
+    args: &QualifyArgs,
+    versions: VersionPair<'_>,
     comparison: &mut Comparison,
     signals: &Signals,
 ) -> Result<ImagePair, Failure> {
@@ -556,6 +349,9 @@ async fn provide_images(
     }
 
     let provider = ImageProvider::new(engine.as_ref(), &signals.stop, &stderr::print)?;
+    args.quick
+        .check_binaries_early(comparison, versions, &provider, signals)
+        .await?;
     let images = signals.set_exit_code_on_error(ImagePair::provide(comparison, &provider).await)?;
     // From now on, the comparison ignores stored results of other images.
     for side in Side::BOTH {
@@ -627,8 +423,9 @@ fn describe_candidate(comparison: &Comparison, side: Side) -> String {
     if let Some(image) = &candidate.cluster.image {
         return format!("{version} in the image {image}");
     }
-    match comparison.etcd_version(side) {
+    match comparison.etcd_to_continue_with(side) {
         Some(etcd) => format!("{version} with etcd {etcd}, as in the ledger"),
+        None if comparison.is_quick => format!("{version} in any image of that release"),
         None => format!("{version} with the etcd that its kubeadm installs"),
     }
 }
@@ -650,10 +447,4 @@ fn describe_next_round(comparison: &Comparison) -> String {
         test.name(),
         comparison.candidate(round.side).label()
     )
-}
-
-/// Whether some test still has to run with one of the two versions.
-fn has_tests_to_run(comparison: &Comparison) -> bool {
-    let excluded_rounds = [];
-    next_round(comparison, &excluded_rounds).is_some()
 }

@@ -12,9 +12,9 @@ use super::signals::open_engine_client;
 use super::{Exit, Failure, Signals, UsageError, stderr, stdout};
 use crate::pods::Outbox;
 use crate::qualify::{
-    self, AcceptedChanges, ChangedLines, Comparison, ComparisonFolder, DiffReport, DiffRunner, Gap,
-    Gate, GateScope, ImagePair, KubeadmBuild, KubeadmResult, OLDEST_COMPARED_MINOR, ScenarioId,
-    Side, Test, VersionPair,
+    self, AcceptedChanges, BinaryCheck, ChangedLines, Comparison, ComparisonFolder, DiffReport,
+    DiffRunner, Gap, Gate, GateScope, ImagePair, KubeadmBuild, KubeadmResult,
+    OLDEST_COMPARED_MINOR, ScenarioId, Side, Test, VersionPair,
 };
 use crate::runner::{ClusterOptions, Conclusion};
 use crate::split::Durations;
@@ -62,7 +62,9 @@ impl QuickArgs {
         let mistake = if !self.quick {
             return Ok(());
         } else if !versions.can_compare_kubeadm() {
-            format!("--quick needs Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer")
+            format!(
+                "--quick needs Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer; without it and its options, older versions are compared in clusters"
+            )
         } else if self.accept && !versions.have_same_minor() {
             "between minor versions, changes do not fail the run; leave out --accept".to_owned()
         } else if self.accept && input::is_pipe(path) {
@@ -105,6 +107,45 @@ impl QuickArgs {
     pub(super) fn read_changed_lines(&self) -> Result<Option<ChangedLines>, Failure> {
         let lines = self.diff.as_deref().map(ChangedLines::read).transpose();
         lines.map_err(|error| Exit::BadCommandLine.because(error))
+    }
+
+    /// Checks the user's binaries in any node image that is present, because getting the right ones may take minutes.
+    pub(super) async fn check_binaries_early(
+        &self,
+        comparison: &Comparison,
+        versions: VersionPair<'_>,
+        provider: &ImageProvider<'_>,
+        signals: &Signals,
+    ) -> Result<(), Failure> {
+        for (side, kubernetes) in [(Side::New, versions.new), (Side::Old, versions.old)] {
+            let kubeadm = comparison.candidate(side).cluster.kubeadm.clone();
+            if kubeadm.is_some()
+                && let Some(image) = provider
+                    .name_of_nearest_present_image(&kubernetes.clone().into())
+                    .await?
+            {
+                let build = KubeadmBuild {
+                    image,
+                    kubeadm,
+                    ..KubeadmBuild::default()
+                };
+                let check = self.binary_check(provider.engine, signals);
+                signals.set_exit_code_on_error(check.run(&build, kubernetes).await)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn binary_check<'a>(
+        &self,
+        engine: &'a dyn ContainerEngine,
+        signals: &'a Signals,
+    ) -> BinaryCheck<'a> {
+        BinaryCheck {
+            engine,
+            stop: &signals.stop,
+            has_cluster: !self.no_cluster && self.scenario.is_none(),
+        }
     }
 
     fn accepted_path(&self) -> &Path {
@@ -235,9 +276,13 @@ impl KubeadmComparison<'_> {
             engine,
             stop: &self.signals.stop,
             directory: self.folder.path(),
+            other_directories: ComparisonFolder::list_defaults()
+                .iter()
+                .map(|folder| folder.path().to_owned())
+                .collect(),
             own_config,
             changed_lines: self.changed_lines,
-            has_cluster: !self.args.no_cluster && self.args.scenario.is_none(),
+            show_message: &stderr::print,
         }
     }
 
@@ -254,9 +299,9 @@ impl KubeadmComparison<'_> {
         let mut old = self
             .describe_build(runner.engine, comparison, Side::Old)
             .await?;
+        let check = self.args.binary_check(runner.engine, signals);
         for (build, kubernetes) in [(&mut new, self.versions.new), (&mut old, self.versions.old)] {
-            let version =
-                signals.set_exit_code_on_error(runner.check_binary(build, kubernetes).await)?;
+            let version = signals.set_exit_code_on_error(check.run(build, kubernetes).await)?;
             build.binary_version = version.map(|version| format!("v{version}"));
         }
         signals.set_exit_code_on_error(runner.check_coverage(&new).await)?;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::runner::{ClusterOptions, LedgerKey};
+use joinder_containers::image::is_derived_node_image_name;
 use joinder_model::event::UsedImage;
 use joinder_model::ledger::file::{LedgerEntry, Reason};
 use joinder_system::shell::command_line;
@@ -41,24 +42,28 @@ impl Candidate {
 
     /// `v1.37.3`, `v1.37.3 (my/node:fix)` or `v1.37.3 (custom kubeadm)`.
     pub(crate) fn label(&self) -> String {
-        self.label_with_kubeadm(None)
-    }
-
-    /// `v1.37.3 (custom kubeadm v1.38.0-rc.0)`, if that version is known.
-    pub(super) fn label_with_kubeadm(&self, kubeadm_version: Option<&str>) -> String {
         let mut own_parts = Vec::from_iter(self.cluster.image.clone());
-        for (name, _path) in self.cluster.replaced_programs() {
-            own_parts.push(match kubeadm_version.filter(|_| name == "kubeadm") {
-                Some(version) => format!("custom {name} {version}"),
-                None => format!("custom {name}"),
-            });
-        }
+        own_parts.extend(self.list_custom_programs());
 
         if own_parts.is_empty() {
             self.version.clone()
         } else {
             format!("{} ({})", self.version, own_parts.join(", "))
         }
+    }
+
+    /// `v1.38.0-rc.0 (custom kubeadm, in v1.37.3)`.
+    pub(super) fn label_with_kubeadm(&self, kubeadm_version: &str) -> String {
+        let programs = self.list_custom_programs().join(", ");
+        let image = self.cluster.image.as_ref().unwrap_or(&self.version);
+        format!("{kubeadm_version} ({programs}, in {image})")
+    }
+
+    fn list_custom_programs(&self) -> Vec<String> {
+        let programs = self.cluster.replaced_programs();
+        programs
+            .map(|(name, _path)| format!("custom {name}"))
+            .collect()
     }
 
     fn has_options_of(&self, round: &LedgerEntry) -> bool {
@@ -68,6 +73,13 @@ impl Candidate {
     fn names_image(&self, image: &UsedImage) -> bool {
         self.cluster.image.as_ref() == Some(&image.name)
     }
+}
+
+/// The ID of an image that a user has built. Records also have one for a CI build, because its bugs are not known. But its version
+/// names the commit, and each machine derives an image of its own from the same files.
+pub(super) fn own_build_id(image: &UsedImage) -> Option<&str> {
+    let is_published = is_derived_node_image_name(&image.name, &image.kubernetes);
+    image.custom_id.as_deref().filter(|_| !is_published)
 }
 
 /// What tells the images of one candidate apart.
@@ -83,7 +95,7 @@ impl ImageContents {
     fn from_image(image: &UsedImage) -> Self {
         Self {
             etcd: image.etcd.clone(),
-            custom_id: image.custom_id.clone(),
+            custom_id: own_build_id(image).map(str::to_owned),
         }
     }
 
@@ -101,7 +113,8 @@ impl ImageContents {
 
     /// Whether an image has these contents. An image whose version of etcd was not recorded matches any version.
     fn matches(&self, image: &UsedImage) -> bool {
-        self.custom_id == image.custom_id && (image.etcd.is_empty() || self.etcd == image.etcd)
+        self.custom_id.as_deref() == own_build_id(image)
+            && (image.etcd.is_empty() || self.etcd == image.etcd)
     }
 }
 
@@ -206,7 +219,7 @@ impl Candidates {
                 .iter()
                 .flat_map(images_of_round)
                 .filter(|image| self.is_requested_image_of(side, image))
-                .filter_map(|image| image.custom_id)
+                .filter_map(|image| own_build_id(&image).map(str::to_owned))
                 .collect();
             ids.len() > 1
         })
@@ -253,7 +266,9 @@ impl Candidates {
 
     /// Whether an image is that of a release: it is no custom build, and the user has named it for neither side.
     fn is_release(&self, image: &UsedImage) -> bool {
-        image.custom_id.is_none() && !self.new.names_image(image) && !self.old.names_image(image)
+        own_build_id(image).is_none()
+            && !self.new.names_image(image)
+            && !self.old.names_image(image)
     }
 
     /// Whether rounds with this image count for a side: it has the side's version and name, and the chosen contents.
@@ -324,7 +339,7 @@ impl Candidates {
             name,
             kubernetes,
             etcd,
-            custom_id,
+            ..
         } = image;
         let is_etcd_only_cluster = kubernetes.is_empty();
         if is_etcd_only_cluster {
@@ -347,7 +362,7 @@ impl Candidates {
         };
 
         // Version and name match, so the contents must differ. A user's own build is identified by its id.
-        if let Some(id) = custom_id {
+        if let Some(id) = own_build_id(image) {
             return format!("another build of {name}, which had the ID {id}");
         }
 

@@ -5,11 +5,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::candidate::{Candidate, Candidates, Side, reclassify_known_bugs};
+use super::known_losses::KnownLosses;
 use super::kubeadm_diff::{DiffReport, Gate, steps_path};
 use super::kubeadm_result::{Exemption, Gap, Identity, KubeadmResult};
 use super::results::{TestResults, failure_reasons};
 use super::test_definition::{Compared, Test};
-use super::test_list::{is_added_after, predates_kubeadm_diff};
+use super::test_list::{is_added_after, predates_kubeadm_diff, shows_full_qualification};
 use crate::runner::{ClusterOptions, Conclusion};
 use joinder_model::event::UsedImage;
 use joinder_model::ledger::file::{self, LedgerContents, LedgerEntry};
@@ -32,6 +33,7 @@ pub(crate) struct Comparison {
     /// Why this process does not compare kubeadm.
     pub(crate) kubeadm_exemption: Option<Exemption>,
     pub(crate) gate: Gate,
+    pub(crate) known_losses: KnownLosses,
     /// Whether other processes have the remaining tests.
     pub(crate) is_part: bool,
     pub(crate) is_quick: bool,
@@ -52,6 +54,7 @@ impl Comparison {
             kubeadm: KubeadmResult::Missing(Gap::NotStored),
             kubeadm_exemption: None,
             gate: Gate::default(),
+            known_losses: KnownLosses::default(),
             is_part: false,
             is_quick: false,
             newer_tests: Vec::new(),
@@ -167,12 +170,27 @@ impl Comparison {
 
     /// How the page names the new and the old side.
     pub(super) fn name_sides(&self) -> [String; 2] {
-        let [new, old] = match self.kubeadm.report() {
-            Some(report) => report.binary_versions.each_ref().map(Option::as_deref),
-            None => [None, None],
-        };
-        [(Side::New, new), (Side::Old, old)]
-            .map(|(side, version)| self.candidate(side).label_with_kubeadm(version))
+        Side::BOTH.map(|side| match self.binary_version(side) {
+            Some(version) => self.candidate(side).label_with_kubeadm(version),
+            None => self.candidate(side).label(),
+        })
+    }
+
+    /// Those of the new and the old side.
+    pub(super) fn kubeadm_versions(&self) -> [&str; 2] {
+        Side::BOTH.map(|side| {
+            self.binary_version(side)
+                .unwrap_or(&self.candidate(side).version)
+        })
+    }
+
+    /// The version of the kubeadm that the user has named, once that is compared.
+    pub(super) fn binary_version(&self, side: Side) -> Option<&str> {
+        let [new, old] = &self.kubeadm.report()?.binary_versions;
+        match side {
+            Side::New => new.as_deref(),
+            Side::Old => old.as_deref(),
+        }
     }
 
     pub(super) fn identity(&self) -> Identity {
@@ -321,8 +339,15 @@ impl Comparison {
         test.describe_run(&round.kubernetes, cluster).command()
     }
 
-    pub(crate) fn etcd_version(&self, side: Side) -> Option<&str> {
+    pub(super) fn etcd_version(&self, side: Side) -> Option<&str> {
         self.candidates.etcd_version(side)
+    }
+
+    /// The etcd that an image must have for the recorded rounds to keep counting.
+    pub(crate) fn etcd_to_continue_with(&self, side: Side) -> Option<&str> {
+        let mut rounds = self.ledger.entries.iter();
+        self.etcd_version(side)
+            .filter(|_| rounds.any(shows_full_qualification))
     }
 
     /// The most valuable first.

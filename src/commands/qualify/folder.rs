@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
+use semver::Version;
 
 use super::comparison::Comparison;
 use super::error::QualifyError;
@@ -12,11 +13,13 @@ use super::kubeadm_diff::StepRecorder;
 use super::kubeadm_result::KUBEADM_DIFF_FILE;
 use super::page::Page;
 use super::test_definition::Test;
+use crate::runner::ARTIFACTS_ROOT;
 use joinder_model::event::UsedImage;
 use joinder_system::file::write_atomic;
 use joinder_system::stop::Stop;
 use joinder_system::wait::{Attempt, FOREVER, WaitError, WaitOptions, wait};
 
+const DEFAULT_NAME_PREFIX: &str = "qualify-v";
 const LOCK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The folder in which a comparison keeps its files. It need not exist yet.
@@ -27,6 +30,27 @@ pub(crate) struct ComparisonFolder {
 impl ComparisonFolder {
     pub(crate) fn new(path: PathBuf) -> Self {
         Self { path }
+    }
+
+    pub(crate) fn by_default(new_version: &Version, has_own_build: bool) -> Self {
+        let suffix = if has_own_build { "-custom" } else { "" };
+        let name = format!("{DEFAULT_NAME_PREFIX}{new_version}{suffix}");
+        Self::new(Path::new(ARTIFACTS_ROOT).join(name))
+    }
+
+    /// All that [`Self::by_default`] has named, and that exist.
+    pub(crate) fn list_defaults() -> Vec<Self> {
+        let entries = Path::new(ARTIFACTS_ROOT).read_dir().into_iter().flatten();
+        entries
+            .flatten()
+            .filter(|entry| {
+                entry
+                    .file_name()
+                    .to_string_lossy()
+                    .starts_with(DEFAULT_NAME_PREFIX)
+            })
+            .map(|entry| Self::new(entry.path()))
+            .collect()
     }
 
     pub(crate) fn path(&self) -> &Path {

@@ -1,11 +1,13 @@
 //! The node images of the two sides.
 
-use super::candidate::{Candidate, Side};
+use super::candidate::{Candidate, Side, own_build_id};
 use super::comparison::Comparison;
 use super::error::QualifyError;
 use crate::runner::describe_node_image;
-use joinder_containers::image::ImageProvider;
+use joinder_containers::engine::Image;
 use joinder_containers::image::lookup::local_images::image_reference;
+use joinder_containers::image::version::VersionRequest;
+use joinder_containers::image::{ImageError, ImageProvider};
 use joinder_model::event::UsedImage;
 
 /// The images with which the tests run.
@@ -59,30 +61,37 @@ async fn provide_image(
         // The user's own name for the image is passed on, because it decides whether this counts as a custom build.
         describe_node_image(&image, name, provider).await?
     } else {
-        // Results that are already recorded only keep counting if the image has the same etcd as they had.
-        let etcd_of_earlier_rounds = comparison.etcd_version(side);
-        provide_release_image(&candidate.version, etcd_of_earlier_rounds, provider).await?
+        let image = provide_release_image(comparison, side, provider).await?;
+        describe_node_image(&image, image_reference(&image), provider).await?
     };
     check_image(used_image, candidate)
 }
 
-/// Pulls or builds the node image of a release of Kubernetes. `recorded_etcd` is the version of etcd that earlier tests
-/// of this release ran with, if there are any. The image gets the same one, so that their results still count.
+/// Pulls or builds the node image of a release of Kubernetes.
 async fn provide_release_image(
-    version: &str,
-    recorded_etcd: Option<&str>,
+    comparison: &Comparison,
+    side: Side,
     provider: &ImageProvider<'_>,
-) -> Result<UsedImage, QualifyError> {
-    let image = match recorded_etcd {
+) -> Result<Image, ImageError> {
+    let version = &comparison.candidate(side).version;
+
+    // `--quick` is about kubeadm, so another etcd is not worth a build.
+    if comparison.is_quick
+        && let Some(image) = provider
+            .present_image(&VersionRequest::parse(version)?)
+            .await?
+    {
+        return Ok(image);
+    }
+    match comparison.etcd_to_continue_with(side) {
         Some(etcd) => {
             (provider.on_progress)(&format!(
                 "{version} continues with etcd {etcd}, as in the ledger"
             ));
-            provider.node_image(Some(version), Some(etcd)).await?
+            provider.node_image(Some(version), Some(etcd)).await
         }
-        None => provider.release_image(version).await?,
-    };
-    Ok(describe_node_image(&image, image_reference(&image), provider).await?)
+        None => provider.release_image(version).await,
+    }
 }
 
 /// Returns the image if it fits what the user wants to test. It is refused if it has another version of Kubernetes, or
@@ -97,7 +106,7 @@ fn check_image(image: UsedImage, wanted: &Candidate) -> Result<UsedImage, Qualif
     }
 
     let wants_release = wanted.cluster.image.is_none();
-    let is_custom_build = image.custom_id.is_some();
+    let is_custom_build = own_build_id(&image).is_some();
     if wants_release && is_custom_build {
         return Err(QualifyError::NotTheRelease {
             version: wanted.version.clone(),

@@ -3,12 +3,10 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::kubeadm_diff::{DiffReport, Gate};
+use super::kubeadm_diff::{DiffReport, Gate, OLDEST_COMPARED_MINOR};
 use crate::runner::Conclusion;
 use joinder_system::input;
 
-/// The scenarios need v1beta4, and dry runs of join and upgrade.
-pub(crate) const OLDEST_COMPARED_MINOR: u64 = 32;
 pub(super) const KUBEADM_DIFF_FILE: &str = "kubeadm-diff.json";
 const MAX_DIFF_SIZE: u64 = 256 << 20;
 

@@ -5,11 +5,13 @@ mod comparison;
 mod error;
 mod folder;
 mod images;
+mod known_losses;
 mod kubeadm_diff;
 mod kubeadm_result;
 mod next_round;
 mod on_pods;
 mod page;
+mod page_limits;
 mod performance;
 mod results;
 mod round_runner;
@@ -23,15 +25,18 @@ pub(crate) use comparison::Comparison;
 pub(crate) use error::QualifyError;
 pub(crate) use folder::ComparisonFolder;
 pub(crate) use images::ImagePair;
+pub(crate) use known_losses::KnownLosses;
 pub(crate) use kubeadm_diff::{
-    AcceptedChanges, ChangedLines, DiffError, DiffReport, DiffRunner, Gate, GateScope,
-    KubeadmBuild, ScenarioId,
+    AcceptedChanges, BinaryCheck, ChangedLines, DiffError, DiffReport, DiffRunner, Gate, GateScope,
+    KubeadmBuild, OLDEST_COMPARED_MINOR, ScenarioId,
 };
-pub(crate) use kubeadm_result::{Exemption, Gap, KubeadmResult, OLDEST_COMPARED_MINOR};
-pub(crate) use next_round::next_round;
+pub(crate) use kubeadm_result::{Exemption, Gap, KubeadmResult};
+pub(crate) use next_round::{has_tests_to_run, next_round};
 pub(crate) use on_pods::RoundReceiver;
 pub(crate) use page::Page;
 pub(crate) use round_runner::RoundRunner;
 pub(crate) use split::{expected_time, limit_timed_rounds, select_part};
 pub(crate) use test_definition::Test;
-pub(crate) use test_list::{VersionPair, largest_cluster, load_quick_tests, load_tests};
+pub(crate) use test_list::{
+    VersionPair, largest_cluster, load_quick_tests, load_tests, shows_full_qualification,
+};

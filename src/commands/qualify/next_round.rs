@@ -64,6 +64,12 @@ pub(crate) fn next_round(comparison: &Comparison, excluded: &[Round]) -> Option<
         .or_else(|| full_stage.next_round())
 }
 
+/// Whether some test still has to run with one of the two versions.
+pub(crate) fn has_tests_to_run(comparison: &Comparison) -> bool {
+    let excluded_rounds = [];
+    next_round(comparison, &excluded_rounds).is_some()
+}
+
 /// Chooses the next round (one test with one version) to start while the `running` ones go on. The `excluded` rounds
 /// were tried and left no result, and are not chosen again. A smaller cluster overtakes one for which no CPUs are left.
 ///

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use super::candidate::Side;
 use super::comparison::Comparison;
 use super::kubeadm_diff::DiffReport;
+use super::page_limits::Limits;
 use super::performance::Performance;
 use super::results::{RoundFailure, find_loss};
 use super::test_definition::Test;
@@ -37,11 +38,19 @@ impl Page {
         let performance = Performance::compare(comparison);
 
         let headline = writer.headline(&writer.new_name, &writer.old_name);
-        let mut markdown = writer.overview(&headline, &performance);
+        let limits = Limits::new(comparison);
+        let remarks = [
+            writer.describe_open_work(),
+            writer.describe_reach(),
+            limits.warn_of_new_losses(),
+        ]
+        .concat();
+        let mut markdown = writer.overview(&headline, &remarks, &performance);
         markdown += &writer.warnings();
         markdown += &writer.losses_section();
         markdown += &writer.test_sections(Section::needs_attention);
         markdown.extend(comparison.kubeadm.report().map(DiffReport::findings));
+        markdown += &limits.to_markdown();
 
         markdown += "\n## Other results\n";
         if !comparison.is_quick {
@@ -55,9 +64,7 @@ impl Page {
         let [new, old] = comparison.name_sides();
         Self {
             markdown,
-            headline: writer.headline(&new, &old)
-                + &writer.describe_open_work()
-                + &writer.describe_reach(),
+            headline: writer.headline(&new, &old) + &remarks,
             conclusions: comparison.conclusions(),
         }
     }
@@ -299,13 +306,16 @@ impl<'a> PageWriter<'a> {
     }
 
     /// The top of the page: the title, the headline, a line for each problem, the number of tests in each section, and a summary of the times.
-    fn overview(&self, headline: &str, performance: &Performance) -> String {
+    fn overview(&self, headline: &str, remarks: &str, performance: &Performance) -> String {
+        let has_own_kubeadm = |side| self.comparison.binary_version(side).is_some();
+        let product = if Side::BOTH.into_iter().any(has_own_kubeadm) {
+            "kubeadm"
+        } else {
+            "Kubernetes"
+        };
         let mut text = format!(
-            "# Kubernetes {} compared with {}\n\n**{headline}**{}{}\n\n",
-            self.new_name,
-            self.old_name,
-            self.describe_open_work(),
-            self.describe_reach()
+            "# {product} {} compared with {}\n\n**{headline}**{remarks}\n\n",
+            self.new_name, self.old_name
         );
 
         let problems = self.list_problems();

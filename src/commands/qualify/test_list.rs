@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use semver::Version;
 
-use super::kubeadm_result::OLDEST_COMPARED_MINOR;
+use super::kubeadm_diff::OLDEST_COMPARED_MINOR;
 use super::test_definition::{Compared, Test};
 use super::timing::MAX_TIMED_ROUNDS;
 use crate::runner::{
@@ -14,6 +14,7 @@ use crate::runner::{
 use crate::split::Durations;
 use joinder_cluster::Topology;
 use joinder_cluster::node::Role;
+use joinder_model::ledger::file::LedgerEntry;
 use joinder_tasks::plan::{Plan, Step, VERSION_VAR};
 
 use Setup::{EachVersion, OldToNew, OpenBug};
@@ -184,6 +185,11 @@ pub(crate) fn load_quick_tests(
         }
     }
     Ok(tests)
+}
+
+/// `--quick` writes to the same ledger, with whichever patch release and etcd it finds. Its rounds bind no later call to those.
+pub(crate) fn shows_full_qualification(round: &LedgerEntry) -> bool {
+    round.workflow != QUICK_TEST
 }
 
 /// Whether this version of joinder did not have the test yet.

@@ -238,7 +238,7 @@ impl ClusterOptions {
         Ok(format!("{:x}", hasher.finalize()))
     }
 
-    fn is_offline(&self) -> bool {
+    pub(crate) fn is_offline(&self) -> bool {
         self.offline || ClusterFlags::from_env().offline
     }
 

@@ -29,6 +29,7 @@ pub use host::{host_arch, is_executable_file};
 pub use lookup::custom_build::is_custom_build;
 pub use lookup::probe::node_versions;
 pub use lookup::published::PublishedImages;
+pub use name::is_derived_node_image_name;
 pub use provider::{ImageProvider, resolve_exact_version};
 pub use release::{ReleaseSource, RequestedFiles, get_artifacts, resolve_release_label};
 pub use unpacked_copies::{CopyRemoval, remove_unpacked_copies};

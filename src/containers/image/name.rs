@@ -5,6 +5,7 @@ use super::error::ImageError;
 use super::version::Version;
 
 const MAX_TAG_BYTES: usize = 128;
+const DOCKER_HUB_PREFIXES: [&str; 3] = ["docker.io/", "index.docker.io/", "registry-1.docker.io/"];
 
 pub(super) fn without_digest(name: &str) -> &str {
     match name.split_once('@') {
@@ -24,6 +25,15 @@ pub(super) fn last_path_part(path: &str) -> &str {
         Some((_parents, last_part)) => last_part,
         None => path,
     }
+}
+
+/// Whether the engine would take the name for that of an image of Docker Hub's account `joinder`. joinder gives such names to
+/// the images that it builds, and anybody may own that account.
+pub(super) fn is_local_name(name: &str) -> bool {
+    let path = DOCKER_HUB_PREFIXES
+        .iter()
+        .find_map(|prefix| name.strip_prefix(prefix));
+    path.unwrap_or(name).starts_with("joinder/")
 }
 
 /// The version in a name such as `kindest/node:v1.36.4`.
@@ -82,6 +92,11 @@ fn is_lowercase_or_digit(c: char) -> bool {
 /// The name of the node image that joinder derives from the files of a release.
 pub(super) fn derived_node_image_name(kubernetes: &Version) -> String {
     format!("{RELEASE_REPOSITORY}:v{}", kubernetes.in_image_tag())
+}
+
+/// Whether `name` is that of the image which joinder derives from the published files of this version of Kubernetes.
+pub fn is_derived_node_image_name(name: &str, kubernetes: &str) -> bool {
+    Version::try_parse(kubernetes).is_some_and(|version| name == derived_node_image_name(&version))
 }
 
 pub(super) fn derived_etcd_image_name(etcd: &Version) -> String {

@@ -156,21 +156,17 @@ impl<'a> ImageProvider<'a> {
         ))
     }
 
-    /// The version of the image that [`Self::node_image`] would take from the engine; `None` if it would pull or build one.
-    pub async fn present_version(
+    /// The image that [`Self::node_image`] would take from the engine; `None` if it would pull or build one.
+    pub async fn present_image(
         &self,
         request: &VersionRequest,
-    ) -> Result<Option<String>, ImageError> {
-        let image = match self.choose_node_image(request).await? {
+    ) -> Result<Option<Image>, ImageError> {
+        match self.choose_node_image(request).await? {
             Some(NodeImageChoice::Present(image) | NodeImageChoice::PresentByName(image)) => {
-                Some(image)
+                Ok(Some(image))
             }
-            Some(NodeImageChoice::ToPull(_)) => None,
-            None => local_images::find_derived_node_image(self.engine, request).await?,
-        };
-        match image {
-            Some(image) => Ok(Some(node_versions(self.engine, &image).await?.kubernetes)),
-            None => Ok(None),
+            Some(NodeImageChoice::ToPull(_)) => Ok(None),
+            None => local_images::find_derived_node_image(self.engine, request).await,
         }
     }
 
@@ -522,7 +518,7 @@ impl<'a> ImageProvider<'a> {
     }
 
     /// Of the node images that the engine has, names the one whose minor version is nearest to that of `kubernetes`.
-    async fn name_of_nearest_present_image(
+    pub async fn name_of_nearest_present_image(
         &self,
         kubernetes: &Version,
     ) -> Result<Option<String>, ImageError> {

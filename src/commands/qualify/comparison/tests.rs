@@ -916,3 +916,49 @@ fn twice_the_memory_is_reported_and_only_informs() {
     );
     assert!(!page.conclusions.contains(&Conclusion::Failed));
 }
+
+#[test]
+fn the_images_that_two_machines_have_derived_for_a_ci_build_are_one_build() {
+    const CI_VERSION: &str = "v1.38.0-rc.0.12+0a1b";
+    let on_machine = |id: &str, workflow| {
+        let image = json!({"image": "joinder/release:v1.38.0-rc.0.12_0a1b", "own_id": id});
+        with_keys(&ledger(&[(workflow, CI_VERSION, Passes)]), &image)
+    };
+    let rounds = on_machine("first", BUG_ONE) + &on_machine("second", BUG_TWO);
+
+    let comparison = compare(release(CI_VERSION), release(OLD), None, &rounds);
+
+    assert_eq!(comparison.warnings(), [""; 0]);
+    for index in [1, 2] {
+        assert!(comparison.has_begun(comparison.test(index)));
+    }
+}
+
+#[test]
+fn a_quick_page_names_the_binary_its_known_losses_and_what_was_not_tested() {
+    let own = ClusterOptions {
+        kubeadm: Some("kubeadm".into()),
+        ..ClusterOptions::default()
+    };
+    let mut comparison = Comparison::new(Candidate::new(OLD.into(), own), release(OLD), Vec::new());
+    comparison.is_quick = true;
+    comparison.known_losses = KnownLosses::load().expect("valid");
+    let mut report = DiffReport::default();
+    report.binary_versions[0] = Some("v1.36.8".into());
+    comparison.set_kubeadm_report(report);
+
+    let page = Page::render(&comparison);
+
+    for text in [
+        "# kubeadm v1.36.8 \\(custom kubeadm, in v1.36.3\\) compared with v1.36.3\n",
+        "| `bugs/rollback-loses-writes` | **not known** |",
+        "| `bugs/reset-after-failed-join` | too |",
+        "## Not tested\n\nNo cluster has run",
+    ] {
+        assert!(page.markdown.contains(text), "{text} in {}", page.markdown);
+    }
+    assert!(
+        page.headline
+            .contains("v1.36.8 has 4 known bugs that v1.36.3")
+    );
+}

@@ -3,20 +3,23 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use joinder_model::text::markdown::{code_cell, escape_markdown};
+use joinder_model::text::markdown::code_cell;
 use joinder_model::text::style::truncate_to_width;
 
 use super::changes::{Change, LocatedEdit};
 use super::edit::Edit;
+use super::error_text::{quote_changed_error, quote_error};
 use super::field_path::name_field;
 use super::new_tag::{NewTag, find_new_tags, without_new_tags};
-use super::observation::Subject;
+use super::observation::{Outcome, Subject};
+use super::places::list_places;
 
 const MAX_VALUE_WIDTH: usize = 70;
-const MAX_PLACES: usize = 2;
+/// The values of one edit may differ in each scenario. Beyond these rows, only an edit of a further file gets one.
+const MAX_ROWS_FOR_SAME_FILES: usize = 3;
 
 #[derive(Default)]
-struct Table {
+pub(super) struct ChangeTable {
     rows: Vec<Row>,
 }
 
@@ -24,61 +27,82 @@ struct Row {
     change_id: String,
     /// In Markdown.
     change: String,
-    places: BTreeSet<String>,
+    subjects: BTreeSet<Subject>,
 }
 
-/// Empty without changes.
-pub(super) fn tabulate_changes<'a>(changes: impl Iterator<Item = &'a Change>) -> String {
-    let changes: Vec<&Change> = changes.collect();
-    let edits = || changes.iter().flat_map(|change| &change.edits);
-    let tags: Vec<NewTag<'_>> = edits()
-        .flat_map(|located| find_new_tags(&located.edit))
-        .collect();
+/// The edits of a change that share a row.
+struct EditGroup<'a> {
+    main: &'a LocatedEdit,
+    subjects: BTreeSet<Subject>,
+    /// Further replacements, which only the diff shows.
+    hidden_count: usize,
+}
 
-    let mut table = Table::default();
-    for change in &changes {
-        if table.extend_row(change) {
-            continue;
+impl ChangeTable {
+    pub(super) fn new<'a>(changes: impl Iterator<Item = &'a Change>) -> Self {
+        let changes: Vec<&Change> = changes.collect();
+        let edits = || changes.iter().flat_map(|change| &change.edits);
+        let tags: Vec<NewTag<'_>> = edits()
+            .flat_map(|located| find_new_tags(&located.edit))
+            .collect();
+
+        let mut table = Self::default();
+        for change in &changes {
+            if !table.extend_row(change) {
+                table.add_change(change, &tags);
+            }
+        }
+        table
+    }
+
+    /// Empty without changes.
+    pub(super) fn to_markdown(&self) -> String {
+        if self.rows.is_empty() {
+            return String::new();
+        }
+        let mut text = "| what has changed | where |\n|---|---|\n".to_owned();
+        for row in &self.rows {
+            let _ = writeln!(text, "| {} | {} |", row.change, list_places(&row.subjects));
+        }
+        text
+    }
+
+    /// A line of Markdown for each row.
+    pub(super) fn to_lines(&self) -> Vec<String> {
+        let describe = |row: &Row| match list_places(&row.subjects).as_str() {
+            "" => row.change.clone(),
+            places => format!("{places}: {}", row.change),
+        };
+        self.rows.iter().map(describe).collect()
+    }
+
+    fn add_change(&mut self, change: &Change, tags: &[NewTag<'_>]) {
+        if change.edits.is_empty() {
+            let description = format!("see the diff {}", code_cell(&change.id));
+            self.add_row(change, &description, &BTreeSet::new());
         }
 
         let mut others = Vec::new();
-        for LocatedEdit { edit, subjects } in &change.edits {
-            for tag in find_new_tags(edit) {
-                table.add(change, &describe_new_tag(&tag, &tags), subjects);
+        for located in &change.edits {
+            for tag in find_new_tags(&located.edit) {
+                self.add_row(change, &describe_new_tag(&tag, tags), &located.subjects);
             }
-            others.extend(without_new_tags(edit, &tags).map(|edit| LocatedEdit {
-                edit,
-                subjects: subjects.clone(),
-            }));
+            others.extend(
+                without_new_tags(&located.edit, tags).map(|edit| LocatedEdit {
+                    edit,
+                    ..located.clone()
+                }),
+            );
         }
 
-        if let Some(main) = find_main_edit(change, &others) {
-            let subjects = collect_subjects(main, &others);
-            table.add(change, &describe_edits(change, main, &others), &subjects);
-        } else if change.edits.is_empty() {
-            table.add(change, &describe_change(change), &BTreeSet::new());
+        let others = combine_checks(others);
+        for group in group_into_rows(change, &others) {
+            self.add_row(change, &describe_group(change, &group), &group.subjects);
         }
     }
-    table.to_markdown()
-}
 
-/// One line of Markdown.
-pub(super) fn describe_change(change: &Change) -> String {
-    let Some(main) = find_main_edit(change, &change.edits) else {
-        return format!("see the diff {}", code_cell(&change.id));
-    };
-    let subjects = collect_subjects(main, &change.edits);
-    format!(
-        "{}: {}",
-        list_places(&subjects.iter().map(name_place).collect()),
-        add_condition(&describe_edits(change, main, &change.edits), change)
-    )
-}
-
-impl Table {
-    fn add(&mut self, change: &Change, description: &str, subjects: &BTreeSet<Subject>) {
+    fn add_row(&mut self, change: &Change, description: &str, subjects: &BTreeSet<Subject>) {
         let description = add_condition(description, change);
-        let places = subjects.iter().map(name_place);
         // That a file is written says nothing without the file.
         let may_share_row = !change.edits.iter().any(|located| located.edit.is_action());
         match self
@@ -86,11 +110,11 @@ impl Table {
             .iter_mut()
             .find(|row| may_share_row && row.change == description)
         {
-            Some(row) => row.places.extend(places),
+            Some(row) => row.subjects.extend(subjects.iter().cloned()),
             None => self.rows.push(Row {
                 change_id: change.id.clone(),
                 change: description,
-                places: places.collect(),
+                subjects: subjects.clone(),
             }),
         }
     }
@@ -102,19 +126,8 @@ impl Table {
             return false;
         };
         let subjects = change.edits.iter().flat_map(|located| &located.subjects);
-        row.places.extend(subjects.map(name_place));
+        row.subjects.extend(subjects.cloned());
         true
-    }
-
-    fn to_markdown(&self) -> String {
-        if self.rows.is_empty() {
-            return String::new();
-        }
-        let mut text = "| what has changed | where |\n|---|---|\n".to_owned();
-        for row in &self.rows {
-            let _ = writeln!(text, "| {} | {} |", row.change, list_places(&row.places));
-        }
-        text
     }
 }
 
@@ -125,67 +138,114 @@ fn add_condition(description: &str, change: &Change) -> String {
     }
 }
 
-/// An exposed key must not hide behind another edit of the same field. A new item says more than one of its fields.
-fn find_main_edit<'a>(change: &Change, edits: &'a [LocatedEdit]) -> Option<&'a LocatedEdit> {
-    edits.iter().min_by_key(|LocatedEdit { edit, subjects }| {
-        let exposes_key = subjects
-            .iter()
-            .any(|subject| change.exposes_key_by(edit, subject));
-        (!exposes_key, edit.whole_item().is_none())
-    })
-}
-
-/// The subjects of the edits that make the replacement of the `main` one.
-fn collect_subjects(main: &LocatedEdit, all: &[LocatedEdit]) -> BTreeSet<Subject> {
-    let replacement = main.edit.to_replacement();
-    all.iter()
-        .filter(|other| other.edit.to_replacement() == replacement)
-        .flat_map(|other| other.subjects.iter().cloned())
-        .collect()
-}
-
-fn describe_edits(change: &Change, main: &LocatedEdit, all: &[LocatedEdit]) -> String {
-    let is_of_checks = main.subjects.contains(&Subject::Preflight);
-    let mut text = if is_of_checks {
-        describe_edit(&combine_values(all))
-    } else {
-        describe_edit(&main.edit)
+/// Preflight checks that fail together are one edit.
+fn combine_checks(edits: Vec<LocatedEdit>) -> Vec<LocatedEdit> {
+    let Some(first) = edits
+        .first()
+        .filter(|first| first.subjects.contains(&Subject::Preflight))
+    else {
+        return edits;
     };
-    // An exit code, a flag, or that a file is written, means nothing without the command.
-    if let Some(example) = change
-        .example
-        .as_ref()
-        .filter(|_| main.edit.field.is_empty() || main.subjects.contains(&Subject::Help))
-    {
-        text = format!("{}: {text}", code_cell(example.command_without_flags()));
-    }
-    let replacements: BTreeSet<_> = all
-        .iter()
-        .map(|other| other.edit.to_replacement())
-        .collect();
-    match replacements.len() - 1 {
-        0 => text,
-        _ if is_of_checks => text,
-        count => format!("{text}, and {count} more in the diff"),
-    }
-}
 
-fn combine_values(edits: &[LocatedEdit]) -> Edit {
     let collect = |select: fn(&Edit) -> &Vec<String>| {
         let values = edits.iter().flat_map(|located| select(&located.edit));
         Vec::from_iter(values.cloned().collect::<BTreeSet<_>>())
     };
-    Edit {
+    let edit = Edit {
         field: String::new(),
         removed: collect(|edit| &edit.removed),
         added: collect(|edit| &edit.added),
+    };
+    vec![LocatedEdit {
+        edit,
+        ..first.clone()
+    }]
+}
+
+/// Each replacement gets a row, but an item of a list that is new or gone says more than its fields.
+fn group_into_rows<'a>(change: &Change, edits: &'a [LocatedEdit]) -> Vec<EditGroup<'a>> {
+    let groups = group_by_replacement(change, edits);
+    let is_item = groups
+        .iter()
+        .any(|group| group.main.edit.whole_item().is_some());
+
+    let mut rows: Vec<EditGroup<'a>> = Vec::new();
+    for group in groups {
+        let same_files = |row: &&mut EditGroup<'_>| has_files_of(row, &group);
+        let mut earlier: Vec<_> = rows
+            .iter_mut()
+            .filter(|row| is_item || same_files(row))
+            .collect();
+        let is_hidden = is_item || earlier.len() >= MAX_ROWS_FOR_SAME_FILES;
+        match earlier.last_mut() {
+            Some(row) if is_hidden => row.hidden_count += 1,
+            _ => rows.push(group),
+        }
+    }
+    rows
+}
+
+/// An exposed key comes first, then a whole item.
+fn group_by_replacement<'a>(change: &Change, edits: &'a [LocatedEdit]) -> Vec<EditGroup<'a>> {
+    let mut sorted: Vec<&LocatedEdit> = edits.iter().collect();
+    sorted.sort_by_key(|LocatedEdit { edit, subjects, .. }| {
+        let exposes_key = subjects
+            .iter()
+            .any(|subject| change.exposes_key_by(edit, subject));
+        (!exposes_key, edit.whole_item().is_none())
+    });
+
+    let mut groups: Vec<EditGroup<'a>> = Vec::new();
+    for located in sorted {
+        let replacement = located.edit.to_replacement();
+        let mut known = groups.iter_mut();
+        match known.find(|group| group.main.edit.to_replacement() == replacement) {
+            Some(group) => group.subjects.extend(located.subjects.iter().cloned()),
+            None => groups.push(EditGroup {
+                main: located,
+                subjects: located.subjects.clone(),
+                hidden_count: 0,
+            }),
+        }
+    }
+    groups
+}
+
+fn has_files_of(group: &EditGroup<'_>, other: &EditGroup<'_>) -> bool {
+    let names: BTreeSet<String> = group.subjects.iter().map(Subject::short_name).collect();
+    let mut other_subjects = other.subjects.iter();
+    other_subjects.all(|subject| names.contains(&subject.short_name()))
+}
+
+fn describe_group(change: &Change, group: &EditGroup<'_>) -> String {
+    let main = group.main;
+    let mut text = describe_edit(main);
+    // An exit code, a flag, or that a file is written, means nothing without the command.
+    let needs_command = main.edit.field.is_empty()
+        || main.edit.is_of_error()
+        || main.subjects.contains(&Subject::Help);
+    if let Some(example) = change.example.as_ref().filter(|_| needs_command) {
+        text = format!("{}: {text}", code_cell(example.command_without_flags()));
+    }
+
+    match group.hidden_count {
+        0 => text,
+        count => format!("{text}, and {count} more in the diff"),
     }
 }
 
-fn describe_edit(edit: &Edit) -> String {
+fn describe_edit(LocatedEdit { edit, error, .. }: &LocatedEdit) -> String {
     if let Some((item, is_new)) = edit.whole_item() {
         let state = if is_new { "new" } else { "gone" };
         return format!("{} is {state}", code_cell(name_field(item)));
+    }
+    if let ([old], [new]) = (&edit.removed[..], &edit.added[..]) {
+        if edit.is_of_error() {
+            return quote_changed_error(old, new);
+        }
+        if !error.is_empty() {
+            return describe_changed_outcome(old, new, error);
+        }
     }
 
     let [old, new] = shown_values(edit);
@@ -197,6 +257,15 @@ fn describe_edit(edit: &Edit) -> String {
     match name_field(&edit.field) {
         "" => values,
         field => format!("{}: {values}", code_cell(field)),
+    }
+}
+
+fn describe_changed_outcome(old: &str, new: &str, error: &str) -> String {
+    let error = quote_error(error);
+    if new == Outcome::Exited(0).to_string() {
+        format!("{old} ({error}) → {new}")
+    } else {
+        format!("{old} → {new} ({error})")
     }
 }
 
@@ -214,23 +283,6 @@ fn shown_values(edit: &Edit) -> [String; 2] {
         whole
     };
     shown.map(|text| code_cell(&truncate_to_width(&text, MAX_VALUE_WIDTH)))
-}
-
-/// Dry runs and backups have the same files in other directories.
-fn name_place(subject: &Subject) -> String {
-    if subject.is_stored() {
-        code_cell(&subject.short_name())
-    } else {
-        escape_markdown(&subject.to_string())
-    }
-}
-
-fn list_places(places: &BTreeSet<String>) -> String {
-    let mut names: Vec<String> = places.iter().take(MAX_PLACES).cloned().collect();
-    if places.len() > MAX_PLACES {
-        names.push(format!("and {} more", places.len() - MAX_PLACES));
-    }
-    names.join(", ")
 }
 
 /// Images that share their old and their new tag, as those of Kubernetes do, share a row.
@@ -278,11 +330,11 @@ mod tests {
         ];
 
         assert_eq!(
-            tabulate_changes(changes.iter()),
+            ChangeTable::new(changes.iter()).to_markdown(),
             "| what has changed | where |\n|---|---|\n\
-             | image `etcd`: `3.6.8-0` → `3.7.0-0` | `etcd.yaml`, `list` |\n\
-             | `b.test/pause:3` is gone | `list` |\n\
-             | `mode`: `a\\|b` → `iptables` | `proxy` |\n"
+             | image `etcd`: `3.6.8-0` → `3.7.0-0` | `/a/etcd.yaml`, `/b/list` |\n\
+             | `b.test/pause:3` is gone | `/b/list` |\n\
+             | `mode`: `a\\|b` → `iptables` | `/d/proxy` |\n"
         );
     }
 }

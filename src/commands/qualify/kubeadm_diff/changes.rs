@@ -29,7 +29,7 @@ pub(super) struct Change {
     /// The scenario under which the page lists it. Changes that appear together have the same one. Absent in the results of joinder 0.4.
     #[serde(default)]
     pub(super) example: Option<Example>,
-    /// "seen only if …", in Markdown.
+    /// "seen only if …" or "for example …", in Markdown.
     #[serde(default)]
     pub(super) condition: Option<String>,
     /// The ID of the change that has the same edit, if this one only adds the files of a real cluster to that.
@@ -49,13 +49,16 @@ pub(super) struct Change {
     pub(super) shown_edits: Vec<Edit>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct LocatedEdit {
     #[serde(flatten)]
     pub(super) edit: Edit,
     /// Files are without their node. Empty in the results of joinder 0.4.
     #[serde(default)]
     pub(super) subjects: BTreeSet<Subject>,
+    /// If a command ends in another way: the new error, or the old one if it now succeeds. Empty in the results of joinder 0.6 and earlier.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) error: String,
 }
 
 impl Change {
@@ -230,6 +233,7 @@ impl ChangeBuilder<'_> {
             .map(|variant| LocatedEdit {
                 edit: variant.edit.without_secrets(),
                 subjects: variant.subjects.iter().map(Subject::without_node).collect(),
+                error: variant.message.to_owned(),
             })
             .collect();
 

@@ -304,7 +304,7 @@ mod tests {
 
         report.require_acceptance("");
         assert!(report.summary().contains("changes: 1;"));
-        assert!(report.findings().contains(" | `a.conf`, `b.conf` |\n"));
+        assert!(report.findings().contains(" | `/a.conf`, `/b.conf` |\n"));
     }
 
     #[test]

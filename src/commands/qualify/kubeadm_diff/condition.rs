@@ -1,4 +1,7 @@
 //! When a change happens: the settings that all its scenarios share, and that scenarios without it lack.
+//!
+//! Scenarios often set several things at once, of which one may be the cause. So a setting only counts as a condition if a scenario
+//! without the change lacks nothing else. The others are an example.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +20,7 @@ type Names<'a> = BTreeSet<&'a SettingName>;
 /// The settings that each scenario of a change has, with the values that they have there.
 type SharedSettings<'a> = BTreeMap<&'a SettingName, BTreeSet<&'a str>>;
 
-/// A clause in Markdown that begins with "seen only if".
+/// Clauses in Markdown that begin with "seen only if" or "for example".
 pub(super) fn describe_condition(
     scenarios: &BTreeSet<&str>,
     old: &Observations,
@@ -25,20 +28,39 @@ pub(super) fn describe_condition(
 ) -> Option<String> {
     let with_change: Vec<&Observation> = scenarios.iter().map(|name| &new[*name]).collect();
     let shared = find_shared_settings(&with_change);
-    let without_change = list_comparable(scenarios, old, new);
+    let mut without_change = list_comparable(scenarios, old, new);
 
-    let names = find_proven_settings(&shared, &with_change, &without_change)
-        .or_else(|| find_rare_settings(&shared, &without_change));
-    let names = names.unwrap_or_default();
-    let mut clauses: Vec<String> = names
+    let differences = list_differences_of_twins(&shared, &with_change, &without_change);
+    let confirmed: Names<'_> = differences
+        .iter()
+        .filter(|names| names.len() == 1)
+        .flatten()
+        .copied()
+        .collect();
+    let suspected = if confirmed.is_empty() {
+        let smallest = differences.into_iter().min_by_key(Names::len);
+        smallest.or_else(|| find_rare_settings(&shared, &without_change))
+    } else {
+        None
+    };
+    let suspected = suspected.unwrap_or_default();
+
+    let named = &confirmed | &suspected;
+    without_change.retain(|other| list_lacked(&shared, other).is_disjoint(&named));
+    let circumstances = find_own_circumstances(&with_change, &without_change).unwrap_or_default();
+
+    let conditions: Vec<String> = confirmed
         .iter()
         .map(|name| describe_setting(name, &shared[name]))
         .collect();
-
-    let mut unexplained = without_change;
-    unexplained.retain(|other| list_lacked(&shared, other).is_disjoint(&names));
-    clauses.extend(find_own_circumstances(&with_change, &unexplained).unwrap_or_default());
-    (!clauses.is_empty()).then(|| format!("seen only if {}", clauses.join(" and ")))
+    let clauses: Vec<String> = [
+        join_after("seen only if", &conditions),
+        describe_example(&suspected, &shared, circumstances),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
+    (!clauses.is_empty()).then(|| clauses.join(", "))
 }
 
 fn find_shared_settings<'a>(observations: &[&'a Observation]) -> SharedSettings<'a> {
@@ -91,36 +113,44 @@ fn list_lacked<'a>(shared: &SharedSettings<'a>, observation: &Observation) -> Na
     lacked.map(|(name, _)| *name).collect()
 }
 
-/// A setting is proven to matter by two scenarios that differ in nothing else, of which only one shows the change.
-fn find_proven_settings<'a>(
+/// For each scenario without the change that lacks only a few settings of one with it, those settings.
+fn list_differences_of_twins<'a>(
     shared: &SharedSettings<'a>,
     with_change: &[&Observation],
     without_change: &[&Observation],
-) -> Option<Names<'a>> {
-    let mut proofs: Vec<Names<'a>> = Vec::new();
+) -> Vec<Names<'a>> {
+    let mut differences = Vec::new();
     for other in without_change {
         let lacked = list_lacked(shared, other);
-        let is_twin = |own: &&Observation| {
-            own.subcommand() == other.subcommand()
-                && own
-                    .settings
-                    .without(&lacked)
-                    .eq(other.settings.without(&lacked))
-        };
-        if (1..=MAX_SETTINGS).contains(&lacked.len()) && with_change.iter().any(is_twin) {
-            proofs.push(lacked);
+        if (1..=MAX_SETTINGS).contains(&lacked.len())
+            && with_change
+                .iter()
+                .any(|own| differs_only_in(&lacked, own, other))
+        {
+            differences.push(lacked);
         }
     }
+    differences
+}
 
-    // A larger difference adds nothing if it has a setting that matters by itself.
-    proofs.sort_by_key(Names::len);
-    let mut proven = Names::new();
-    for proof in proofs {
-        if proven.is_disjoint(&proof) {
-            proven.extend(proof);
-        }
-    }
-    (!proven.is_empty()).then_some(proven)
+/// What has run on the node before is no setting, and only shows in the circumstances.
+fn differs_only_in(names: &Names<'_>, one: &Observation, other: &Observation) -> bool {
+    one.subcommand() == other.subcommand()
+        && one
+            .settings
+            .without(names)
+            .eq(other.settings.without(names))
+        && list_circumstances_besides(names, one).eq(list_circumstances_besides(names, other))
+}
+
+fn list_circumstances_besides<'a>(
+    names: &'a Names<'_>,
+    observation: &'a Observation,
+) -> impl Iterator<Item = &'a str> {
+    let texts = observation.circumstances().iter();
+    texts
+        .flat_map(|text| text.split("; "))
+        .filter(|text| !names.iter().any(|name| name.is_described_by(text)))
 }
 
 /// The settings that almost no scenario without the change has.
@@ -152,6 +182,34 @@ fn find_own_circumstances(
         with_change.iter().all(has_it) && !without_change.iter().any(has_it)
     });
     (!without_change.is_empty() && (1..=MAX_SETTINGS).contains(&own.len())).then_some(own)
+}
+
+/// As in "for example with `--a`, if swap is on".
+fn describe_example(
+    names: &Names<'_>,
+    shared: &SharedSettings<'_>,
+    circumstances: Vec<String>,
+) -> Option<String> {
+    let mut inputs = Vec::new();
+    let mut facts = Vec::new();
+    for name in names {
+        let value = shared[name].first().copied().unwrap_or_default();
+        match name {
+            SettingName::Fact(clause) => facts.push(clause.clone()),
+            SettingName::Flag(flag) if value.is_empty() => inputs.push(format!("`--{flag}`")),
+            SettingName::Flag(flag) => inputs.push(code_span(&format!("--{flag}={value}"))),
+            SettingName::Field(path) => inputs.push(code_span(&format!("{path}: {value}"))),
+        }
+    }
+    facts.extend(circumstances);
+
+    let parts = [join_after("with", &inputs), join_after("if", &facts)];
+    let parts: Vec<String> = parts.into_iter().flatten().collect();
+    (!parts.is_empty()).then(|| format!("for example {}", parts.join(", ")))
+}
+
+fn join_after(beginning: &str, clauses: &[String]) -> Option<String> {
+    (!clauses.is_empty()).then(|| format!("{beginning} {}", clauses.join(" and ")))
 }
 
 fn describe_setting(name: &SettingName, values: &BTreeSet<&str>) -> String {

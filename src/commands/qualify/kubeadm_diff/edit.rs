@@ -95,10 +95,7 @@ fn compare_errors(old: &str, new: &str) -> Option<Edit> {
             * 2
             >= cause.len()
     };
-    // A wait reports its last attempt, which the deadline may or may not have cut short.
-    let is_same_wait = (reports_timeout(old) || reports_timeout(new))
-        && old.split(": ").next() == new.split(": ").next();
-    if is_same_wait || has_cause_of(old, new) || has_cause_of(new, old) {
+    if is_same_wait(old, new) || has_cause_of(old, new) || has_cause_of(new, old) {
         return None;
     }
 
@@ -108,6 +105,12 @@ fn compare_errors(old: &str, new: &str) -> Option<Edit> {
         removed,
         added,
     })
+}
+
+/// A wait reports its last attempt, which the deadline may or may not have cut short.
+pub(super) fn is_same_wait(old_error: &str, new_error: &str) -> bool {
+    (reports_timeout(old_error) || reports_timeout(new_error))
+        && old_error.split(": ").next() == new_error.split(": ").next()
 }
 
 /// Temporary paths and ports would give the change another ID in each run.
@@ -192,8 +195,7 @@ impl Edit {
     /// The same for `a/etcd:1` to `a/etcd:2`, and for `b/etcd:1` to `b/etcd:2`.
     pub(super) fn to_replacement(&self) -> Replacement {
         // An error also has the names of its scenario.
-        let counts =
-            |word: &&str| self.field != ERROR_FIELD || word.chars().all(char::is_alphabetic);
+        let counts = |word: &&str| !self.is_of_error() || word.chars().all(char::is_alphabetic);
         let mut words: [Vec<String>; 2] = self.replaced_words().map(|words| {
             words
                 .into_iter()
@@ -225,6 +227,10 @@ impl Edit {
             let words = growth.iter().filter(|(_, count)| count.signum() == sign);
             words.map(|(word, _)| *word).collect()
         })
+    }
+
+    pub(super) fn is_of_error(&self) -> bool {
+        self.field == ERROR_FIELD
     }
 
     /// The line `--- FILE` of `kubeadm upgrade diff` looks like a flag, but is not a field.

@@ -5,6 +5,7 @@
 //! `cluster_steps.rs` adds observations from real clusters.
 
 mod accepted;
+mod binary_check;
 mod block_header;
 mod change_diff;
 mod change_table;
@@ -16,6 +17,7 @@ mod coverage;
 mod difference;
 mod edit;
 mod error;
+mod error_text;
 mod example;
 mod expand;
 mod field_path;
@@ -29,13 +31,16 @@ mod observation;
 mod observe;
 mod pairs;
 mod placeholders;
+mod places;
 mod problems;
+mod progress;
 mod record;
 mod reduce;
 mod release;
 mod repeat;
 mod report;
 mod requests;
+mod rewording;
 mod run;
 mod scenario;
 mod scenario_runner;
@@ -47,6 +52,7 @@ mod suite;
 mod tests;
 
 pub(crate) use accepted::AcceptedChanges;
+pub(crate) use binary_check::{BinaryCheck, OLDEST_COMPARED_MINOR};
 pub(crate) use changed_lines::ChangedLines;
 pub(super) use cluster_steps::{StepRecorder, steps_path};
 pub(crate) use error::DiffError;

@@ -131,9 +131,14 @@ fn find_lost_value(observation: &Observation, _: &Observations) -> Vec<String> {
         .filter(|(subject, _)| !matches!(subject, Subject::Object(name) if name == STORED_CONFIG))
         .flat_map(|(_, fields)| fields.values())
         .any(|values| contains_in_order(&values.join(" "), expected));
-    Vec::from_iter(
-        (!has_arrived).then(|| format!("no file or object gets {}", expected.join(", then "))),
-    )
+    match &expected[..] {
+        _ if has_arrived => Vec::new(),
+        [value] => vec![format!("the given value {value} reaches no file or object")],
+        values => vec![format!(
+            "no file or object has the given values in their order: {}",
+            values.join(", then ")
+        )],
+    }
 }
 
 fn contains_in_order(text: &str, parts: &[String]) -> bool {

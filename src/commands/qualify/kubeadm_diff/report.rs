@@ -8,12 +8,13 @@ use joinder_model::text::markdown::{code_block, code_span, escape_markdown, fold
 use serde::{Deserialize, Serialize};
 
 use super::accepted::AcceptedChanges;
-use super::change_table::{describe_change, tabulate_changes};
+use super::change_table::ChangeTable;
 use super::changes::{Change, find_changes};
 use super::coverage::Reach;
 use super::example::Example;
 use super::observation::{BuildResults, Observation, Observations, Outcome};
 use super::problems::{Affected, Problem, find_problems};
+use super::rewording::{Rewording, find_rewordings, tabulate_rewordings};
 use super::store;
 use crate::runner::Conclusion;
 
@@ -62,6 +63,9 @@ pub(crate) struct DiffReport {
     step_count: usize,
     pub(super) changes: Vec<Change>,
     problems: Vec<Problem>,
+    /// Absent in the results of joinder 0.6 and earlier.
+    #[serde(default)]
+    rewordings: Vec<Rewording>,
     /// The scenarios without a result, by the reason.
     undecided: BTreeMap<String, Vec<String>>,
     untried: BTreeSet<String>,
@@ -115,6 +119,7 @@ impl DiffReport {
             compared_names,
             changes: find_changes(&old.observations, &new.observations, &[]),
             problems: find_problems(&old.observations, &new.observations),
+            rewordings: find_rewordings(&old.observations, &new.observations),
             undecided,
             untried: new.untried.clone(),
             ..Self::default()
@@ -213,13 +218,14 @@ impl DiffReport {
 
         let mut changes: Vec<&Change> = self.unaccepted_changes().collect();
         changes.sort_by_key(|change| (!change.exposes_private_key(), !change.is_new_failure()));
-        for change in changes.iter().take(MAX_CHANGES_AT_TOP) {
-            lines.push(format!("**Not accepted**: {}", describe_change(change)));
+        let rows = ChangeTable::new(changes.into_iter()).to_lines();
+        for row in rows.iter().take(MAX_CHANGES_AT_TOP) {
+            lines.push(format!("**Not accepted**: {row}"));
         }
-        if changes.len() > MAX_CHANGES_AT_TOP {
+        if rows.len() > MAX_CHANGES_AT_TOP {
             lines.push(format!(
-                "**Not accepted**: {} more changes",
-                changes.len() - MAX_CHANGES_AT_TOP
+                "**Not accepted**: {} more, in the table below",
+                rows.len() - MAX_CHANGES_AT_TOP
             ));
         }
         lines
@@ -247,12 +253,14 @@ impl DiffReport {
         {
             let _ = write!(text, "; not accepted: {}", self.count_unaccepted_changes());
         }
-        if !self.undecided.is_empty() {
-            let _ = write!(
-                text,
-                "; scenarios without a result: {}",
-                self.count_undecided()
-            );
+        for (name, count) in [
+            ("fixed problems", self.problems_of(Affected::Old).count()),
+            ("reworded errors", self.rewordings.len()),
+            ("scenarios without a result", self.count_undecided()),
+        ] {
+            if count > 0 {
+                let _ = write!(text, "; {name}: {count}");
+            }
         }
         text
     }
@@ -271,7 +279,7 @@ impl DiffReport {
             ),
             section(
                 "Changes of kubeadm",
-                &(tabulate_changes(self.open_changes())
+                &(ChangeTable::new(self.open_changes()).to_markdown()
                     + &folded(
                         "Their diffs and scenarios",
                         &self.list_changes(self.open_changes()),
@@ -299,6 +307,10 @@ impl DiffReport {
         let untried: Vec<String> = self.untried.iter().map(|name| code_span(name)).collect();
         [
             folded("Accepted changes of kubeadm", &self.list_changes(accepted)),
+            folded(
+                "Reworded errors, which need no acceptance",
+                &tabulate_rewordings(&self.rewordings),
+            ),
             folded(
                 "Fixed problems of kubeadm",
                 &self.list_problems(Affected::Old),

@@ -7,7 +7,6 @@ use futures_util::future::{join, join_all};
 use joinder_containers::engine::ContainerEngine;
 use joinder_containers::image::cache_key;
 use joinder_system::stop::Stop;
-use semver::Version;
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
 
@@ -18,6 +17,7 @@ use super::example::ScenarioId;
 use super::expand::Expander;
 use super::help::{CommandHelp, Commands};
 use super::observation::{BuildResults, Observation, Observations, Outcome, Subject};
+use super::progress::Progress;
 use super::reduce::reduce_examples;
 use super::repeat::{Repetition, repeat_scenario};
 use super::report::DiffReport;
@@ -38,10 +38,11 @@ pub(crate) struct DiffRunner<'a> {
     pub(crate) stop: &'a Stop,
     /// Where the results of each build are stored.
     pub(crate) directory: &'a Path,
+    /// Those of other comparisons, which may have the results of a build too.
+    pub(crate) other_directories: Vec<PathBuf>,
     pub(crate) own_config: Option<&'a Path>,
     pub(crate) changed_lines: Option<&'a ChangedLines>,
-    /// Whether the binaries also have to work in a real cluster.
-    pub(crate) has_cluster: bool,
+    pub(crate) show_message: &'a dyn Fn(&str),
 }
 
 impl DiffRunner<'_> {
@@ -50,12 +51,13 @@ impl DiffRunner<'_> {
         old: &KubeadmBuild,
         new: &KubeadmBuild,
     ) -> Result<DiffReport, DiffError> {
-        let for_new = self.provide_results(new, self.changed_lines.is_some());
+        let progress = Progress::start(self.show_message);
+        let for_new = self.provide_results(new, self.changed_lines.is_some(), &progress);
         let (old_results, new_results) = if old.id == new.id {
             (None, for_new.await?)
         } else {
             // Neither is dropped if the other fails, because each has containers to remove.
-            let (old, new) = join(self.provide_results(old, false), for_new).await;
+            let (old, new) = join(self.provide_results(old, false, &progress), for_new).await;
             (Some(old?), new?)
         };
 
@@ -97,34 +99,6 @@ impl DiffRunner<'_> {
         Profile::read(directory.path(), self.stop).await.map(drop)
     }
 
-    /// Returns the version of the user's binary, if the build has one. Fails if that is no kubeadm for this version of Kubernetes.
-    pub(crate) async fn check_binary(
-        &self,
-        build: &KubeadmBuild,
-        kubernetes: &Version,
-    ) -> Result<Option<Version>, DiffError> {
-        let Some(path) = build.kubeadm.clone() else {
-            return Ok(None);
-        };
-        match self.session_spec(build).run(Session::read_version).await {
-            Ok(version) if version.major == 0 => Err(DiffError::NoStamp { path }),
-            Ok(version) => match advise_on_mismatch(&version, kubernetes, self.has_cluster) {
-                None => Ok(Some(version)),
-                Some(advice) => Err(DiffError::WrongVersion {
-                    path,
-                    actual: version.to_string(),
-                    expected: kubernetes.to_string(),
-                    advice,
-                }),
-            },
-            Err(DiffError::Prepare { output, .. }) => Err(DiffError::NotKubeadm {
-                path,
-                reason: output.lines().next().unwrap_or_default().to_owned(),
-            }),
-            Err(error) => Err(error),
-        }
-    }
-
     async fn reduce_examples(
         &self,
         report: &mut DiffReport,
@@ -156,17 +130,25 @@ impl DiffRunner<'_> {
         &self,
         build: &KubeadmBuild,
         needs_coverage: bool,
+        progress: &Progress<'_>,
     ) -> Result<BuildResults, DiffError> {
         let spec = self.session_spec(build);
         let inputs = suite::parse(INPUTS)?;
-        let path = self.results_path(build).await?;
+        let file_name = self.name_results_file(build).await?;
+        let path = self.directory.join(&file_name);
 
-        let mut results = if let Ok(stored) = store::load::<BuildResults>(&path)
-            && (stored.coverage.is_some() || !needs_coverage)
-        {
+        let other_paths = self
+            .other_directories
+            .iter()
+            .map(|other| other.join(&file_name));
+        let stored = std::iter::once(path.clone())
+            .chain(other_paths)
+            .filter_map(|path| store::load::<BuildResults>(&path).ok())
+            .find(|stored| stored.coverage.is_some() || !needs_coverage);
+        let mut results = if let Some(stored) = stored {
             stored
         } else {
-            let results = run_built_in_scenarios(&spec, &inputs, needs_coverage).await?;
+            let results = run_built_in_scenarios(&spec, &inputs, needs_coverage, progress).await?;
             store_if_complete(&path, &results)
                 .map_err(|source| DiffError::WriteFile { path, source })?;
             results
@@ -179,9 +161,10 @@ impl DiffRunner<'_> {
                 commands: &Commands::new(),
             };
             let scenarios = expander.expand_file(OWN_CONFIG_SUITES)?;
+            progress.expect_scenarios(scenarios.len());
             results
                 .observations
-                .extend(run_in_container(&spec, &scenarios, None).await?);
+                .extend(run_in_container(&spec, &scenarios, None, progress).await?);
             let dry_runs = scenarios.iter().filter(|scenario| scenario.is_dry_run());
             results.own_dry_runs = dry_runs.map(Scenario::name).collect();
         }
@@ -189,7 +172,7 @@ impl DiffRunner<'_> {
     }
 
     /// Results only count for the same scenarios, and for the same kind of machine, which preflight checks describe.
-    async fn results_path(&self, build: &KubeadmBuild) -> Result<PathBuf, DiffError> {
+    async fn name_results_file(&self, build: &KubeadmBuild) -> Result<String, DiffError> {
         let engine = self.engine.info().await?;
         let mut parts = vec![
             OBSERVER_VERSION,
@@ -200,33 +183,7 @@ impl DiffRunner<'_> {
         ];
         parts.extend(HOST_FACTS.iter().chain(&SUITE_FILES).map(|(_, yaml)| *yaml));
         parts.extend(SCRIPTS.map(|(_, script)| script));
-        Ok(self
-            .directory
-            .join(format!("kubeadm-{:.16}.json.gz", cache_key(&parts))))
-    }
-}
-
-/// `None` if they fit. In a cluster, a build of the next minor version does while that has no release, and so no node image.
-pub(super) fn advise_on_mismatch(
-    kubeadm: &Version,
-    kubernetes: &Version,
-    has_cluster: bool,
-) -> Option<String> {
-    let minor = kubeadm.minor;
-    let is_unreleased = kubeadm.patch == 0 && !kubeadm.pre.is_empty();
-    match minor.checked_sub(kubernetes.minor) {
-        Some(0) => None,
-        Some(_) if !has_cluster => None,
-        Some(1) if is_unreleased => None,
-        // kubeadm refuses to upgrade such a cluster.
-        Some(_) if is_unreleased => Some(format!(
-            "name release/latest-1.{}, or use --quick --no-cluster",
-            minor - 1
-        )),
-        None if !kubeadm.pre.is_empty() => Some(format!(
-            "name v1.{minor}, or if the branch is newer than that, run `git fetch --tags` for Kubernetes' own repository and build it again"
-        )),
-        _ => Some(format!("name v1.{minor}")),
+        Ok(format!("kubeadm-{:.16}.json.gz", cache_key(&parts)))
     }
 }
 
@@ -234,6 +191,7 @@ async fn run_built_in_scenarios(
     spec: &SessionSpec<'_>,
     inputs: &Inputs,
     needs_coverage: bool,
+    progress: &Progress<'_>,
 ) -> Result<BuildResults, DiffError> {
     let counters = needs_coverage.then(tempfile::tempdir).transpose()?;
     let counters = counters.as_ref().map(TempDir::path);
@@ -243,6 +201,7 @@ async fn run_built_in_scenarios(
         commands: &commands,
     };
     let files = expander.expand_built_in()?;
+    progress.expect_scenarios(files.iter().map(Vec::len).sum());
 
     let mut results = BuildResults {
         observations: commands
@@ -254,7 +213,7 @@ async fn run_built_in_scenarios(
     };
     let runs = files
         .iter()
-        .map(|scenarios| run_in_container(spec, scenarios, counters));
+        .map(|scenarios| run_in_container(spec, scenarios, counters, progress));
     for observations in join_all(runs).await {
         results.observations.extend(observations?);
     }
@@ -278,6 +237,7 @@ async fn run_in_container(
     spec: &SessionSpec<'_>,
     scenarios: &[Scenario],
     coverage_directory: Option<&Path>,
+    progress: &Progress<'_>,
 ) -> Result<Observations, DiffError> {
     let _slot = CONTAINER_SLOTS.acquire().await;
     spec.run(async |session| {
@@ -286,6 +246,7 @@ async fn run_in_container(
         for scenario in scenarios {
             let (observation, _record) = runner.run(scenario).await?;
             observations.insert(scenario.name(), observation);
+            progress.finish_scenario();
         }
         if let Some(directory) = coverage_directory {
             session.download_coverage(directory).await?;

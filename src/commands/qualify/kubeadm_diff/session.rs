@@ -31,6 +31,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_mins(10);
 const NAME_SUFFIX_LENGTH: usize = 8;
 
 /// A node image, and the kubeadm that replaces the image's.
+#[derive(Default)]
 pub(crate) struct KubeadmBuild {
     pub(crate) image: String,
     pub(crate) kubeadm: Option<PathBuf>,

@@ -14,6 +14,20 @@ pub(super) enum SettingName {
     Fact(String),
 }
 
+impl SettingName {
+    /// Whether a circumstance of a scenario says that this is set. One such as `` `A.b: {"c":1}` `` sets all fields below its path.
+    pub(super) fn is_described_by(&self, circumstance: &str) -> bool {
+        let text = circumstance.replace('`', "");
+        match self {
+            Self::Fact(clause) => *clause == text,
+            Self::Field(path) => text
+                .split_once(": ")
+                .is_some_and(|(parent, _value)| path.starts_with(parent)),
+            Self::Flag(_) => false,
+        }
+    }
+}
+
 /// A fact and a switch have an empty value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "SettingList", into = "SettingList")]

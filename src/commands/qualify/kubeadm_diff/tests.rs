@@ -2,6 +2,7 @@
 
 mod conditions;
 mod one_edit;
+mod rows;
 
 use std::fs;
 use std::path::Path;
@@ -10,6 +11,7 @@ use semver::Version;
 use serde_json::json;
 
 use super::accepted::AcceptedChanges;
+use super::binary_check::advise_on_mismatch;
 use super::expand::Expander;
 use super::help::{CommandHelp, Commands};
 use super::observation::BuildResults;
@@ -17,7 +19,6 @@ use super::observe::Observer;
 use super::record::{File, Record};
 use super::release::Release;
 use super::report::{DiffReport, Gate, GateScope};
-use super::run::advise_on_mismatch;
 use super::scenario::{EMPTY_STATE, Scenario};
 use super::store;
 use super::suite::{self, INPUTS, Inputs, OWN_CONFIG_SUITES, SUITE_FILES, Suite};
@@ -342,7 +343,7 @@ fn a_setting_must_arrive_in_order_keep_its_effect_and_equal_its_flag() {
     for (written, expected) in [
         (
             ["a", "aa, zz", "aa, zz"],
-            "no file or object gets zz, then aa",
+            "the given values in their order: zz, then aa",
         ),
         (["a", "a", "zz, aa"], "has lost its effect on /etcd.yaml"),
         (["a", "zz", "zz, aa"], "a field and its flag differ"),
@@ -706,13 +707,17 @@ fn a_stored_report_has_no_secret() {
 
 #[test]
 fn the_results_and_the_accepted_changes_of_a_release_still_count() {
-    for release in ["870258d0", "ec4a185b"] {
+    for (release, change) in [
+        ("870258d0", "X-Remote-Grope"),
+        ("ec4a185b", "X-Remote-Grope"),
+        ("624590a8", "kubeadm:cluster-admins"),
+    ] {
         let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released");
-        assert_stored_change_is_accepted(&releases.join(release).join("qualify"));
+        assert_stored_change_is_accepted(&releases.join(release).join("qualify"), change);
     }
 }
 
-fn assert_stored_change_is_accepted(directory: &Path) {
+fn assert_stored_change_is_accepted(directory: &Path, change: &str) {
     let read = |name: &str| fs::read_to_string(directory.join(name)).expect(name);
     let [old, new] = ["kubeadm-old.json.gz", "kubeadm-new.json.gz"]
         .map(|name| store::load(&directory.join(name)).expect(name));
@@ -722,7 +727,7 @@ fn assert_stored_change_is_accepted(directory: &Path) {
     for mut report in [stored, DiffReport::new(&old, &new)] {
         report.require_acceptance("");
         assert_eq!(report.conclusion(), Conclusion::Failed);
-        assert!(report.findings().contains("X-Remote-Grope"));
+        assert!(report.findings().contains(change));
 
         report.require_acceptance(&read("kubeadm-changes.diff"));
         assert_eq!(
@@ -841,6 +846,7 @@ fn a_branch_fits_the_release_that_it_follows() {
         ("1.37.1", true, Some("name v1.37")),
         ("1.37.1", false, None),
         ("1.35.1", false, Some("name v1.35")),
+        ("1.31.4", false, Some("name v1.31, and leave out --quick")),
     ] {
         let actual = advise_on_mismatch(
             &stamp.parse().expect("a version"),

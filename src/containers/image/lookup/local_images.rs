@@ -12,7 +12,7 @@ use crate::image::default_versions::{
     self, CLUSTER_API_REPOSITORY, ETCD_IMAGE_KIND, NODE_IMAGE_KIND,
 };
 use crate::image::error::{EngineContext, ImageError};
-use crate::image::name::{derived_node_image_name, repository, version_in_tag};
+use crate::image::name::{derived_node_image_name, is_local_name, repository, version_in_tag};
 use crate::image::session::Session;
 use crate::image::version::{Version, VersionRequest};
 
@@ -253,12 +253,15 @@ pub(crate) async fn get_named_image(session: Session<'_>, name: &str) -> Result<
     match pull_if_missing(session, name).await {
         Err(ImageError::Pull { reason, .. }) => {
             let alternative = suggest_other_image(session.engine).await?;
+            let remedy = if is_local_name(name) {
+                "build or load that image"
+            } else {
+                "if the registry needs a login, run `docker login` for it"
+            };
             Err(ImageError::Missing {
                 description: format!("image {name:?}"),
                 reason: Some(format!("it cannot be pulled: {reason}")),
-                hint: format!(
-                    "check the name; if the registry needs a login, run `docker login` for it; or {alternative}"
-                ),
+                hint: format!("check the name; {remedy}; or {alternative}"),
             })
         }
         result => result,

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use crate::engine::{ContainerEngine, EngineError, EngineErrorKind, Image, PullProgress};
 use crate::image::error::{EngineContext, ImageError};
 use crate::image::host;
-use crate::image::name::without_digest;
+use crate::image::name::{is_local_name, without_digest};
 use crate::image::session::Session;
 use joinder_system::wait::pause;
 
@@ -33,6 +33,12 @@ pub(crate) async fn pull_if_missing(session: Session<'_>, name: &str) -> Result<
         return Ok(image);
     }
 
+    if is_local_name(name) {
+        return Err(ImageError::Pull {
+            image: name.to_owned(),
+            reason: "names that begin with joinder/ are only for images that are built here".into(),
+        });
+    }
     pull_with_retries(session, name).await?;
 
     let image = find_image(session.engine, name).await?;

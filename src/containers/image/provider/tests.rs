@@ -280,3 +280,21 @@ async fn a_failed_search_for_a_fallback_does_not_hide_the_failed_pull() {
     let error = result.unwrap_err().to_string();
     assert!(error.contains("it cannot pull"), "{error}");
 }
+
+#[tokio::test]
+async fn a_name_of_joinders_own_images_is_never_pulled() {
+    for (name, is_pulled) in [
+        ("joinder/node:mine", false),
+        ("docker.io/joinder/release:v1.37.3", false),
+        ("index.docker.io/joinder/variant@sha256:00", false),
+        ("mirror.example/joinder/node:mine", true),
+        ("joinder-fan/node:mine", true),
+    ] {
+        let machine = NewMachine::with_registry(&[name]);
+
+        let result = machine.provider().named_image(name).await;
+
+        assert_eq!(result.is_ok(), is_pulled, "{name}");
+        assert_eq!(machine.pulls_and_builds().len(), usize::from(is_pulled));
+    }
+}

@@ -9,8 +9,8 @@
   config: with-endpoint
   hostFacts: certs
   with: &other-kubeconfigs
-  - {given: KUBECONFIG names another file, setup: mv /etc/kubernetes/admin.conf own.conf && export KUBECONFIG=/srv/own.conf}
-  - {given: the kubeconfig is in ~/.kube, setup: mkdir .kube && mv /etc/kubernetes/admin.conf .kube/config && export HOME=/srv}
+  - {given: KUBECONFIG names another file; admin.conf is missing, setup: mv /etc/kubernetes/admin.conf own.conf && export KUBECONFIG=/srv/own.conf}
+  - {given: the kubeconfig is in ~/.kube; admin.conf is missing, setup: mkdir .kube && mv /etc/kubernetes/admin.conf .kube/config && export HOME=/srv}
   - &no-route {given: the node has no default route, setup: default_route}
   - &two-runtimes {given: the node also has a socket of CRI-O, setup: add_second_runtime}
   - {given: the host name has changed, setup: hostname renamed}

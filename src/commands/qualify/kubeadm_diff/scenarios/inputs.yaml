@@ -316,7 +316,7 @@ variations:
     setup: export ACTIVE_SERVICES='systemd-resolved firewalld'
   - given: HTTPS_PROXY and no_proxy are set
     setup: export HTTPS_PROXY=http://127.0.0.1:3128 no_proxy=192.0.2.0/24,.example.test
-  - given: the host name has capital letters
+  - given: the host name has changed; the host name has capital letters
     setup: hostname UPPER.Example.Test
   - given: the node also has a socket of CRI-O
     setup: add_second_runtime

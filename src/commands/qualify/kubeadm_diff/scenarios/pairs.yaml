@@ -46,7 +46,7 @@
   - - set: {Cluster.kubernetesVersion: $PREVIOUS}
   - - set: {Init.nodeRegistration.name: own.example.test}
     - args: --node-name=own
-    - {given: the host name has capital letters, setup: hostname UPPER}
+    - {given: the host name has changed; the host name has capital letters, setup: hostname UPPER}
   - - set: {Init.nodeRegistration.kubeletExtraArgs: [{name: hostname-override, value: other}, {name: node-ip, value: "192.0.2.11,2001:db8::11"}]}
   - - set: {Init.nodeRegistration.taints: []}
     - set: {Init.nodeRegistration.taints: &taints [{key: own, value: a, effect: NoExecute}]}

@@ -80,7 +80,7 @@ fn a_configuration_with_many_settings_is_named_by_its_description() {
     let row = describe(suites, &[false, true, true]);
 
     assert!(
-        row.contains(", seen only if kubeadm.yaml has the API version v1beta3 |"),
+        row.contains(", for example if kubeadm.yaml has the API version v1beta3 |"),
         "{row}"
     );
 }
@@ -94,7 +94,40 @@ fn a_flag_that_other_scenarios_have_too_is_not_the_whole_condition() {
     let row = describe(suites, &[false, false, false, true]);
 
     assert!(
-        row.contains("is passed and nearly nothing in kubeadm.yaml has its default |"),
+        row.contains("is passed, for example if nearly nothing in kubeadm.yaml has its default |"),
         "{row}"
     );
+}
+
+#[test]
+fn settings_that_only_appear_together_are_an_example() {
+    for (variation, expected) in [
+        (
+            "{set: {Cluster.controlPlaneEndpoint: 'a.test:1'}, given: the kubeconfigs are missing, setup: a}",
+            ", for example with `ClusterConfiguration.controlPlaneEndpoint: a.test:1`, if the kubeconfigs are missing |",
+        ),
+        (
+            "{given: the host name has changed; the host name has capital letters, setup: a}",
+            ", for example if the host name has capital letters and the host name has changed |",
+        ),
+    ] {
+        let row = describe(
+            &format!("- {{run: [init], with: [{variation}]}}"),
+            &[false, true],
+        );
+
+        assert!(row.contains(expected), "{row}");
+    }
+}
+
+#[test]
+fn a_scenario_on_another_node_confirms_no_condition() {
+    let suites = "
+- {run: [init], save: initialized}
+- {from: initialized, run: [reset --force]}
+- run: [reset]";
+
+    let row = describe(suites, &[false, true, false]);
+
+    assert!(row.contains(", for example with `--force` |"), "{row}");
 }

@@ -1,0 +1,198 @@
+//! The flags of `joinder qualify`, and what follows from them alone.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use semver::Version;
+
+use super::arg_parsers::{Partition, parse_duration, parse_version};
+use super::args::{CountAs, inconclusive_policy};
+use super::placement::{Placement, PlacementArgs, is_stream};
+use super::qualify_kubeadm::QuickArgs;
+use super::{Exit, Failure, OutputFormat, UsageError};
+use crate::qualify::{self, Candidate, ComparisonFolder, Test, VersionPair};
+use crate::runner::{ClusterOptions, Conclusion, check_program_files, decide_exit_code};
+use joinder_model::workflow::DurationSpec;
+
+const IMAGE_HELP: &str =
+    "Test this node image, which has the version in question [default: the release]";
+
+const AFTER_HELP: &str = "\
+Compares what the two builds of kubeadm write and send. Then runs the most valuable tests first: joins, unusual clusters, upgrades, known bugs, faults, recovery. Each release gets the etcd that its \
+kubeadm installs. If you call it again, it continues where it stopped. docs/guides/qualify.md explains the page.
+
+--image, --kubeadm, --kubelet and --etcd name the build in question. The other options for clusters apply to both sides.
+
+Exit codes: 0 no new problem in the tests that have run, 100 a new problem, damage, or a change that is not accepted, 102 no test has finished, a test is inconclusive, a failure \
+is unexplained in both versions or not compared yet, a ledger is damaged, the comparison of kubeadm is missing or incomplete, or with --merge a part is missing.
+
+Examples:
+  joinder qualify v1.37 --against v1.36
+  joinder qualify v1.37 --kubeadm ./kubeadm --against v1.37 --quick
+  joinder qualify v1.37 --image my/node:fix --against v1.37
+  joinder qualify v1.37 --against v1.36 --on kubernetes --parts 20
+  joinder qualify v1.37 --against v1.36 --part 1/4 --artifacts part-1
+  joinder qualify v1.37 --against v1.36 --merge part-*/rounds.jsonl
+  joinder qualify --list";
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+#[command(mut_arg("image", |arg| arg.help(IMAGE_HELP).value_parser(NonEmptyStringValueParser::new())))]
+pub(super) struct QualifyArgs {
+    /// The version of Kubernetes in question, as in v1.37.0, ci/latest, or v1.37 for its newest patch release
+    #[arg(value_name = "VERSION", value_parser = parse_version, required_unless_present = "list", requires = "against")]
+    pub(super) new: Option<String>,
+    /// The version that it is compared with
+    #[arg(long, value_name = "VERSION", value_parser = parse_version, required_unless_present = "list", requires = "new")]
+    pub(super) against: Option<String>,
+    #[command(flatten)]
+    pub(super) cluster: ClusterOptions,
+    /// Compare with this node image, which has the version of --against [default: the release]
+    #[arg(long, value_name = "IMAGE", value_parser = NonEmptyStringValueParser::new())]
+    pub(super) against_image: Option<String>,
+    /// Compare with this kubeadm [default: that of the image]
+    #[arg(long, value_name = "PATH")]
+    against_kubeadm: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) quick: QuickArgs,
+    /// Start no more tests after this time, which includes pulling and building images [default: run all tests]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub(super) budget: Option<DurationSpec>,
+    /// Run only this part of the tests, as in 2/6, chosen by position; --part balances the parts
+    #[arg(long, value_name = "PART/PARTS", conflicts_with = "part", hide = true)]
+    partition: Option<Partition>,
+    /// Folder for the page, the ledger and the logs [default: ./_artifacts/qualify-VERSION, or qualify-VERSION-custom with your own build]
+    #[arg(long, value_name = "DIR")]
+    pub(super) artifacts: Option<PathBuf>,
+    /// Run nothing, and print the page of these ledgers, which other machines have written
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["partition", "part", "on", "artifacts", "dry_run", "list"])]
+    pub(super) merge: Vec<PathBuf>,
+    /// What an inconclusive or incomplete comparison counts as [default: exit code 102, but 0 if the budget has only kept tests from starting]
+    #[arg(long, value_name = "RESULT")]
+    inconclusive: Option<CountAs>,
+    /// Print what would be compared and which tests have a result, and touch nothing
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// List the tests, the most valuable first, and touch nothing
+    #[arg(long, conflicts_with = "dry_run")]
+    pub(super) list: bool,
+    /// Output format of the list [default: a table on a terminal, else names]
+    #[arg(long, short, requires = "list")]
+    output: Option<OutputFormat>,
+    #[command(flatten)]
+    pub(super) placement: PlacementArgs,
+}
+
+impl QualifyArgs {
+    /// The new and the old side.
+    pub(super) fn candidates(&self, versions: VersionPair<'_>) -> [Candidate; 2] {
+        [
+            Candidate::new(format!("v{}", versions.new), self.cluster.clone()),
+            Candidate::new(format!("v{}", versions.old), self.old_cluster()),
+        ]
+    }
+
+    pub(super) fn has_own_build(&self) -> bool {
+        self.cluster.has_own_build() || self.old_cluster().has_own_build()
+    }
+
+    pub(super) fn names_an_image(&self) -> bool {
+        self.cluster.image.is_some() || self.against_image.is_some()
+    }
+
+    pub(super) fn check_images_are_pinned(&self) -> Result<(), UsageError> {
+        self.placement
+            .check_image_is_pinned(self.cluster.image.as_deref())?;
+        self.placement
+            .check_image_is_pinned(self.against_image.as_deref())
+    }
+
+    fn old_cluster(&self) -> ClusterOptions {
+        ClusterOptions {
+            image: self.against_image.clone(),
+            kubeadm: self.against_kubeadm.clone(),
+            ..self.cluster.without_own_build()
+        }
+    }
+
+    pub(super) fn input_files(&self) -> impl Iterator<Item = &Path> {
+        self.cluster
+            .input_files()
+            .chain(self.against_kubeadm.as_deref())
+    }
+
+    /// Of the processes that share the tests, only the first compares kubeadm without a cluster.
+    pub(super) fn is_first_part(&self, placement: &Placement) -> bool {
+        placement.part().is_none_or(|part| part.number() == 1)
+            && self
+                .partition
+                .is_none_or(|partition| !partition.select(vec![()]).is_empty())
+    }
+
+    /// Each test reads these files again, in a process of its own.
+    pub(super) fn check_input_files(&self) -> Result<(), Failure> {
+        if let Some(path) = self.input_files().find(|path| is_stream(path)) {
+            let message = format!(
+                "{} can be read only once, but each test reads it; save it as a file",
+                path.display()
+            );
+            return Err(UsageError(message).into());
+        }
+        check_program_files(&self.old_cluster())?;
+        Ok(check_program_files(&self.cluster)?)
+    }
+
+    pub(super) fn time_limit(&self) -> Duration {
+        self.budget.map_or(Duration::MAX, DurationSpec::duration)
+    }
+
+    pub(super) fn exit_code(&self, conclusions: Vec<Conclusion>) -> Exit {
+        decide_exit_code(conclusions, inconclusive_policy(self.inconclusive)).into()
+    }
+
+    pub(super) fn list_format(&self) -> OutputFormat {
+        self.output.unwrap_or_else(OutputFormat::default_for_stdout)
+    }
+
+    /// The tests that this process is responsible for. `role` says whether it runs all of them, or shares them with
+    /// other processes.
+    pub(super) fn load_tests(
+        &self,
+        versions: Option<VersionPair<'_>>,
+        role: &Placement,
+    ) -> Result<Vec<Test>, Failure> {
+        let durations = self.placement.load_durations_of_qualification()?;
+        if self.quick.quick {
+            return self.quick.load_tests(&self.cluster, &durations);
+        }
+
+        let mut tests = qualify::load_tests(versions, &self.cluster, &durations)?;
+
+        let is_work_divided = !matches!(role, Placement::Here)
+            || self.partition.is_some()
+            || self.placement.asks_for_jobs();
+        if is_work_divided {
+            // A test that compares durations needs a machine to itself. It is repeated less often, so that the others
+            // wait less.
+            qualify::limit_timed_rounds(&mut tests);
+        }
+        // `--partition` selects tests by their position in the list.
+        if let Some(partition) = self.partition {
+            tests = partition.select(tests);
+        }
+        // `--part` and pods select them by their durations, so that all shares take about equally long.
+        if let Some(part) = role.part() {
+            tests = qualify::select_part(&tests, part);
+        }
+        Ok(tests)
+    }
+
+    pub(super) fn folder(&self, new_version: &Version) -> ComparisonFolder {
+        match &self.artifacts {
+            Some(path) => ComparisonFolder::new(path.clone()),
+            None => ComparisonFolder::by_default(new_version, self.has_own_build()),
+        }
+    }
+}

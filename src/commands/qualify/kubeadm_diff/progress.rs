@@ -1,0 +1,78 @@
+//! Says now and then how many scenarios have run, and how long the others will take.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Counts the scenarios of both builds.
+pub(super) struct Progress<'a> {
+    show_message: &'a dyn Fn(&str),
+    started: Instant,
+    last_report: Cell<Instant>,
+    total: Cell<u32>,
+    finished: Cell<u32>,
+}
+
+impl<'a> Progress<'a> {
+    pub(super) fn start(show_message: &'a dyn Fn(&str)) -> Self {
+        Self {
+            show_message,
+            started: Instant::now(),
+            last_report: Cell::new(Instant::now()),
+            total: Cell::new(0),
+            finished: Cell::new(0),
+        }
+    }
+
+    pub(super) fn expect_scenarios(&self, count: usize) {
+        let count = u32::try_from(count).unwrap_or(u32::MAX);
+        self.total.update(|total| total.saturating_add(count));
+    }
+
+    pub(super) fn finish_scenario(&self) {
+        self.finished.update(|count| count + 1);
+        if self.last_report.get().elapsed() < REPORT_INTERVAL {
+            return;
+        }
+        self.last_report.set(Instant::now());
+
+        let (finished, total) = (self.finished.get(), self.total.get());
+        let time_left = self.started.elapsed() / finished * total.saturating_sub(finished);
+        (self.show_message)(&format!(
+            "  {finished} of {total} scenarios, about {} min left",
+            time_left.as_secs().div_ceil(60)
+        ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn it_reports_the_time_left_twice_a_minute() {
+        let messages = RefCell::new(Vec::new());
+        let record = |message: &str| messages.borrow_mut().push(message.trim().to_owned());
+        let progress = Progress::start(&record);
+        progress.expect_scenarios(100);
+        progress.expect_scenarios(100);
+
+        for _ in 0..70 {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            progress.finish_scenario();
+        }
+
+        assert_eq!(
+            *messages.borrow(),
+            [
+                "30 of 200 scenarios, about 3 min left",
+                "60 of 200 scenarios, about 3 min left"
+            ]
+        );
+    }
+}
