@@ -165,13 +165,14 @@ debian_archive() { # RELEASE ARCHIVE [DEBOOTSTRAP_OPTION...]
   rm -rf "$2.root"
 }
 
-# Where scripts/support/with-empty-engine serves the stand-ins, in its own network namespace.
+# Where the images of scripts/support/stand-ins are served, in a network namespace of their own or in the guest.
 export STAND_IN_REGISTRY=127.0.0.1:5000
 
-install_registry() {
-  command -v docker-registry >/dev/null || step quiet "install a registry" "" \
-    sh -c "apt-get update && apt-get install -y --no-install-recommends docker-registry"
+install_missing() { # PROGRAM PACKAGE
+  command -v "$1" >/dev/null || step quiet "install $2" "" sh -c "apt-get update && apt-get install -y --no-install-recommends $2"
 }
+
+install_registry() { install_missing docker-registry docker-registry; }
 
 registry_config() { printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: "%s"}}\nhttp: {addr: "%s"}\n' "$1" "$2"; } # STORAGE ADDRESS
 

@@ -37,6 +37,7 @@ jobs:
         - examples repairs
         - fuzz
         - install
+        - internet
         - kind
         - kinder
         - kindest

@@ -37,6 +37,13 @@ expect_exit() { # CODE COMMAND...
   [ "$code" = "$expected" ] || fail "exit code $code in place of $expected: $*"
 }
 
+# For the engine of scripts/support/with-empty-engine, which nobody else uses.
+check_engine_is_clean() {
+  local docker=${DOCKER:-/usr/bin/docker} left
+  left=$("$docker" ps --all --quiet; "$docker" volume ls --quiet; "$docker" images --quiet --filter label=io.joinder.role=build)
+  [ -z "$left" ] || fail "left in the engine: $left"
+}
+
 # The table of a run's ledger, without times and the run's id. A round that is there twice gives a warning, which is a difference too.
 table_of() {
   "$joinder" report --rounds "$1/rounds.jsonl" 2>&1 | cut -d'|' -f1-7,10 | sed -E 's/\(run [a-z0-9]+ /(/; s/ (after|at|for|in) [0-9.]+m?s//g' | sort

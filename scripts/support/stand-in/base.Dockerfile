@@ -26,6 +26,7 @@ COPY --from=node /usr/sbin/runc /usr/local/sbin/
 COPY --from=node /opt/cni/bin/host-local /opt/cni/bin/loopback /opt/cni/bin/portmap /opt/cni/bin/ptp /opt/cni/bin/
 COPY files /
 RUN chmod 755 /usr/local/bin/* /kind/bin/* \
+    && update-ca-certificates \
     && mkdir -p /etc/kubernetes/manifests \
     && systemctl enable containerd.service kubelet.service undo-mount-hacks.service \
     && ctr oci spec | jq 'del(.process.rlimits) | .hooks.createContainer = [{path: "/kind/bin/mount-product-files.sh"}]' \
