@@ -70,12 +70,14 @@ fn a_minor_version_is_its_newest_patch_release() {
 }
 
 #[test]
-fn the_newest_release_is_compared_with_the_one_before_it() {
+fn a_patch_release_is_compared_with_the_one_before_it() {
     let dir = tempfile::tempdir().expect("a directory");
 
-    let plan = plan(&dir, "v1.37.5 --against v1.37", true);
+    for (new, old) in [("v1.37.5", "v1.37.4"), ("v1.37.3", "v1.37.2")] {
+        let plan = plan(&dir, &format!("{new} --against v1.37"), true);
 
-    assert_compares(&plan, "v1.37.5", "v1.37.4");
+        assert_compares(&plan, new, old);
+    }
 }
 
 #[test]
@@ -127,4 +129,32 @@ fn a_quick_qualification_does_not_choose_the_etcd_of_a_full_one() {
     let plan = plan(&dir, "v1.37.3 --against v1.35.4", true);
 
     assert_contains(&plan, "v1.37.3 with the etcd that its kubeadm installs");
+}
+
+#[test]
+fn a_qualification_against_another_version_is_not_continued() {
+    let dir = with_rounds(FOLDER, |line| line.contains("join/parallel"));
+    fs::create_dir_all(dir.path().join("server/release")).expect("created");
+    fs::write(dir.path().join("server/release/stable-1.36.txt"), "v1.36.9").expect("written");
+
+    let plan = plan(&dir, "v1.37 --against v1.36", true);
+
+    assert_compares(&plan, "v1.37.5", "v1.36.9");
+}
+
+#[test]
+fn an_own_image_and_the_release_each_keep_their_version() {
+    for own_version in ["v1.37.0", "v1.37.4-rc.0.5+abcdef"] {
+        let dir = qualification(&[own_version, "v1.37.3"], |round| {
+            round["workflow"] = json!("join/parallel");
+            round["case"] = json!("");
+            if round["kubernetes"] == own_version {
+                round["image"] = json!("my/node:fix");
+            }
+        });
+
+        let arguments = "v1.37 --image my/node:fix --against v1.37 --artifacts .";
+
+        assert_compares(&plan(&dir, arguments, true), own_version, "v1.37.3");
+    }
 }

@@ -426,3 +426,24 @@ fn a_link_to_a_sample_leads_into_the_timeline() {
 
     assert_quiet_and_inert(&loaded, &page);
 }
+
+#[test]
+fn a_chromium_with_its_own_tmp_can_be_used() {
+    let snap = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/chromium-with-own-tmp");
+    // Ubuntu refuses such namespaces, but there the other tests use a real snap.
+    if chromium().is_none() || !can_start(&snap) || snap.starts_with("/tmp") {
+        return;
+    }
+    let dir = create_browser_dir();
+    let page = dir.path().join("page.html");
+    std::fs::write(&page, "<img src=\"http://nowhere.invalid/a.png\">").expect("written");
+
+    let loaded = open(&snap, &page, "", "light");
+
+    assert_eq!(loaded.requested_urls, ["http://nowhere.invalid/a.png"]);
+}
+
+fn can_start(chromium: &Path) -> bool {
+    let output = Command::new(chromium).arg("--version").output();
+    output.is_ok_and(|output| output.status.success())
+}

@@ -123,11 +123,10 @@ impl SideVersion<'_> {
 
     async fn take_newest(&self) -> Result<Version, Failure> {
         match self.ask_for_newest().await {
-            Ok(newest) if Some(&newest) == self.other_than && newest.patch > 0 => {
-                let previous = Version::new(newest.major, newest.minor, newest.patch - 1);
-                Ok(self.announce(previous, &format!("the release before v{newest}")))
-            }
-            Ok(newest) => Ok(self.announce(newest, "its newest patch release")),
+            Ok(newest) => Ok(match self.find_predecessor_of_other_side(&newest) {
+                Some(previous) => self.announce(previous, "the release before the one in question"),
+                None => self.announce(newest, "its newest patch release"),
+            }),
             Err(error) => {
                 let Some(version) = self.find_available().await? else {
                     return Err(error.into());
@@ -140,6 +139,18 @@ impl SideVersion<'_> {
                 Ok(self.announce(version, "for which there is an image"))
             }
         }
+    }
+
+    /// A patch release is not compared with itself, or with a later one, unless the user names that.
+    fn find_predecessor_of_other_side(&self, newest: &Version) -> Option<Version> {
+        let other = self.other_than.filter(|other| {
+            other.minor == newest.minor && other.pre.is_empty() && *other <= newest
+        })?;
+        Some(Version::new(
+            other.major,
+            other.minor,
+            other.patch.checked_sub(1)?,
+        ))
     }
 
     async fn take_available(&self) -> Result<Version, Failure> {

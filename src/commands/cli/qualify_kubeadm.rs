@@ -118,8 +118,11 @@ impl QuickArgs {
         signals: &Signals,
     ) -> Result<(), Failure> {
         for (side, kubernetes) in [(Side::New, versions.new), (Side::Old, versions.old)] {
-            let kubeadm = comparison.candidate(side).cluster.kubeadm.clone();
+            let cluster = &comparison.candidate(side).cluster;
+            let kubeadm = cluster.kubeadm.clone();
+            // A binary may need the libraries of the user's image.
             if kubeadm.is_some()
+                && cluster.image.is_none()
                 && let Some(image) = provider
                     .name_of_nearest_present_image(&kubernetes.clone().into())
                     .await?

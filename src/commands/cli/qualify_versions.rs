@@ -1,5 +1,6 @@
 //! A qualification is about exact versions. This decides where those of its two sides come from.
 
+use clap::{Args, Command};
 use joinder_model::ledger::file::{LedgerEntry, read_ledgers};
 use semver::Version;
 
@@ -29,6 +30,9 @@ pub(super) async fn choose_versions(
     Ok(Some(chooser.choose().await?))
 }
 
+/// For the new and the old side.
+type RecordedVersions = [Vec<Version>; 2];
+
 struct VersionChooser<'a> {
     args: &'a QualifyArgs,
     placement: &'a Placement,
@@ -43,20 +47,35 @@ impl<'a> VersionChooser<'a> {
             return Ok([new, old]);
         }
         let args = self.args;
-        let recorded = if args.merge.is_empty() {
+        let [of_new, of_old] = if args.merge.is_empty() {
             self.find_unfinished_qualification()?
         } else {
-            list_versions(&read_ledgers(&args.merge)?.entries)
+            self.list_versions_by_side(&read_ledgers(&args.merge)?.entries)
         };
 
-        let new_source = self.choose_source(args.cluster.image.as_deref(), &recorded);
+        let new_source = self.choose_source(args.cluster.image.as_deref(), &of_new);
         let new = self.side(self.new, None).choose(new_source).await?;
         if self.new == self.old && !args.names_an_image() {
             return Ok([new.clone(), new]);
         }
-        let old_source = self.choose_source(args.against_image.as_deref(), &recorded);
+        let old_source = self.choose_source(args.against_image.as_deref(), &of_old);
         let old = self.side(self.old, Some(&new)).choose(old_source).await?;
         Ok([new, old])
+    }
+
+    /// The versions of the rounds that may belong to the new side, and to the old one. Only a named image tells them apart.
+    fn list_versions_by_side(&self, rounds: &[LedgerEntry]) -> RecordedVersions {
+        let images = [&self.args.cluster.image, &self.args.against_image].map(Option::as_ref);
+        images.map(|own_image| {
+            let is_own = |round: &&LedgerEntry| match own_image {
+                Some(name) => *name == round.image,
+                None => !images.contains(&Some(&round.image)),
+            };
+            let own_rounds = rounds.iter().filter(is_own);
+            own_rounds
+                .filter_map(|round| parse_exact(&round.kubernetes).ok())
+                .collect()
+        })
     }
 
     fn side(&self, given: &'a str, other_side: Option<&'a Version>) -> SideVersion<'a> {
@@ -82,19 +101,20 @@ impl<'a> VersionChooser<'a> {
     }
 
     /// The versions in the ledger that this command continues; none if it begins a qualification.
-    fn find_unfinished_qualification(&self) -> Result<Vec<Version>, Failure> {
+    fn find_unfinished_qualification(&self) -> Result<RecordedVersions, Failure> {
         if self.args.quick.quick {
-            return Ok(Vec::new());
+            return Ok(RecordedVersions::default());
         }
         let mut unfinished = Vec::new();
         for folder in self.list_folders() {
             let mut rounds = read_ledgers(&[folder.ledger_path()])?.entries;
             rounds.retain(shows_full_qualification);
-            let versions = list_versions(&rounds);
+            let versions = self.list_versions_by_side(&rounds);
+            let [of_new, of_old] = &versions;
 
-            if let Some(new) = self.side(self.new, None).find_in(&versions)
+            if let Some(new) = self.side(self.new, None).find_in(of_new)
                 && self.args.folder(&new).path() == folder.path()
-                && self.has_tests_left(&folder, &new, &versions)?
+                && self.has_tests_left(&folder, &new, of_old)?
             {
                 unfinished.push((new, versions));
             }
@@ -117,10 +137,11 @@ impl<'a> VersionChooser<'a> {
         &self,
         folder: &ComparisonFolder,
         new: &Version,
-        recorded: &[Version],
+        of_old_side: &[Version],
     ) -> Result<bool, Failure> {
-        let Some(old) = self.side(self.old, Some(new)).find_in(recorded) else {
-            return Ok(true);
+        let Some(old) = self.side(self.old, Some(new)).find_in(of_old_side) else {
+            // Either the old side has not begun, or the qualification is against another version.
+            return Ok(of_old_side.iter().all(|version| version == new));
         };
         let versions = VersionPair { new, old: &old };
         let tests = self.args.load_tests(Some(versions), self.placement)?;
@@ -139,25 +160,29 @@ pub(super) fn pin_versions(arguments: &mut [String], new: &str, old: &str) {
         Ok(_) => given.to_owned(),
         Err(_) => exact.to_owned(),
     };
-    let mut is_new_pinned = false;
-    let mut follows_against = false;
+    let command = QualifyArgs::augment_args(Command::new("qualify"));
+    let takes_value = |word: &str| {
+        let mut options = command
+            .get_arguments()
+            .filter(|option| option.get_action().takes_values());
+        options.any(|option| {
+            option
+                .get_long()
+                .is_some_and(|long| word == format!("--{long}"))
+        })
+    };
 
+    let mut previous = String::new();
     for argument in arguments {
-        if follows_against {
+        if previous == "--against" {
             *argument = pin(argument, old);
         } else if let Some(given) = argument.strip_prefix("--against=") {
             *argument = format!("--against={}", pin(given, old));
-        } else if !is_new_pinned && parse_version(argument).is_ok() {
+        } else if !takes_value(&previous) && parse_version(argument).is_ok() {
             *argument = pin(argument, new);
-            is_new_pinned = true;
         }
-        follows_against = argument == "--against";
+        previous.clone_from(argument);
     }
-}
-
-fn list_versions(rounds: &[LedgerEntry]) -> Vec<Version> {
-    let versions = rounds.iter().map(|round| parse_exact(&round.kubernetes));
-    versions.flatten().collect()
 }
 
 #[cfg(test)]
@@ -171,6 +196,10 @@ mod tests {
             (
                 "--against=release/stable-1.35 ci/latest --send v1.2",
                 "--against=v1.35.13 v1.37.5 --send v1.2",
+            ),
+            (
+                "--config ci/a.yaml --offline v1.37 --against v1.35.13",
+                "--config ci/a.yaml --offline v1.37.5 --against v1.35.13",
             ),
             ("--against 1.35.13 1.37.5", "--against 1.35.13 1.37.5"),
         ] {

@@ -10,8 +10,8 @@ use super::known_losses::KnownLoss;
 
 const WITHOUT_CLUSTER: &str =
     "No cluster has run: no real kubelet or pod, no fault, and no rollback of etcd.";
-const ONE_CLUSTER: &str = "Only one small cluster has run with each build: no parallel join, no fault, and no rollback of etcd.";
-const FULL_QUALIFICATION: &str = "The same command without `--quick` tests those.";
+const ONE_CLUSTER: &str = "`--quick` runs only one small cluster with each build: no parallel join, no fault, and no rollback of etcd.";
+const FULL_QUALIFICATION: &str = "A qualification without `--quick` and its options tests those.";
 const ONLY_KNOWN_FAULTS: &str = "The faults are those of bugs that somebody has seen; `joinder explore` searches for others. \
                                  All nodes shared one kernel, clock and disk.";
 const NOT_COMPARED: &str = "The scenarios do not compare what a failed command leaves behind, nor kubeadm's reads and retries.";

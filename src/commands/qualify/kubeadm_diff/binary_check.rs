@@ -72,7 +72,7 @@ pub(super) fn advise_on_mismatch(
             minor - 1
         )),
         None if minor < OLDEST_COMPARED_MINOR && kubeadm.pre.is_empty() => Some(format!(
-            "name v1.{minor}, and leave out --quick, which needs Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer"
+            "name v1.{minor}, without --quick or its options, which need Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer"
         )),
         None if !kubeadm.pre.is_empty() => Some(format!(
             "name v1.{minor}, or if the branch is newer than that, run `git fetch --tags` for Kubernetes' own repository and build it again"

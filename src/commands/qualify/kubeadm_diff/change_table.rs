@@ -7,7 +7,7 @@ use joinder_model::text::markdown::code_cell;
 use joinder_model::text::style::truncate_to_width;
 
 use super::changes::{Change, LocatedEdit};
-use super::edit::Edit;
+use super::edit::{Edit, Replacement};
 use super::error_text::{quote_changed_error, quote_error};
 use super::field_path::name_field;
 use super::new_tag::{NewTag, find_new_tags, without_new_tags};
@@ -25,6 +25,8 @@ pub(super) struct ChangeTable {
 
 struct Row {
     change_id: String,
+    /// `None` for a new tag.
+    replacement: Option<Replacement>,
     /// In Markdown.
     change: String,
     subjects: BTreeSet<Subject>,
@@ -48,7 +50,7 @@ impl ChangeTable {
 
         let mut table = Self::default();
         for change in &changes {
-            if !table.extend_row(change) {
+            if !table.extend_rows(change) {
                 table.add_change(change, &tags);
             }
         }
@@ -79,13 +81,18 @@ impl ChangeTable {
     fn add_change(&mut self, change: &Change, tags: &[NewTag<'_>]) {
         if change.edits.is_empty() {
             let description = format!("see the diff {}", code_cell(&change.id));
-            self.add_row(change, &description, &BTreeSet::new());
+            self.add_row(change, &description, None, &BTreeSet::new());
         }
 
         let mut others = Vec::new();
         for located in &change.edits {
             for tag in find_new_tags(&located.edit) {
-                self.add_row(change, &describe_new_tag(&tag, tags), &located.subjects);
+                self.add_row(
+                    change,
+                    &describe_new_tag(&tag, tags),
+                    None,
+                    &located.subjects,
+                );
             }
             others.extend(
                 without_new_tags(&located.edit, tags).map(|edit| LocatedEdit {
@@ -97,11 +104,23 @@ impl ChangeTable {
 
         let others = combine_checks(others);
         for group in group_into_rows(change, &others) {
-            self.add_row(change, &describe_group(change, &group), &group.subjects);
+            let replacement = Some(group.main.edit.to_replacement());
+            self.add_row(
+                change,
+                &describe_group(change, &group),
+                replacement,
+                &group.subjects,
+            );
         }
     }
 
-    fn add_row(&mut self, change: &Change, description: &str, subjects: &BTreeSet<Subject>) {
+    fn add_row(
+        &mut self,
+        change: &Change,
+        description: &str,
+        replacement: Option<Replacement>,
+        subjects: &BTreeSet<Subject>,
+    ) {
         let description = add_condition(description, change);
         // That a file is written says nothing without the file.
         let may_share_row = !change.edits.iter().any(|located| located.edit.is_action());
@@ -113,20 +132,27 @@ impl ChangeTable {
             Some(row) => row.subjects.extend(subjects.iter().cloned()),
             None => self.rows.push(Row {
                 change_id: change.id.clone(),
+                replacement,
                 change: description,
                 subjects: subjects.clone(),
             }),
         }
     }
 
-    /// Returns whether the change only adds files to a row.
-    fn extend_row(&mut self, change: &Change) -> bool {
-        let mut rows = self.rows.iter_mut();
-        let Some(row) = rows.find(|row| change.extends.as_ref() == Some(&row.change_id)) else {
+    /// Returns whether the change only adds files to the rows of another one.
+    fn extend_rows(&mut self, change: &Change) -> bool {
+        let is_extended = |row: &&mut Row| change.extends.as_ref() == Some(&row.change_id);
+        let mut rows: Vec<&mut Row> = self.rows.iter_mut().filter(is_extended).collect();
+        if rows.is_empty() {
             return false;
-        };
-        let subjects = change.edits.iter().flat_map(|located| &located.subjects);
-        row.subjects.extend(subjects.cloned());
+        }
+
+        for located in &change.edits {
+            let replacement = Some(located.edit.to_replacement());
+            let index = rows.iter().position(|row| row.replacement == replacement);
+            let subjects = &mut rows[index.unwrap_or(0)].subjects;
+            subjects.extend(located.subjects.iter().cloned());
+        }
         true
     }
 }
@@ -178,7 +204,10 @@ fn group_into_rows<'a>(change: &Change, edits: &'a [LocatedEdit]) -> Vec<EditGro
             .collect();
         let is_hidden = is_item || earlier.len() >= MAX_ROWS_FOR_SAME_FILES;
         match earlier.last_mut() {
-            Some(row) if is_hidden => row.hidden_count += 1,
+            Some(row) if is_hidden => {
+                row.hidden_count += 1;
+                row.subjects.extend(group.subjects);
+            }
             _ => rows.push(group),
         }
     }

@@ -11,7 +11,7 @@ const MAX_PLACES: usize = 2;
 const KUBERNETES_DIRECTORY: &str = "/etc/kubernetes/";
 const STATE_DIRECTORY: &str = "/var/lib/";
 
-/// Dry runs, backups and unusual configurations have the same files in other directories. The first that has a file names it.
+/// Dry runs, backups and unusual configurations have the same files in other directories. Only the first that has a file is named.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Location {
     Default,
@@ -26,18 +26,15 @@ pub(super) fn list_places(subjects: &BTreeSet<Subject>) -> String {
             other.short_name() == subject.short_name() && locate(other) < locate(subject)
         })
     };
-    let places: Vec<&Subject> = subjects
+    let mut names: Vec<String> = subjects
         .iter()
         .filter(|subject| !has_better_location(subject))
+        .take(MAX_PLACES)
+        .map(name_place)
         .collect();
 
-    let mut names: Vec<String> = places
-        .iter()
-        .take(MAX_PLACES)
-        .map(|place| name_place(place))
-        .collect();
-    if places.len() > MAX_PLACES {
-        names.push(format!("and {} more", places.len() - MAX_PLACES));
+    if subjects.len() > names.len() {
+        names.push(format!("and {} more", subjects.len() - names.len()));
     }
     names.join(", ")
 }

@@ -20,9 +20,9 @@ impl SettingName {
         let text = circumstance.replace('`', "");
         match self {
             Self::Fact(clause) => *clause == text,
-            Self::Field(path) => text
-                .split_once(": ")
-                .is_some_and(|(parent, _value)| path.starts_with(parent)),
+            Self::Field(path) => text.split_once(": ").is_some_and(|(parent, _value)| {
+                path == parent || path.starts_with(&format!("{parent}."))
+            }),
             Self::Flag(_) => false,
         }
     }

@@ -846,7 +846,7 @@ fn a_branch_fits_the_release_that_it_follows() {
         ("1.37.1", true, Some("name v1.37")),
         ("1.37.1", false, None),
         ("1.35.1", false, Some("name v1.35")),
-        ("1.31.4", false, Some("name v1.31, and leave out --quick")),
+        ("1.31.4", false, Some("name v1.31, without --quick")),
     ] {
         let actual = advise_on_mismatch(
             &stamp.parse().expect("a version"),

@@ -143,7 +143,7 @@ fn values_that_differ_in_each_scenario_do_not_fill_the_table() {
 }
 
 #[test]
-fn files_of_one_name_are_told_apart_but_their_copies_are_not_listed() {
+fn files_of_one_name_are_told_apart_and_their_copies_are_only_counted() {
     let files = |value: u8| {
         let yaml = format!("hours: {value}");
         wrote_files(&[
@@ -157,7 +157,7 @@ fn files_of_one_name_are_told_apart_but_their_copies_are_not_listed() {
     let rows = list_rows(&report_of("init", files(1), files(2)));
 
     assert!(
-        rows[0].ends_with("| `pki/ca.crt`, `pki/etcd/ca.crt` |"),
+        rows[0].ends_with("| `pki/ca.crt`, `pki/etcd/ca.crt`, and 2 more |"),
         "{rows:?}"
     );
 }
