@@ -1,6 +1,7 @@
 //! Says now and then how many scenarios have run, and how long the others will take.
 
 use std::cell::Cell;
+use std::fmt::Write as _;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -10,8 +11,9 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 /// Counts the scenarios of both builds.
 pub(super) struct Progress<'a> {
     show_message: &'a dyn Fn(&str),
-    started: Instant,
     last_report: Cell<Instant>,
+    /// The time and the count of the first report. Until then, the containers have mostly been starting.
+    baseline: Cell<Option<(Instant, u32)>>,
     total: Cell<u32>,
     finished: Cell<u32>,
 }
@@ -20,8 +22,8 @@ impl<'a> Progress<'a> {
     pub(super) fn start(show_message: &'a dyn Fn(&str)) -> Self {
         Self {
             show_message,
-            started: Instant::now(),
             last_report: Cell::new(Instant::now()),
+            baseline: Cell::new(None),
             total: Cell::new(0),
             finished: Cell::new(0),
         }
@@ -40,11 +42,19 @@ impl<'a> Progress<'a> {
         self.last_report.set(Instant::now());
 
         let (finished, total) = (self.finished.get(), self.total.get());
-        let time_left = self.started.elapsed() / finished * total.saturating_sub(finished);
-        (self.show_message)(&format!(
-            "  {finished} of {total} scenarios, about {} min left",
-            time_left.as_secs().div_ceil(60)
-        ));
+        let mut message = format!("  {finished} of {total} scenarios");
+        if let Some((since, finished_before)) = self.baseline.get() {
+            let time_of_one = since.elapsed() / (finished - finished_before);
+            let time_left = time_of_one * total.saturating_sub(finished);
+            let _ = write!(
+                message,
+                ", about {} min left",
+                time_left.as_secs().div_ceil(60)
+            );
+        } else {
+            self.baseline.set(Some((Instant::now(), finished)));
+        }
+        (self.show_message)(&message);
     }
 }
 
@@ -70,7 +80,7 @@ mod tests {
         assert_eq!(
             *messages.borrow(),
             [
-                "30 of 200 scenarios, about 3 min left",
+                "30 of 200 scenarios",
                 "60 of 200 scenarios, about 3 min left"
             ]
         );
