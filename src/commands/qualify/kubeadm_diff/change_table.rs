@@ -71,9 +71,10 @@ impl ChangeTable {
 
     /// A line of Markdown for each row.
     pub(super) fn to_lines(&self) -> Vec<String> {
-        let describe = |row: &Row| match list_places(&row.subjects).as_str() {
-            "" => row.change.clone(),
-            places => format!("{places}: {}", row.change),
+        let describe = |row: &Row| match row.subjects.first() {
+            // The text about a command's result begins with that command.
+            None | Some(Subject::Exit(_)) => row.change.clone(),
+            Some(_) => format!("{}: {}", list_places(&row.subjects), row.change),
         };
         self.rows.iter().map(describe).collect()
     }
