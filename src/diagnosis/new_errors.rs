@@ -355,6 +355,16 @@ mod tests {
     }
 
     #[test]
+    fn what_the_nodes_of_kinds_images_log_at_their_start_is_not_new() {
+        for text in [
+            "modprobe: FATAL: Module overlay not found in directory /lib/modules/6.8.0-45-generic",
+            "Ignoring unknown key in TOML for plugin: strict mode: fields in the document are missing in the target struct",
+        ] {
+            assert_eq!(search(&[("cp1", "fan", 101, text)]), [""; 0], "{text}");
+        }
+    }
+
+    #[test]
     fn a_usual_message_is_new_with_another_reason() {
         for text in [
             r#""Unable to register node with API server" err="Unauthorized""#,
