@@ -88,6 +88,7 @@ fn without_the_release_server_it_warns_and_takes_a_published_image() {
 
     assert_compares(&plan, "v1.37.0", "v1.35.8");
     assert_contains(&plan, "warning: v1.37.0 may not be the newest");
+    assert_contains(&plan, "release/stable-1.37.txt");
 }
 
 #[test]

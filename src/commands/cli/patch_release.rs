@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use joinder_containers::image::version::VersionRequest;
 use joinder_containers::image::{
-    ImageError, ImageProvider, PublishedImages, node_versions, resolve_exact_version,
+    ImageError, ImageProvider, PublishedImages, newest_release, node_versions,
 };
 use joinder_system::wait::timeout;
 use semver::Version;
@@ -106,7 +106,7 @@ impl SideVersion<'_> {
             && newest > version
         {
             stderr::warn(format!(
-                "v{newest} is newer than v{version}; to test it, write it in place of {}",
+                "v{newest} is newer than v{version}; to test it, write it wherever the command has {}",
                 self.given
             ));
         }
@@ -132,11 +132,10 @@ impl SideVersion<'_> {
                     return Err(error.into());
                 };
                 stderr::warn(format!(
-                    "v{version} may not be the newest patch release of {}, because the release server cannot be asked; \
-                     name an exact version, or a mirror in JOINDER_RELEASES",
+                    "v{version} may not be the newest patch release of {}: {error}",
                     self.given
                 ));
-                Ok(self.announce(version, "for which there is an image"))
+                Ok(self.announce(version, "whose image is present or published"))
             }
         }
     }
@@ -155,7 +154,7 @@ impl SideVersion<'_> {
 
     async fn take_available(&self) -> Result<Version, Failure> {
         match self.find_available().await? {
-            Some(version) => Ok(self.announce(version, "for which there is an image")),
+            Some(version) => Ok(self.announce(version, "whose image is present or published")),
             None => self.take_newest().await,
         }
     }
@@ -188,7 +187,10 @@ impl SideVersion<'_> {
     }
 
     async fn ask_for_newest(&self) -> Result<Version, ImageError> {
-        let newest = resolve_exact_version(&VersionRequest::parse(self.given)?).await?;
+        let newest = match VersionRequest::parse(self.given)? {
+            VersionRequest::Minor(minor) => newest_release(minor).await?,
+            VersionRequest::Exact(version) => version,
+        };
         Ok(newest.into())
     }
 

@@ -21,6 +21,7 @@ use joinder_report::account_of_reason;
 const PASSED_NOTE: &str = "Each line names a situation that was tested. *Passed* means that kubeadm and etcd did what the test expects. \
                            Some tests expect a failure, because no known version avoids it.";
 const SHORTENED_UPGRADES_NOTE: &str = " Tests marked *shortened* kill each old static pod of an upgrade early, and block the old API server's port.";
+const ACCEPT_NOTE: &str = "If the changes are intended, repeat the command with `--accept`, and commit the file that it writes.";
 const NO_RESULT_NOTE: &str =
     "Each line names a situation to test. Call `joinder qualify` again to continue.";
 
@@ -325,6 +326,7 @@ impl<'a> PageWriter<'a> {
         if !problems.is_empty() {
             text.push('\n');
         }
+        text += &self.advise_on_acceptance();
 
         for (section, tests) in &self.sections {
             let _ = writeln!(text, "- {}: {}", self.heading(*section), tests.len());
@@ -344,6 +346,27 @@ impl<'a> PageWriter<'a> {
             );
         }
         text
+    }
+
+    /// A paragraph, if `--quick` has found changes that fail the run.
+    fn advise_on_acceptance(&self) -> String {
+        let comparison = self.comparison;
+        let report = comparison.kubeadm.report();
+        if !comparison.is_quick || !report.is_some_and(DiffReport::has_unaccepted_changes) {
+            return String::new();
+        }
+
+        let mut text = ACCEPT_NOTE.to_owned();
+        if comparison.binary_version(Side::New).is_some()
+            && comparison.binary_version(Side::Old).is_none()
+        {
+            let _ = write!(
+                text,
+                " They include what upstream has changed since {}; to see only yours, pass a build of your merge base as `--against-kubeadm`.",
+                self.old_name
+            );
+        }
+        text + "\n\n"
     }
 
     /// One line for each thing that keeps the new version from passing. Losses come first.

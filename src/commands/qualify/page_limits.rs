@@ -41,7 +41,7 @@ impl<'a> Limits<'a> {
             return String::new();
         }
         format!(
-            " {new} has {} that {old} is not known to have, and that can lose data or the quorum.",
+            " By its version number, {new} has {} that can lose data or the quorum, and that {old} is not known to have.",
             count_of(count, "known bug")
         )
     }
@@ -58,10 +58,14 @@ impl<'a> Limits<'a> {
         let mut text = format!(
             "\n## Known bugs of {new} that lose data or the quorum\n\n\
              They follow from its version number, and do not change the exit code. `joinder run WORKFLOW` tests a build for one.\n\n\
-             | bug | workflow | in {old} |\n|---|---|---|\n"
+             | bug | workflow | also in {old} |\n|---|---|---|\n"
         );
         for loss in &self.losses {
-            let in_old = if loss.is_new { "**not known**" } else { "too" };
+            let in_old = if loss.is_new {
+                "**not as far as known**"
+            } else {
+                "yes"
+            };
             let _ = writeln!(
                 text,
                 "| {} | {} | {in_old} |",

@@ -31,5 +31,6 @@ pub use lookup::probe::node_versions;
 pub use lookup::published::PublishedImages;
 pub use name::is_derived_node_image_name;
 pub use provider::{ImageProvider, resolve_exact_version};
+pub use release::version_label::newest_release;
 pub use release::{ReleaseSource, RequestedFiles, get_artifacts, resolve_release_label};
 pub use unpacked_copies::{CopyRemoval, remove_unpacked_copies};

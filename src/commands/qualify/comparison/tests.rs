@@ -951,14 +951,14 @@ fn a_quick_page_names_the_binary_its_known_losses_and_what_was_not_tested() {
 
     for text in [
         "# kubeadm v1.36.8 \\(custom kubeadm, in v1.36.3\\) compared with v1.36.3\n",
-        "| `bugs/rollback-loses-writes` | **not known** |",
-        "| `bugs/reset-after-failed-join` | too |",
+        "| `bugs/rollback-loses-writes` | **not as far as known** |",
+        "| `bugs/reset-after-failed-join` | yes |",
         "## Not tested\n\nNo cluster has run",
     ] {
         assert!(page.markdown.contains(text), "{text} in {}", page.markdown);
     }
     assert!(
         page.headline
-            .contains("v1.36.8 has 4 known bugs that v1.36.3")
+            .contains("v1.36.8 has 4 known bugs that can lose")
     );
 }

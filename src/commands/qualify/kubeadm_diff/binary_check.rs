@@ -62,6 +62,10 @@ pub(super) fn advise_on_mismatch(
 ) -> Option<String> {
     let minor = kubeadm.minor;
     let is_unreleased = kubeadm.patch == 0 && !kubeadm.pre.is_empty();
+    let replace = format!(
+        "write v1.{minor} wherever the command has v1.{}",
+        kubernetes.minor
+    );
     match minor.checked_sub(kubernetes.minor) {
         Some(0) => None,
         Some(_) if !has_cluster => None,
@@ -72,11 +76,11 @@ pub(super) fn advise_on_mismatch(
             minor - 1
         )),
         None if minor < OLDEST_COMPARED_MINOR && kubeadm.pre.is_empty() => Some(format!(
-            "name v1.{minor}, without --quick or its options, which need Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer"
+            "{replace}, without --quick or its options, which need Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer"
         )),
         None if !kubeadm.pre.is_empty() => Some(format!(
-            "name v1.{minor}, or if the branch is newer than that, run `git fetch --tags` for Kubernetes' own repository and build it again"
+            "{replace}, or if the branch is newer than that, run `git fetch --tags` for Kubernetes' own repository and build it again"
         )),
-        _ => Some(format!("name v1.{minor}")),
+        _ => Some(replace),
     }
 }

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::difference::Variant;
 use super::edit::Edit;
 use super::field_path::generalize;
-use super::observation::{Observations, Subject};
+use super::observation::{Observations, Outcome, Subject};
 
 const MAX_VARIANTS_OF_FIELD: usize = 3;
 const MAX_MESSAGE_CHARS: usize = 400;
@@ -76,7 +76,9 @@ fn write_variant(variant: &Variant<'_>) -> String {
             .chars()
             .take(MAX_MESSAGE_CHARS)
             .collect();
-        let _ = writeln!(diff, "#   {message}");
+        let is_old_error = variant.edit.added == [Outcome::Exited(0).to_string()];
+        let when = if is_old_error { "before" } else { "now" };
+        let _ = writeln!(diff, "#   {when}: {message}");
     }
     diff
 }

@@ -7,12 +7,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
+/// The first scenarios of each container start its servers, and say little about the others.
+const SLOW_START_PERCENT: u32 = 5;
 
 /// Counts the scenarios of both builds.
 pub(super) struct Progress<'a> {
     show_message: &'a dyn Fn(&str),
     last_report: Cell<Instant>,
-    /// The time and the count of the first report. Until then, the containers have mostly been starting.
+    /// The time and the count of the first report after the slow start.
     baseline: Cell<Option<(Instant, u32)>>,
     total: Cell<u32>,
     finished: Cell<u32>,
@@ -51,7 +53,7 @@ impl<'a> Progress<'a> {
                 ", about {} min left",
                 time_left.as_secs().div_ceil(60)
             );
-        } else {
+        } else if finished * 100 >= total * SLOW_START_PERCENT {
             self.baseline.set(Some((Instant::now(), finished)));
         }
         (self.show_message)(&message);

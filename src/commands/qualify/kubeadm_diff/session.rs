@@ -146,8 +146,10 @@ impl Session {
             .trim()
             .trim_start_matches('v')
             .trim_end_matches("+$Format:%H$");
-        Version::parse(version)
-            .map_err(|_| self.error(&format!("`kubeadm version` prints `{}`", output.trim())))
+        Version::parse(version).map_err(|_| match output.trim() {
+            "" => self.error("`kubeadm version` prints nothing"),
+            text => self.error(&format!("`kubeadm version` prints `{text}`")),
+        })
     }
 
     pub(super) async fn read_commands(&mut self) -> Result<Commands, DiffError> {

@@ -843,10 +843,14 @@ fn a_branch_fits_the_release_that_it_follows() {
         ("1.38.0-alpha.0.5+abc", false, None),
         ("1.38.0-alpha.0.5+abc", true, Some("release/latest-1.37")),
         ("1.30.0-alpha.0.9999+abc", true, Some("git fetch --tags")),
-        ("1.37.1", true, Some("name v1.37")),
+        (
+            "1.37.1",
+            true,
+            Some("write v1.37 wherever the command has v1.36"),
+        ),
         ("1.37.1", false, None),
-        ("1.35.1", false, Some("name v1.35")),
-        ("1.31.4", false, Some("name v1.31, without --quick")),
+        ("1.35.1", false, Some("write v1.35")),
+        ("1.31.4", false, Some("has v1.36, without --quick")),
     ] {
         let actual = advise_on_mismatch(
             &stamp.parse().expect("a version"),

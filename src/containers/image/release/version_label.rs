@@ -52,7 +52,7 @@ pub(super) async fn resolve_label(label: &str) -> Result<Version, ReleaseError> 
 }
 
 /// Asks the release server for the newest release of a minor version, or its newest pre-release if it has no release.
-pub(crate) async fn newest_release(minor: MinorVersion) -> Result<Version, ImageError> {
+pub async fn newest_release(minor: MinorVersion) -> Result<Version, ImageError> {
     // The server has a label for each minor version, such as `stable-1.36`: a file that names the newest version.
     let version = resolve_stable_or_latest(minor).await?;
     if version.minor_version() != minor {
