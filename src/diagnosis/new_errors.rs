@@ -357,6 +357,7 @@ mod tests {
     #[test]
     fn what_the_nodes_of_kinds_images_log_at_their_start_is_not_new() {
         for text in [
+            "The image registry.k8s.io/pause:3.10.2 is not unpacked.",
             "modprobe: FATAL: Module overlay not found in directory /lib/modules/6.8.0-45-generic",
             "Ignoring unknown key in TOML for plugin: strict mode: fields in the document are missing in the target struct",
         ] {

@@ -13,7 +13,7 @@ use crate::{assert_exit_code, block_on, capacity, combined_output, engine, joind
 const VERSION: &str = "v1.36.3";
 
 /// The name of a node image, and its kubeadm. Tests run in parallel, so each needs its own `container_name`.
-async fn read_release(container_name: &str) -> (String, Vec<u8>) {
+pub(crate) async fn read_release(container_name: &str) -> (String, Vec<u8>) {
     let engine = engine().await;
     let labels = [
         format!("{}={VERSION}", label::KUBERNETES),
@@ -42,7 +42,7 @@ async fn read_release(container_name: &str) -> (String, Vec<u8>) {
 }
 
 /// Plants a bug by changing a constant in the binary. Both texts have the same length.
-fn replace_text(binary: &[u8], old: &str, new: &str) -> Vec<u8> {
+pub(crate) fn replace_text(binary: &[u8], old: &str, new: &str) -> Vec<u8> {
     let mut changed = binary.to_vec();
     for start in 0..binary.len() {
         if binary[start..].starts_with(old.as_bytes()) {

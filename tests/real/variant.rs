@@ -12,7 +12,8 @@ use nix::sys::signal::Signal;
 use sha2::{Digest, Sha256};
 
 use crate::assertions::assert_contains;
-use crate::{assert_exit_code, binary, block_on, capacity, engine, send_signal};
+use crate::qualify::{read_release, replace_text};
+use crate::{assert_exit_code, binary, block_on, capacity, engine, joinder, send_signal};
 
 /// A local node image from which a variant takes the files for an upgrade.
 struct UpgradeSource {
@@ -281,4 +282,31 @@ fn a_signal_ends_a_build_and_leaves_nothing() {
         assert_eq!(build_leftovers(&engine).await, [""; 0], "{printed}");
     });
     assert_cache_has_only_locks(dir.path());
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn a_variant_whose_kubeadm_has_another_version_gives_the_files_for_an_upgrade() {
+    const IMAGE: &str = "real-variant-kubeadm:1";
+    // The other test looks for the leftovers of builds.
+    let _room = capacity::reserve_all();
+    let directory = tempfile::tempdir().expect("a directory");
+    let (base, kubeadm) = block_on(read_release("real-variant-kubeadm"));
+    let branch = replace_text(&kubeadm, KUBERNETES, "v1.36.9");
+    std::fs::write(directory.path().join("branch"), branch).expect("written");
+    let run = |line: String| {
+        let arguments: Vec<&str> = line.split(' ').collect();
+        let output = joinder(&arguments).current_dir(&directory).output();
+        output.expect("joinder starts")
+    };
+
+    let built = run(format!(
+        "build node-image-variant --base-image {base} --with-kubeadm ./branch --image {IMAGE}"
+    ));
+    assert_exit_code(&built, 0);
+    let taken = run(format!("get build-artifacts image:{IMAGE} ."));
+    block_on(async { engine().await.remove_image(IMAGE).await }).expect("removed");
+
+    assert_exit_code(&taken, 0);
+    assert!(directory.path().join("kube-apiserver.tar").is_file());
 }
