@@ -51,6 +51,8 @@ impl Placeholders {
         } = version;
         let texts = vec![
             (format!("v{version}"), "$VERSION"),
+            // The tag of a CI build's images.
+            (format!("v{version}").replace('+', "_"), "$VERSION"),
             (format!("v{major}.{minor}.{patch}"), "$VERSION"),
             (
                 format!("v{major}.{}.99", minor.saturating_sub(1)),

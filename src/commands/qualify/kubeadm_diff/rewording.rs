@@ -30,8 +30,8 @@ pub(super) fn find_rewordings(old: &Observations, new: &Observations) -> Vec<Rew
         let fails_alike = matches!(with_new.outcome, Outcome::Exited(1..))
             && with_old.outcome == with_new.outcome
             && compare(with_old, with_new).is_empty();
-        let [old_words, new_words] = [with_old, with_new]
-            .map(|observation| plain_words(&observation.message.replace(':', " ")));
+        let old_words = list_stable_words(&with_old.message);
+        let new_words = list_stable_words(&with_new.message);
         if !fails_alike
             || old_words == new_words
             || is_same_wait(&with_old.message, &with_new.message)
@@ -49,6 +49,16 @@ pub(super) fn find_rewordings(old: &Observations, new: &Observations) -> Vec<Rew
         rewording.scenario_count += 1;
     }
     by_words.into_values().collect()
+}
+
+/// Without clauses such as `mkdir /etc/a`. Which file fails first may depend on the order of a Go map.
+fn list_stable_words(error: &str) -> BTreeSet<String> {
+    let is_about_file = |clause: &&str| {
+        let (_operation, rest) = clause.split_once(' ').unwrap_or_default();
+        rest.starts_with('/') && !rest.contains(' ')
+    };
+    let clauses = error.split(": ").filter(|clause| !is_about_file(clause));
+    clauses.flat_map(plain_words).collect()
 }
 
 /// Empty without rewordings.

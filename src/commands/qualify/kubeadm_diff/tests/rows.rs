@@ -161,3 +161,37 @@ fn files_of_one_name_are_told_apart_and_their_copies_are_only_counted() {
         "{rows:?}"
     );
 }
+
+#[test]
+fn another_file_that_fails_first_is_no_rewording() {
+    let [old, new] = ["open /pki/ca.crt", "mkdir /pki/etcd"].map(|call| {
+        failed(
+            "1",
+            &format!("error: cannot write: {call}: read-only file system"),
+        )
+    });
+
+    let report = report_of("join", old, new);
+
+    assert!(
+        !report.summary().contains("reworded"),
+        "{}",
+        report.summary()
+    );
+}
+
+#[test]
+fn the_tag_of_a_ci_builds_images_is_no_change() {
+    let scenario = expand("- run: [init]").remove(0);
+    let [old, new] = ["1.37.0", "1.37.4-rc.0.12+0a1b"].map(|version| {
+        let manifest = format!("image: a.test/kube-proxy:v{}", version.replace('+', "_"));
+        let observation = Observer::new(version.parse().expect("a version"))
+            .observe(&scenario, &wrote_files(&[("/a", &manifest)]));
+        BuildResults {
+            observations: [(scenario.name(), observation)].into(),
+            ..BuildResults::default()
+        }
+    });
+
+    assert_eq!(DiffReport::new(&old, &new).findings(), "");
+}
