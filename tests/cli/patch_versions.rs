@@ -159,3 +159,23 @@ fn an_own_image_and_the_release_each_keep_their_version() {
         assert_compares(&plan(&dir, arguments, true), own_version, "v1.37.3");
     }
 }
+
+#[test]
+fn a_merge_without_the_old_version_is_inconclusive() {
+    let dir = qualification(&["v1.37.3"], |_| {});
+
+    let output = command(&[
+        "qualify",
+        "--merge",
+        "rounds.jsonl",
+        "--against",
+        "v1.35",
+        "v1.37",
+    ])
+    .current_dir(&dir)
+    .output()
+    .expect("joinder starts");
+
+    assert_exit_code(&output, 102);
+    assert_contains(&stdout_of(&output), "a part is missing");
+}

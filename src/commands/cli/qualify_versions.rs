@@ -58,8 +58,15 @@ impl<'a> VersionChooser<'a> {
         if self.new == self.old && !args.names_an_image() {
             return Ok([new.clone(), new]);
         }
-        let old_source = self.choose_source(args.against_image.as_deref(), &of_old);
-        let old = self.side(self.old, Some(&new)).choose(old_source).await?;
+        let old_side = self.side(self.old, Some(&new));
+        let old_source = match self.choose_source(args.against_image.as_deref(), &of_old) {
+            // The parts with the old version are missing, which the page says for any patch release.
+            PatchSource::Merged(versions) if old_side.find_in(versions).is_none() => {
+                PatchSource::AnyImage
+            }
+            source => source,
+        };
+        let old = old_side.choose(old_source).await?;
         Ok([new, old])
     }
 
