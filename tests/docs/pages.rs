@@ -648,3 +648,14 @@ fn every_key_and_word_of_the_language_is_described() {
         "{REFERENCE} does not describe {missing:?}"
     );
 }
+
+#[test]
+fn the_tasks_of_the_job_for_kubeadms_ci_are_a_valid_workflow() {
+    let file = "examples/kubeadm-ci/templates/workflows/parallel-join-tasks.yaml";
+
+    let output = run_joinder(&["lint", file], root());
+
+    assert!(output.status.success(), "{output:?}");
+    // kubeadm's presubmit check plans each file with kinder, which knows none of joinder's labels.
+    assert!(!read(file).contains("resolve"));
+}
