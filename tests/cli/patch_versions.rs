@@ -77,6 +77,21 @@ fn a_patch_release_is_compared_with_the_one_before_it() {
         let plan = plan(&dir, &format!("{new} --against v1.37"), true);
 
         assert_compares(&plan, new, old);
+        assert!(!plan.contains("warning"), "{plan}");
+    }
+}
+
+#[test]
+fn a_comparison_with_a_later_patch_release_gets_a_warning() {
+    let dir = tempfile::tempdir().expect("a directory");
+
+    for new in ["v1.37.0", "v1.37.0-rc.1"] {
+        let plan = plan(&dir, &format!("{new} --against v1.37"), true);
+
+        assert_contains(
+            &plan,
+            "warning: --against v1.37 means v1.37.5, which is newer",
+        );
     }
 }
 

@@ -4,11 +4,11 @@ use clap::{Args, Command};
 use joinder_model::ledger::file::{LedgerEntry, read_ledgers};
 use semver::Version;
 
-use super::Failure;
 use super::arg_parsers::parse_version;
 use super::patch_release::{PatchSource, SideVersion, parse_exact};
 use super::placement::Placement;
 use super::qualify_args::QualifyArgs;
+use super::{Failure, stderr};
 use crate::qualify::{
     Comparison, ComparisonFolder, VersionPair, has_tests_to_run, shows_full_qualification,
 };
@@ -67,6 +67,13 @@ impl<'a> VersionChooser<'a> {
             source => source,
         };
         let old = old_side.choose(old_source).await?;
+        let old_is_chosen = parse_exact(self.old).is_err();
+        if old > new && old.minor == new.minor && old_is_chosen {
+            stderr::warn(format!(
+                "--against {} means v{old}, which is newer than v{new}, so its fixes will show as new problems; for an older release, name its exact version",
+                self.old
+            ));
+        }
         Ok([new, old])
     }
 
