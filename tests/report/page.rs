@@ -37,14 +37,18 @@ fn chromium() -> Option<PathBuf> {
 
     if let Err(why) = *CHROMIUM {
         assert!(!joinder_system::env::in_ci(), "did NOT run: {why}");
-        // `eprintln!` would not do: the test harness hides what passing tests print.
-        let line = format!(
-            "{}: did NOT run: {why}\n",
-            std::thread::current().name().unwrap_or("a test")
-        );
-        let _ = std::io::stderr().write_all(line.as_bytes());
+        say_that_test_did_not_run(why);
     }
     CHROMIUM.clone().ok()
+}
+
+fn say_that_test_did_not_run(why: &str) {
+    // `eprintln!` would not do: the test harness hides what passing tests print.
+    let line = format!(
+        "{}: did NOT run: {why}\n",
+        std::thread::current().name().unwrap_or("a test")
+    );
+    let _ = std::io::stderr().write_all(line.as_bytes());
 }
 
 fn find_chromium() -> Result<PathBuf, &'static str> {
@@ -430,9 +434,14 @@ fn a_link_to_a_sample_leads_into_the_timeline() {
 #[test]
 fn a_chromium_with_its_own_tmp_can_be_used() {
     let snap = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/chromium-with-own-tmp");
-    // Ubuntu refuses such namespaces, but there the other tests use a real snap.
-    if chromium().is_none() || !can_start(&snap) || snap.starts_with("/tmp") {
+    if chromium().is_none() {
         return;
+    }
+    // Ubuntu refuses such namespaces, but there the other tests use a real snap.
+    if !can_start(&snap) || snap.starts_with("/tmp") {
+        return say_that_test_did_not_run(
+            "it needs a mount namespace, and a checkout outside /tmp",
+        );
     }
     let dir = create_browser_dir();
     let page = dir.path().join("page.html");
