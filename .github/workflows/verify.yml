@@ -41,6 +41,7 @@ jobs:
         - kind
         - kinder
         - kindest
+        - watch
         - kubespray
         - long-tests
         - machines

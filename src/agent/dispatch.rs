@@ -16,7 +16,7 @@ use super::etcd_calls::{self, EtcdCallError};
 use super::etcd_sampler::sample_etcd;
 use super::http_client::{ApiClient, HttpError, HttpResponse, Method};
 use super::inspect::{self, InspectError, InspectOptions, Probe};
-use super::kubeadm_watch::watch_kubeadm;
+use super::kubeadm_watch::{KubeadmFiles, through_shim_if_watched, visit_node, watch_kubeadm};
 use super::load::{self, MemberError};
 use super::node_sampler::{fetch_etcd_metrics, sample_node};
 use super::process_group::{ProcessError, run_process};
@@ -36,6 +36,8 @@ enum CallError {
     Proxy(#[from] ProxyError),
     #[error("cannot watch kubeadm: {0}; if the binary is mounted, pass it with --kubeadm instead")]
     Watch(#[source] std::io::Error),
+    #[error("cannot watch kubeadm: {0}")]
+    Visit(#[source] std::io::Error),
     #[error(transparent)]
     Cgroup(#[from] CgroupError),
     #[error(transparent)]
@@ -101,13 +103,17 @@ impl CallHandler {
 
             // Processes.
             Call::Run { argv, env } => {
+                let argv = through_shim_if_watched(argv);
                 let exit =
                     run_process(&argv, &env, responder, &self.stop, self.process_grace).await?;
                 return Ok(exit);
             }
-            Call::WatchKubeadm => watch_kubeadm(responder, &self.stop)
+            Call::WatchKubeadm => watch_kubeadm(KubeadmFiles::Wrapped, responder, &self.stop)
                 .await
                 .map_err(CallError::Watch)?,
+            Call::VisitNode { visit } => visit_node(visit, responder, &self.stop)
+                .await
+                .map_err(CallError::Visit)?,
             Call::StartDaemon { argv, env, log } => daemon::start(&argv, &env, &log).await?,
             Call::StopDaemon { program, kill } => {
                 daemon::end(&program, stop_signal(kill), &self.stop).await?;
@@ -215,7 +221,11 @@ impl CallHandler {
 fn must_run_to_its_end(call: &Call) -> bool {
     matches!(
         call,
-        Call::Run { .. } | Call::WatchKubeadm | Call::Proxy { .. } | Call::ChangeMembers { .. }
+        Call::Run { .. }
+            | Call::WatchKubeadm
+            | Call::VisitNode { .. }
+            | Call::Proxy { .. }
+            | Call::ChangeMembers { .. }
     )
 }
 

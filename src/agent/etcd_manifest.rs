@@ -47,6 +47,9 @@ fn initial_cluster_notice(manifest: &str) -> Option<Notice> {
     Some(Notice::InitialCluster {
         entries: members.split(',').map(str::to_owned).collect(),
         name: Some(name.to_owned()),
+        max_learners: ["max-learners", "experimental-max-learners"]
+            .into_iter()
+            .find_map(|flag| find_flag(manifest, flag)?.parse().ok()),
     })
 }
 
@@ -76,6 +79,7 @@ mod tests {
                 "a=https://10.0.0.1:2380".into(),
             ],
             name: Some("b".into()),
+            max_learners: None,
         };
         assert_eq!(watcher.detect_change(), Some(expected));
         assert_eq!(watcher.detect_change(), None);

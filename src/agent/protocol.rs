@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::etcd::{EtcdAccess, MemberChange};
 use super::inspect::{InspectOptions, Probe};
-use super::kubeadm_watch::ShimReport;
+use super::kubeadm_watch::{ShimReport, UnseenKubeadm, Visit};
 use super::load::LoadSpec;
 use super::proxy::{ApiServers, AuthorityFiles, CallFault};
 use joinder_model::event::failure::{ConnectionTarget, NodeFacts};
@@ -50,6 +50,8 @@ pub enum Call {
     /// Reports each kubeadm that others start, until cancelled: [`CallResult::WatchStarted`], then [`CallResult::WatchedKubeadm`]s and
     /// [`CallResult::UnseenKubeadm`]s, then [`CallResult::Done`].
     WatchKubeadm,
+    /// The same in a node that another process has created. It removes its own files at the end, even if the host has died.
+    VisitNode { visit: Visit },
     /// Asks the container runtime at a Unix socket for its version: [`CallResult::Done`] or [`CallResult::Failed`].
     #[serde(rename = "cri")]
     CheckCri { socket: String },
@@ -233,7 +235,8 @@ pub enum CallResult {
         report: ShimReport,
     },
     UnseenKubeadm {
-        reason: String,
+        #[serde(flatten)]
+        unseen: UnseenKubeadm,
     },
     /// The response of an API server or of etcd's metrics.
     #[serde(rename = "answer")]

@@ -55,6 +55,7 @@ mod tracker;
 mod unfreeze;
 mod version_skew;
 mod warning_events;
+pub mod watched;
 mod workload_status;
 
 pub use addresses::{

@@ -85,9 +85,18 @@ pub(super) fn is_ignored_failure(task: &TaskRecord, check: &ExplainedVerdict) ->
     check.judgement.verdict == Verdict::Fail && task.ignores_failures()
 }
 
-/// The names of the invariants that have this verdict.
+/// The invariants that have this verdict, or would have it if they were enforced.
+pub(super) fn invariants_found(
+    case: &Case,
+    verdict: Verdict,
+) -> impl Iterator<Item = &ExplainedVerdict> {
+    let invariants = case.invariants.iter();
+    invariants.filter(move |check| check.judgement.finding() == verdict)
+}
+
+/// The names of [`invariants_found`].
 pub(super) fn invariant_names(case: &Case, verdict: Verdict) -> Vec<String> {
-    case.invariants_with(verdict)
+    invariants_found(case, verdict)
         .map(|check| check.judgement.name.to_string())
         .collect()
 }

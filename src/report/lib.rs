@@ -27,6 +27,7 @@ mod task_names;
 mod terminal;
 mod tolerated_failure;
 mod trace;
+mod watch_summary;
 
 pub use account::{account_of, account_of_reason, diagnoses_of_account};
 pub use artifacts::ArtifactsError;

@@ -34,4 +34,5 @@ mod steps;
 mod stops;
 mod support;
 mod wanted_failures;
+mod watched_cluster;
 mod working_cluster;

@@ -16,3 +16,4 @@ mod runs;
 mod shapes;
 mod stops;
 mod support;
+mod watch;

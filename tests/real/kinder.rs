@@ -66,6 +66,7 @@ impl Kinder {
         let junit = std::fs::read_to_string(artifacts.join("junit_runner.xml")).expect("there");
         assert_contains(&junit, "failures=\"0\"");
         assert_contains(&junit, "check-cluster");
+        assert_etcd_was_only_watched(&artifacts, &junit);
         assert_eq!(leftovers(&format!("kinder-{name}")), [""; 0]);
         let kubeconfig = self
             .dir
@@ -73,6 +74,23 @@ impl Kinder {
             .join(format!(".kube/kind-config-kinder-{name}"));
         assert!(!kubeconfig.exists(), "the kubeconfig goes with the cluster");
     }
+}
+
+/// Each kubeadm is recorded as `kinder do` has called it, etcd is judged, and none of that counts.
+fn assert_etcd_was_only_watched(artifacts: &Path, junit: &str) {
+    let read = |name| std::fs::read_to_string(artifacts.join(name)).expect("there");
+    let events = read("events.jsonl");
+
+    assert_contains(&read("kubeadm.log"), "$ kubeadm join");
+    assert_contains(&events, r#""unenforced":"pass""#);
+    for unwanted in [
+        r#""unenforced":"fail""#,
+        r#""type":"called""#,
+        "unrecorded-kubeadm",
+    ] {
+        assert!(!events.contains(unwanted), "{unwanted}");
+    }
+    assert!(!junit.contains("invariants /"), "{junit}");
 }
 
 #[test]

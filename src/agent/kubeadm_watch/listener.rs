@@ -17,8 +17,8 @@ use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use super::report::{RUNTIME_DIR, SOCKET, ShimReport};
-use super::unseen::UnseenDetector;
-use super::wrapped_files::KubeadmFile;
+use super::unseen::{UnseenDetector, UnseenKubeadm};
+use super::wrapped_files::{KubeadmFile, KubeadmFiles};
 use crate::protocol::{CallResult, Responder};
 use joinder_system::lock;
 use joinder_system::wait::timeout;
@@ -29,24 +29,32 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reports each kubeadm that starts in this node, until `stop` is cancelled.
 pub(crate) async fn watch_kubeadm(
+    files: KubeadmFiles,
     responder: &Responder,
     stop: &CancellationToken,
 ) -> io::Result<()> {
     let listener = listen()?;
     // The first link to a file of the image copies it, which must not hold up the samplers.
-    spawn_blocking(|| for_each_kubeadm(KubeadmFile::wrap)).await??;
+    spawn_blocking(move || for_each_kubeadm(files, KubeadmFile::wrap)).await??;
     let watch = Watch {
+        files,
         responder,
         detector: Mutex::new(UnseenDetector::new()),
     };
     responder.send(CallResult::WatchStarted);
 
     let result = watch.serve(listener, stop).await;
-    for_each_kubeadm(KubeadmFile::restore)?;
+    for_each_kubeadm(files, KubeadmFile::restore)?;
     result
 }
 
-fn for_each_kubeadm(action: fn(&KubeadmFile) -> io::Result<()>) -> io::Result<()> {
+fn for_each_kubeadm(
+    files: KubeadmFiles,
+    action: fn(&KubeadmFile) -> io::Result<()>,
+) -> io::Result<()> {
+    if files == KubeadmFiles::Untouched {
+        return Ok(());
+    }
     KubeadmFile::find_all(Path::new("/"))
         .iter()
         .try_for_each(action)
@@ -62,6 +70,7 @@ fn listen() -> io::Result<UnixListener> {
 }
 
 struct Watch<'a> {
+    files: KubeadmFiles,
     responder: &'a Responder,
     detector: Mutex<UnseenDetector>,
 }
@@ -81,7 +90,7 @@ impl Watch<'_> {
                 () = stop.cancelled() => break,
                 _ = searches.tick() => {
                     // After an error, the detector reports that kubeadm.
-                    let _ = for_each_kubeadm(KubeadmFile::wrap_if_installed);
+                    let _ = for_each_kubeadm(self.files, KubeadmFile::wrap_if_installed);
                     self.report_unseen(lock(&self.detector).find_running());
                 }
             }
@@ -121,9 +130,9 @@ impl Watch<'_> {
         }
     }
 
-    fn report_unseen(&self, reason: Option<String>) {
-        if let Some(reason) = reason {
-            self.responder.send(CallResult::UnseenKubeadm { reason });
+    fn report_unseen(&self, unseen: Option<UnseenKubeadm>) {
+        if let Some(unseen) = unseen {
+            self.responder.send(CallResult::UnseenKubeadm { unseen });
         }
     }
 }

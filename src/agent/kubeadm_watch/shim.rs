@@ -18,6 +18,8 @@ use nix::unistd::Pid;
 use super::added_flag::AddedFlag;
 use super::config_input::ConfigInput;
 use super::report::{KubeadmCommand, SOCKET, ShimReport, UNWATCHED_VARIABLE};
+use super::wrapped_files::{is_any_kubeadm_wrapped, is_kept_real_binary};
+use crate::PROGRAM_PATH;
 use crate::proxy::enter_kubeadm_cgroup_if_proxied;
 use joinder_system::clock::Stamp;
 use joinder_system::process::{LineSplitter, Pipe};
@@ -41,6 +43,16 @@ const FORWARDED_SIGNALS: [Signal; 6] = [
 const SIGNAL_EXIT_BASE: i32 = 128;
 const CHUNK_BYTES: usize = 16 << 10;
 
+/// Lets a watch that has not wrapped kubeadm record a command that an agent is about to start.
+pub(crate) fn through_shim_if_watched(argv: Vec<String>) -> Vec<String> {
+    let is_kubeadm = argv.first().is_some_and(|program| program == "kubeadm");
+    if !is_kubeadm || !Path::new(SOCKET).exists() || is_any_kubeadm_wrapped() {
+        return argv;
+    }
+    let shim = [PROGRAM_PATH, SHIM_SUBCOMMAND].map(str::to_owned);
+    shim.into_iter().chain(argv).collect()
+}
+
 /// Runs the `real` kubeadm, and returns its exit code. If the node is not being watched, this process becomes kubeadm.
 pub fn run_shim(real: &OsStr, args: &[OsString]) -> io::Result<u8> {
     let Some(agent) = AgentConnection::open() else {
@@ -59,7 +71,12 @@ fn run_and_report(
 ) -> io::Result<ExitStatus> {
     let original = describe_command(args);
     let config = ConfigInput::read(&original)?;
-    let added_flags = choose_flags(&original, &config);
+    // A watch that leaves kubeadm's file alone does the same with its arguments.
+    let added_flags = if is_kept_real_binary(Path::new(real)) {
+        choose_flags(&original, &config)
+    } else {
+        Vec::new()
+    };
     let args = with_flags(args, added_flags.iter().map(|flag| flag.to_argument()));
 
     let time = Stamp::now();

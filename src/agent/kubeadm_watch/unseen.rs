@@ -6,12 +6,31 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use procfs::process::{Process, all_processes};
+use serde::{Deserialize, Serialize};
 
 use super::report::KubeadmCommand;
 use joinder_model::event::inspection::KUBELET_FLAGS;
 use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
 
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnseenKubeadm {
+    pub reason: String,
+    /// Empty if its process was not found.
+    #[serde(default)]
+    pub argv: Vec<String>,
+    #[serde(default)]
+    pub is_older_than_watch: bool,
+}
+
+/// A running kubeadm that changes the cluster.
+struct KubeadmProcess {
+    pid: u32,
+    binary: PathBuf,
+    argv: Vec<String>,
+}
+
 pub(super) struct UnseenDetector {
+    older_pids: BTreeSet<u32>,
     seen_pids: BTreeSet<u32>,
     has_seen_change: bool,
     /// Found by the last search. A shim's report may still be on its way.
@@ -22,6 +41,9 @@ pub(super) struct UnseenDetector {
 impl UnseenDetector {
     pub(super) fn new() -> Self {
         Self {
+            older_pids: list_changing_kubeadms()
+                .map(|process| process.pid)
+                .collect(),
             seen_pids: BTreeSet::new(),
             has_seen_change: false,
             suspect_pid: None,
@@ -35,48 +57,53 @@ impl UnseenDetector {
     }
 
     /// Describes a kubeadm that has been running since the last call without a report. Each one is described once.
-    pub(super) fn find_running(&mut self) -> Option<String> {
-        let (pid, binary) = all_processes()
-            .ok()?
-            .flatten()
-            .filter_map(|process| {
-                Some((
-                    process.pid.cast_unsigned(),
-                    binary_if_changing_kubeadm(&process)?,
-                ))
-            })
-            .find(|(pid, _)| !self.seen_pids.contains(pid))?;
+    pub(super) fn find_running(&mut self) -> Option<UnseenKubeadm> {
+        let KubeadmProcess { pid, binary, argv } =
+            list_changing_kubeadms().find(|process| !self.seen_pids.contains(&process.pid))?;
         if self.suspect_pid.replace(pid) != Some(pid) {
             return None;
         }
 
         self.seen_pids.insert(pid);
         self.has_seen_change = true;
-        Some(format!(
-            "{} is not watched; install it as /usr/bin/kubeadm or /usr/local/bin/kubeadm, and set `forInstaller: true` in `cluster`",
-            binary.display()
-        ))
+        Some(UnseenKubeadm {
+            reason: format!(
+                "{} is not watched; install it as /usr/bin/kubeadm or /usr/local/bin/kubeadm, and set `forInstaller: true` in `cluster`",
+                binary.display()
+            ),
+            argv,
+            is_older_than_watch: self.older_pids.contains(&pid),
+        })
     }
 
     /// Finds the trace of a kubeadm that was too quick for [`Self::find_running`], or has another name.
-    pub(super) fn find_trace(&self) -> Option<String> {
+    pub(super) fn find_trace(&self) -> Option<UnseenKubeadm> {
         let is_unexplained =
             !self.has_seen_change && kubelet_flags_written() > self.kubelet_flags_written;
-        is_unexplained.then(|| {
-            format!("something other than the node's own kubeadm has written {KUBELET_FLAGS}")
+        is_unexplained.then(|| UnseenKubeadm {
+            reason: format!(
+                "something other than the node's own kubeadm has written {KUBELET_FLAGS}"
+            ),
+            ..UnseenKubeadm::default()
         })
     }
 }
 
-fn binary_if_changing_kubeadm(process: &Process) -> Option<PathBuf> {
+fn list_changing_kubeadms() -> impl Iterator<Item = KubeadmProcess> {
+    let processes = all_processes().into_iter().flatten().flatten();
+    processes.filter_map(|process| as_changing_kubeadm(&process))
+}
+
+fn as_changing_kubeadm(process: &Process) -> Option<KubeadmProcess> {
     let binary = process.exe().ok()?;
     if !binary.file_name()?.to_str()?.starts_with("kubeadm") {
         return None;
     }
     let argv = process.cmdline().ok()?;
+    let pid = process.pid.cast_unsigned();
     KubeadmArgs::parse(&argv)
         .changes_cluster()
-        .then_some(binary)
+        .then_some(KubeadmProcess { pid, binary, argv })
 }
 
 fn kubelet_flags_written() -> Option<SystemTime> {

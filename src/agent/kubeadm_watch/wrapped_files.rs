@@ -6,6 +6,8 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::shim::SHIM_SUBCOMMAND;
 use crate::PROGRAM_PATH;
 
@@ -21,9 +23,35 @@ const USUAL_PATHS: [&str; 7] = [
 ];
 /// An installer gets this long to finish writing a binary, and to verify its checksum.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
-/// The real binaries stay here for good, because an installer may have copied a script.
+/// In joinder's own nodes, the real binaries stay here for good, because an installer may have copied a script.
 const REAL_DIR: &str = "kind/real";
 const MAX_SCRIPT_BYTES: u64 = 1024;
+
+/// What a watch does with the files of kubeadm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KubeadmFiles {
+    Wrapped,
+    Untouched,
+}
+
+pub(super) fn is_any_kubeadm_wrapped() -> bool {
+    let files = KubeadmFile::find_all(Path::new("/"));
+    files.iter().any(KubeadmFile::is_wrapped)
+}
+
+/// Whether the binary is one that a script has replaced.
+pub(super) fn is_kept_real_binary(path: &Path) -> bool {
+    path.starts_with(Path::new("/").join(REAL_DIR))
+}
+
+/// Fails if a script still leads to them.
+pub(super) fn remove_unused_real_binaries() -> io::Result<()> {
+    if is_any_kubeadm_wrapped() {
+        return Err(io::Error::other("its binary could not be put back"));
+    }
+    let _ = fs::remove_dir_all(Path::new("/").join(REAL_DIR));
+    Ok(())
+}
 
 pub(super) struct KubeadmFile {
     path: PathBuf,
@@ -44,10 +72,7 @@ impl KubeadmFile {
     }
 
     pub(super) fn wrap(&self) -> io::Result<()> {
-        if self
-            .read_script()
-            .is_some_and(|text| text.contains(SHIM_SUBCOMMAND))
-        {
+        if self.is_wrapped() {
             return Ok(());
         }
 
@@ -81,6 +106,11 @@ impl KubeadmFile {
         let next = self.path.with_extension("joinder");
         fs::hard_link(&self.real, &next)?;
         fs::rename(next, &self.path)
+    }
+
+    fn is_wrapped(&self) -> bool {
+        self.read_script()
+            .is_some_and(|text| text.contains(SHIM_SUBCOMMAND))
     }
 
     fn keep_real_binary(&self) -> io::Result<()> {

@@ -66,6 +66,7 @@ pub struct Agent {
     next_id: AtomicU64,
     requests: mpsc::UnboundedSender<Request>,
     router: ReplyRouter,
+    output_ended: CancellationToken,
     /// The two tasks that transfer bytes; they end with the connection, or when this is dropped.
     _tasks: JoinSet<()>,
 }
@@ -90,15 +91,21 @@ impl Agent {
             router.clone(),
             output_ended.clone(),
         ));
-        tasks.spawn(read_replies(output, router.clone(), output_ended));
+        tasks.spawn(read_replies(output, router.clone(), output_ended.clone()));
 
         Self {
             node: node.to_owned(),
             next_id: AtomicU64::new(1),
             requests,
             router,
+            output_ended,
             _tasks: tasks,
         }
+    }
+
+    /// Returns when the agent or its node has ended.
+    pub(crate) async fn wait_until_lost(&self) {
+        self.output_ended.cancelled().await;
     }
 
     /// Sends a call to the agent, and returns the stream of its replies.

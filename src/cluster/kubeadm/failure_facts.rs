@@ -29,12 +29,17 @@ impl FailureInspector {
     /// Prepares to ask the cluster's control planes about a failure. The ports of their API servers and of etcd become
     /// the targets to which each asked node will try to connect.
     pub fn of_cluster(cluster: &Cluster) -> Self {
-        let control_planes: Vec<Arc<Node>> = cluster.control_planes().cloned().collect();
+        let control_planes = cluster.control_planes().cloned().collect();
+        let api_port = cluster.network.options.api_port;
+        Self::new(control_planes, api_port, cluster.endpoint.clone())
+    }
 
+    /// `endpoint` is empty if it is unknown.
+    pub(crate) fn new(control_planes: Vec<Arc<Node>>, api_port: u16, endpoint: String) -> Self {
         let mut targets = Vec::new();
         for node in &control_planes {
             for (listener, port) in [
-                (Listener::ApiServer, cluster.network.options.api_port),
+                (Listener::ApiServer, api_port),
                 (Listener::EtcdClients, path::ETCD_CLIENT_PORT),
                 (Listener::EtcdPeers, path::ETCD_PEER_PORT),
             ] {
@@ -49,7 +54,7 @@ impl FailureInspector {
 
         Self {
             control_planes,
-            endpoint: cluster.endpoint.clone(),
+            endpoint,
             targets,
         }
     }

@@ -10,9 +10,11 @@ use super::recording::Recording;
 use super::transcript::{Exit, Transcript};
 use crate::agent_client::{AgentError, Replies};
 use crate::node::Node;
-use joinder_agent::kubeadm_watch::{AddedFlag, KubeadmCommand, ShimReport};
+use joinder_agent::kubeadm_watch::{AddedFlag, KubeadmCommand, ShimReport, UnseenKubeadm};
 use joinder_agent::{Call, CallResult};
+use joinder_containers::engine::EngineErrorKind;
 use joinder_model::event::Event;
+use joinder_model::state::Bus;
 use joinder_system::clock::Stamp;
 use joinder_system::secret;
 use joinder_system::wait::timeout;
@@ -52,11 +54,21 @@ impl EndedRun {
 pub enum WatchEvent {
     Started(WatchedRun),
     Ended(EndedRun),
+    Unseen(UnseenKubeadm),
+}
+
+/// Makes the invariants that must know of each kubeadm inconclusive.
+pub fn publish_unseen_kubeadm(events: &Bus, node: &Node, reason: String) {
+    let node = node.name.clone();
+    events.warn(format!("a kubeadm on {node} cannot be judged: {reason}"));
+    events.publish(Event::KubeadmUnseen { node, reason });
 }
 
 pub struct KubeadmWatch<'a> {
     kubeadm: &'a Kubeadm,
     node: &'a Node,
+    /// Starts the watch in the node's agent.
+    call: Call,
     replies: Replies,
     running: BTreeMap<u32, (WatchedRun, Recording<'a>)>,
 }
@@ -64,10 +76,19 @@ pub struct KubeadmWatch<'a> {
 impl<'a> KubeadmWatch<'a> {
     /// Returns when no kubeadm can start unnoticed any more.
     pub async fn start(kubeadm: &'a Kubeadm, node: &'a Node) -> Result<Self, AgentError> {
+        Self::start_with_call(kubeadm, node, Call::WatchKubeadm).await
+    }
+
+    pub(crate) async fn start_with_call(
+        kubeadm: &'a Kubeadm,
+        node: &'a Node,
+        call: Call,
+    ) -> Result<Self, AgentError> {
         Ok(Self {
             kubeadm,
             node,
-            replies: start_in_agent(node).await?,
+            replies: start_in_agent(node, &call).await?,
+            call,
             running: BTreeMap::new(),
         })
     }
@@ -81,16 +102,16 @@ impl<'a> KubeadmWatch<'a> {
                 end.run_until_cancelled(agents.changed()).await,
                 Some(Ok(()))
             );
-            if has_restarted && let Ok(replies) = start_in_agent(self.node).await {
+            if has_restarted && let Ok(replies) = start_in_agent(self.node, &self.call).await {
                 self.replies = replies;
             } else {
-                return self.report_if_lost(result).await;
+                return self.report_if_lost(result, &on_event).await;
             }
         }
 
         self.replies.cancel();
         if let Ok(result) = timeout(END_TIMEOUT, self.read_replies(&on_event)).await {
-            self.report_if_lost(result).await;
+            self.report_if_lost(result, &on_event).await;
         }
         self.finish_running(&on_event);
     }
@@ -103,7 +124,7 @@ impl<'a> KubeadmWatch<'a> {
                         on_event(event);
                     }
                 }
-                CallResult::UnseenKubeadm { reason } => self.report_unseen(reason),
+                CallResult::UnseenKubeadm { unseen } => on_event(WatchEvent::Unseen(unseen)),
                 _ => return Ok(()),
             }
         }
@@ -161,23 +182,19 @@ impl<'a> KubeadmWatch<'a> {
         }
     }
 
-    /// No kubeadm can be missed in a node that is down.
-    async fn report_if_lost(&self, result: Result<(), AgentError>) {
-        if let Err(error) = result
-            && !matches!(self.node.container_problem().await, Ok(Some(_)))
-        {
-            self.report_unseen(error.to_string());
+    /// No kubeadm can be missed in a node that is down or gone.
+    async fn report_if_lost(&self, result: Result<(), AgentError>, on_event: &impl Fn(WatchEvent)) {
+        let Err(error) = result else { return };
+        let is_down = match self.node.container_problem().await {
+            Ok(problem) => problem.is_some(),
+            Err(error) => error.has_kind(EngineErrorKind::NotFound),
+        };
+        if !is_down {
+            on_event(WatchEvent::Unseen(UnseenKubeadm {
+                reason: error.to_string(),
+                ..UnseenKubeadm::default()
+            }));
         }
-    }
-
-    fn report_unseen(&self, reason: String) {
-        let node = self.node.name.clone();
-        self.kubeadm
-            .events
-            .warn(format!("a kubeadm on {node} cannot be judged: {reason}"));
-        self.kubeadm
-            .events
-            .publish(Event::KubeadmUnseen { node, reason });
     }
 }
 
@@ -190,8 +207,6 @@ fn finish(run: WatchedRun, recording: Recording<'_>, exit: Exit) -> WatchEvent {
     })
 }
 
-async fn start_in_agent(node: &Node) -> Result<Replies, AgentError> {
-    node.agent()
-        .start_call(Call::WatchKubeadm, START_TIMEOUT)
-        .await
+async fn start_in_agent(node: &Node, call: &Call) -> Result<Replies, AgentError> {
+    node.agent().start_call(call.clone(), START_TIMEOUT).await
 }

@@ -15,6 +15,7 @@ use crate::node::{Node, Role, path};
 use joinder_agent::{Call, CallResult, EtcdAccess, LoadClient, LoadSpec};
 use joinder_model::event::{ClientCall, Event, Operation};
 use joinder_model::state::Bus;
+use joinder_model::workflow::Load;
 use joinder_system::lock;
 
 /// Pause after a client ended unexpectedly.
@@ -37,6 +38,18 @@ pub struct LoadSettings {
 }
 
 impl LoadSettings {
+    /// For a cluster with stacked etcd, whose clients start with its first voter.
+    pub fn new(load: Load, run_id: &str) -> Self {
+        Self {
+            writes_per_second: load.write_rate(),
+            reads_per_second: load.read_rate(),
+            value_size: usize::try_from(load.effective_value_size().bytes()).unwrap_or(usize::MAX),
+            run_id: run_id.to_owned(),
+            waits_for_init: false,
+            first_node_of_external_etcd: None,
+        }
+    }
+
     /// The prefix of all keys of the run.
     pub fn key_prefix(run: &str) -> String {
         format!("joinder/{run}/")

@@ -41,6 +41,8 @@ pub struct Observer {
     tasks: JoinSet<()>,
     events: Bus,
     sample_interval: Duration,
+    /// Commands delete their nodes without notice, so that is no surprise.
+    warns_of_lost_nodes: bool,
     stop: CancellationToken,
     nodes: BTreeMap<String, ObservedNode>,
     /// The same nodes, for the tasks that compare their data and place the clients of the API server.
@@ -66,6 +68,14 @@ impl Observer {
         Self::start_with_interval(nodes, FAST_SAMPLE_INTERVAL, events)
     }
 
+    /// Starts without nodes. It takes as few samples as in a fast cluster, so that the commands are hardly slower.
+    pub(crate) fn start_for_watched_cluster(events: &Bus) -> Self {
+        Self {
+            warns_of_lost_nodes: false,
+            ..Self::start_for_fast_cluster(&[], events)
+        }
+    }
+
     fn start_with_interval<'a>(
         nodes: impl IntoIterator<Item = &'a Arc<Node>>,
         sample_interval: Duration,
@@ -74,6 +84,7 @@ impl Observer {
         let mut observer = Self {
             tasks: JoinSet::new(),
             sample_interval,
+            warns_of_lost_nodes: true,
             events: events.clone(),
             stop: CancellationToken::new(),
             nodes: BTreeMap::new(),
@@ -105,8 +116,11 @@ impl Observer {
         lock(&self.shared_nodes).insert(node.name.clone(), node.clone());
 
         if node.role.has_member() {
-            let interval = self.sample_interval;
-            self.spawn_sampler(Sampler::Member { interval }, node, &stop);
+            let sampler = Sampler::Member {
+                interval: self.sample_interval,
+                warns_if_lost: self.warns_of_lost_nodes,
+            };
+            self.spawn_sampler(sampler, node, &stop);
             self.spawn_clients_if_others_have_them(node, &stop);
         }
         self.spawn_sampler(Sampler::Usage, node, &stop);
@@ -139,17 +153,27 @@ impl Observer {
     }
 
     /// Compares the hashes of all voters' data, unless there is a learner.
-    pub async fn compare_data(&self) {
-        data_hashes::publish_hashes(&self.shared_nodes, &self.events).await;
+    pub fn compare_data(&self) -> impl Future<Output = ()> + use<> {
+        let (nodes, events) = (self.shared_nodes.clone(), self.events.clone());
+        async move { data_hashes::publish_hashes(&nodes, &events).await }
     }
 
-    /// Starts joinder's own etcd and API clients. Those of etcd run in each node while its member is a voter, also in nodes that are
-    /// added later.
+    /// Starts joinder's own etcd and API clients.
     pub fn start_clients(&mut self, settings: LoadSettings) {
         if self.clients.is_some() {
             return;
         }
 
+        self.start_etcd_clients(settings);
+        if let Some(context) = self.clients.clone() {
+            let nodes = self.shared_nodes.clone();
+            self.tasks
+                .spawn(supervise_api_clients(nodes, context, self.stop.clone()));
+        }
+    }
+
+    /// They run in each node while its member is a voter, also in nodes that are added later.
+    pub(crate) fn start_etcd_clients(&mut self, settings: LoadSettings) {
         let (sender, voters) = watch::channel(Voters::new());
         self.tasks.spawn(track_voters(
             self.events.clone(),
@@ -173,11 +197,6 @@ impl Observer {
                 ));
             }
         }
-        self.tasks.spawn(supervise_api_clients(
-            self.shared_nodes.clone(),
-            context.clone(),
-            self.stop.clone(),
-        ));
         self.clients = Some(context);
     }
 
@@ -223,7 +242,10 @@ async fn compare_data_regularly(nodes: SharedNodes, events: Bus, stop: Cancellat
 #[derive(Clone, Copy)]
 enum Sampler {
     /// The status and the member list of the node's etcd member.
-    Member { interval: Duration },
+    Member {
+        interval: Duration,
+        warns_if_lost: bool,
+    },
     /// CPU, memory, etcd's metrics, and notices from logs.
     Usage,
 }
@@ -255,7 +277,7 @@ impl Sampler {
 
     async fn run(self, agent: &Agent, node: &Node, events: &Bus) -> Result<Infallible, AgentError> {
         match self {
-            Self::Member { interval } => {
+            Self::Member { interval, .. } => {
                 publish_member_samples(agent, node, interval, events).await
             }
             Self::Usage => publish_usage_samples(agent, node, events).await,
@@ -276,7 +298,13 @@ impl Sampler {
             },
         });
         // The node's `Usage` sampler loses the agent at the same time, so only the `Member` sampler warns.
-        if matches!(self, Self::Member { .. }) {
+        if matches!(
+            self,
+            Self::Member {
+                warns_if_lost: true,
+                ..
+            }
+        ) {
             events.warn(format!(
                 "{} is not watched until it is back: {reason}",
                 node.name

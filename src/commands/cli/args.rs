@@ -12,7 +12,7 @@ use super::arg_parsers::{
 };
 use super::placement::PlacementArgs;
 use super::refused_flags::refused_flags;
-use crate::runner::{ClusterOptions, InconclusivePolicy};
+use crate::runner::{ClusterOptions, Enforcement, InconclusivePolicy};
 use joinder_model::workflow::CaseFilter;
 use joinder_report::{DisplayOptions, Verbosity};
 use joinder_tasks::plan::VERSION_VAR;
@@ -36,6 +36,11 @@ pub(super) struct WorkflowArgs {
     /// Accepted for kinder's sake; after a failure, only cleanup tasks run in any case
     #[arg(long)]
     pub(super) exit_on_task_error: bool,
+    /// Name of the cluster to watch [default: that of the first `create cluster`]
+    #[arg(long)]
+    pub(super) name: Option<String>,
+    #[command(flatten)]
+    pub(super) enforcement: Enforcement,
 }
 
 #[derive(Debug, Args)]
@@ -164,6 +169,8 @@ pub(super) struct RunArgs {
     /// Of what --fast does, only shorten the waits of upgrades
     #[arg(long)]
     pub(super) fast_upgrades: bool,
+    #[command(flatten)]
+    pub(super) enforcement: Enforcement,
     /// Directory for events and logs [default: $ARTIFACTS, else ./_artifacts/RUN]
     #[arg(long, value_name = "DIR")]
     pub(super) artifacts: Option<PathBuf>,
@@ -190,6 +197,7 @@ impl RunArgs {
         ClusterOptions {
             upgrade_image: self.upgrade_image.clone(),
             fast_upgrades: self.fast_upgrades,
+            enforcement: self.enforcement,
             etcd_version: self.etcd_version.clone(),
             kubernetes: self.kubernetes.clone(),
             ..self.cluster.options()

@@ -39,6 +39,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "fast",
             "fast-upgrades",
             "retain",
+            "enforce-invariants",
             "external-etcd",
             "compat",
         ],

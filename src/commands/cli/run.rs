@@ -27,6 +27,7 @@ use crate::runner::{
     ScheduledCase, SeededCase, check_replaced_programs, is_kinder_workflow, load_workflows,
     renumber, schedule_rounds,
 };
+use joinder_model::event::ENFORCE_FLAG;
 use joinder_model::ledger::file::RunPart;
 use joinder_model::state::Bus;
 use joinder_model::text::make_printable;
@@ -95,6 +96,9 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     }
 
     warn_of_flags_without_effect(args, &plans);
+    if options.cluster.enforcement.is_on() {
+        check_each_plan_has_cluster(&plans)?;
+    }
     let job_request = match placement {
         Placement::StartsPods => Some(describe_kubernetes_job(
             args,
@@ -129,6 +133,18 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         None => command.execute_here(schedule, &identity).await,
     };
     command.signals.set_exit_code_on_error(result)
+}
+
+/// Without a cluster, a job would pass although no invariant was judged.
+fn check_each_plan_has_cluster(plans: &[&Plan]) -> Result<(), UsageError> {
+    let mut plans = plans.iter();
+    match plans.find(|plan| !plan.creates_nodes() && plan.watch.is_none()) {
+        Some(plan) => Err(UsageError(format!(
+            "{ENFORCE_FLAG} needs a cluster, but no `create cluster` in {} names one; if a script creates it, pass its name with --name",
+            plan.file
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Fails if the run would overwrite its own inputs: the recorded times of `--durations`, or the files that `--send`
@@ -463,12 +479,13 @@ impl RunCommand<'_> {
         identity: &RunIdentity,
     ) -> CommandResult {
         let engine = self.connect_if_needed(&schedule).await?;
+        let is_kinder_only = schedule.iter().all(|case| is_kinder_workflow(&case.plan));
         let extra_jobs = match &engine {
-            Some(engine) => {
+            Some(engine) if !is_kinder_only => {
                 self.plan_extra_jobs(engine, schedule.len(), identity.seed)
                     .await?
             }
-            None => Vec::new(),
+            _ => Vec::new(),
         };
         let outbox = self.placement.outbox_if_in_pod();
         // Only a pod has an outbox. It sends each case to the user's machine as a separate record, which
@@ -647,15 +664,18 @@ impl RunCommand<'_> {
         }
     }
 
-    /// Connects to the container engine, unless all workflows are in kinder's language (version 1). Those only run commands,
-    /// which connect by themselves.
+    /// Workflows in kinder's language only run commands, which connect by themselves. They need the engine to enforce invariants, and do
+    /// without it if they only watch a cluster.
     async fn connect_if_needed(
         &self,
         schedule: &[ScheduledCase],
     ) -> anyhow::Result<Option<ConnectedEngine>> {
-        let needs_engine = schedule.iter().any(|case| !is_kinder_workflow(&case.plan));
+        let needs_engine = self.options.cluster.enforcement.is_on()
+            || schedule.iter().any(|case| !is_kinder_workflow(&case.plan));
         if needs_engine {
             Ok(Some(connect_engine_unless_stopped(&self.signals).await?))
+        } else if schedule.iter().any(|case| case.plan.watch.is_some()) {
+            Ok(connect_engine_unless_stopped(&self.signals).await.ok())
         } else {
             Ok(None)
         }
@@ -720,6 +740,12 @@ fn kinder_repeat_command(args: &RunArgs, plan: &Plan) -> String {
     if let Some(folder) = &args.artifacts {
         command.push(' ');
         command += &quoted(&folder.display().to_string());
+    }
+    if let Some(name) = &args.cluster.name {
+        command = format!("{command} --name {}", quoted(name));
+    }
+    if args.enforcement.is_on() {
+        command = format!("{command} {ENFORCE_FLAG}");
     }
     InvokedAs::detect().adapt_text(&command)
 }

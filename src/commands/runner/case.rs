@@ -14,6 +14,7 @@ use super::images::{has_version_from_config_file, version_begins_with};
 use super::invariant_monitor::{InvariantMonitor, invariant_event};
 use super::starvation;
 use super::task::{self, RunningCase, TaskResult, stop_for_cleanup};
+use super::watched_cluster::WatchContext;
 use joinder_cluster::{Cluster, read_saved_logs};
 use joinder_model::event::{Event, ExpectationKey, Outcome, Verdict};
 use joinder_model::state::Bus;
@@ -63,7 +64,16 @@ pub async fn run_case(
         has_judged_end: false,
         has_saved_diagnostics: false,
     };
-    let SequenceEnd { may_have_nodes } = sequence.run_all(context).await;
+    let watch = WatchContext {
+        plan,
+        engine: Some(&context.engine.clone()),
+        run_id: &context.run_id.clone(),
+        events: &context.events.clone(),
+        stop,
+    };
+    let SequenceEnd { may_have_nodes } = watch
+        .watch_during(Box::pin(sequence.run_all(context)))
+        .await;
     heal_remaining_faults(context, stop, &case).await;
 
     let mut facts = case.facts.into_inner();
@@ -459,12 +469,15 @@ async fn clean_up(context: &mut CaseContext, stop: &Stop) -> Result<(), StepErro
 
 /// Publishes the verdicts that could only be given at the end of the case: on the invariants, on damage, and on the known bugs
 /// that the workflow expected but that did not occur. Returns the result of the case.
-fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
+pub(super) fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
     for invariant in decision.invariants {
         events.publish(invariant_event(invariant.judgement));
     }
     for damage in decision.damage.unexpected {
         events.publish(invariant_event(damage.into_judgement()));
+    }
+    for damage in decision.damage.unenforced {
+        events.publish(invariant_event(damage.into_judgement().into_unenforced()));
     }
     for warning in decision.damage.warnings {
         events.warn(warning);

@@ -15,11 +15,13 @@ use sha2::{Digest, Sha256};
 
 use super::load_workflows::{LoadError, base_plan_options};
 use joinder_cluster::config_file::ConfigFile;
-use joinder_model::event::CasePlan;
+use joinder_model::event::{CasePlan, ENFORCE_FLAG};
 use joinder_model::ledger::file::LedgerEntry;
 use joinder_model::workflow::{Endpoint, EtcdPlacement, IpFamily, value_name};
-use joinder_tasks::plan::{ClusterFlags, PlanOptions, is_valid_mount};
+use joinder_system::env;
+use joinder_tasks::plan::{ClusterFlags, PlanOptions, WatchFlags, is_valid_mount};
 
+const ENFORCE_VARIABLE: &str = "JOINDER_ENFORCE_INVARIANTS";
 /// etcd's election timeout has a maximum of 50 s.
 const MAX_PATIENCE: u32 = 50;
 
@@ -74,6 +76,21 @@ pub struct ClusterOptions {
     pub(crate) fast_upgrades: bool,
     #[arg(skip)]
     pub(crate) etcd_version: Option<String>,
+    #[arg(skip)]
+    pub(crate) enforcement: Enforcement,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
+pub(crate) struct Enforcement {
+    /// Fail if an invariant is violated in a cluster that the workflow's commands create; joinder then writes to its etcd, and wraps its kubeadm. `JOINDER_ENFORCE_INVARIANTS=1` does the same
+    #[arg(long)]
+    enforce_invariants: bool,
+}
+
+impl Enforcement {
+    pub(crate) fn is_on(self) -> bool {
+        self.enforce_invariants || env::is_enabled(ENFORCE_VARIABLE)
+    }
 }
 
 /// One option as a flag of `joinder run`.
@@ -112,6 +129,7 @@ impl ClusterOptions {
             fast,
             fast_upgrades,
             etcd_version,
+            enforcement,
         } = self;
         vec![
             Flag::with_values("--name", name),
@@ -131,6 +149,7 @@ impl ClusterOptions {
             Flag::switch("--fast", *fast),
             Flag::switch("--fast-upgrades", *fast_upgrades),
             Flag::switch("--offline", self.is_offline()),
+            Flag::switch(ENFORCE_FLAG, enforcement.is_on()),
         ]
     }
 
@@ -139,6 +158,10 @@ impl ClusterOptions {
         let config = self.config.as_deref().map(ConfigFile::read).transpose()?;
         Ok(PlanOptions {
             cluster_name: self.name.clone(),
+            watch: WatchFlags {
+                cluster: self.name.clone(),
+                is_enforced: self.enforcement.is_on(),
+            },
             fast: self.fast,
             fast_upgrades: self.fast_upgrades,
             cluster: ClusterFlags {

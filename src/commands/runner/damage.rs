@@ -16,6 +16,8 @@ use joinder_tasks::plan::{Plan, Step, Task};
 pub(super) struct DamageReview {
     /// It makes the case fail.
     pub(super) unexpected: Vec<Damage>,
+    /// In a cluster that is only watched.
+    pub(super) unenforced: Vec<Damage>,
     /// About entries of `knownBad` that have excused damage without naming it.
     pub(super) warnings: Vec<String>,
 }
@@ -47,8 +49,10 @@ pub(super) fn review_damage(
         };
         let is_part_of_teardown = damage.kind == DamageKind::LostMember
             && teardown.is_some_and(|teardown| teardown.includes(task));
+        // The commands that create a cluster are what is tested. They may only delete nodes on purpose.
+        let may_be_intended = plan.watch.is_none() || damage.kind == DamageKind::LostMember;
         if is_part_of_teardown
-            || is_done_on_purpose(task, tasks)
+            || (may_be_intended && is_done_on_purpose(task, tasks))
             || is_left_by_interruption(&damage, task, facts)
             || shown_bugs
                 .iter()
@@ -64,6 +68,10 @@ pub(super) fn review_damage(
             Some(bug) => review.warnings.push(bug.ask_to_name(&damage)),
             None => review.unexpected.push(damage),
         }
+    }
+
+    if plan.watch.as_ref().is_some_and(|watch| !watch.is_enforced) {
+        review.unenforced = std::mem::take(&mut review.unexpected);
     }
     review
 }

@@ -104,11 +104,17 @@ impl MonitorState {
     /// `soft` is the request to stop that still lets the cleanup run.
     fn new(plan: &Plan, run_stop: &Stop, tasks_stop: &Stop) -> Self {
         let installers = plan.all_tasks().filter(|task| task.watches_kubeadm());
+        let mut settings = plan.invariants.clone();
+        // A command that is stopped would not delete its cluster.
+        if plan.watch.is_some() {
+            settings.fail_fast.get_or_insert(false);
+        }
+
         Self {
             checker: Some(InvariantChecker::new(&plan.invariants, plan.case_setup())),
             signal_token: run_stop.soft.clone(),
             tasks_token: tasks_stop.soft.clone(),
-            settings: plan.invariants.clone(),
+            settings,
             tasks_with_own_kubeadm: installers.map(|task| task.index).collect(),
             running_tasks: BTreeSet::new(),
             known_bugs: plan.known_bad.clone(),
@@ -128,10 +134,8 @@ impl MonitorState {
 
         let mut events = Vec::new();
         for violation in violations {
-            // A workflow may expect an invariant to be violated. That violation then has the verdict `Pass`.
-            let is_expected = violation.judgement.verdict == Verdict::Pass;
-
-            if is_expected {
+            // It is no failure if the workflow expects it, or only watches the cluster.
+            if violation.judgement.verdict != Verdict::Fail {
                 events.push(invariant_event(violation.judgement));
             } else if self.may_be_known_bug(&violation) {
                 // Whether a known bug explains it can only be decided at the end of the case.

@@ -10,15 +10,21 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::decision::CaseResult;
+use super::case::publish_final_verdicts;
+use super::case_facts::{CaseFacts, CustomPrograms, TaskFacts};
+use super::decision::{CaseResult, decide_case};
+use super::invariant_monitor::InvariantMonitor;
 use super::task::{TaskResult, publish_task_end, publish_task_start, stop_for_cleanup};
+use super::watched_cluster::WatchContext;
 use joinder_containers::image::is_executable_file;
 use joinder_model::event::{Event, Outcome};
 use joinder_model::state::Bus;
+use joinder_system::clock::Stamp;
 use joinder_system::env;
 use joinder_system::process::{self, ProcessExit, ProcessResult, Program};
 use joinder_system::secret::Redactor;
 use joinder_system::stop::Stop;
+use joinder_tasks::expect::Assessment;
 use joinder_tasks::plan::{Language, Plan, Step, Task};
 use joinder_tasks::step::Cmd;
 
@@ -32,7 +38,10 @@ pub(crate) fn is_kinder_workflow(plan: &Plan) -> bool {
 
 /// Runs the tasks of a workflow in kinder's language one after the other, and reports each exactly
 /// once. After a failure, a timeout or a signal, only tasks with `force: true` still run.
-pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> CaseResult {
+pub(super) async fn run_kinder_case(context: &WatchContext<'_>) -> CaseResult {
+    let WatchContext {
+        plan, events, stop, ..
+    } = *context;
     for warning in plan.warnings() {
         events.warn(warning.clone());
     }
@@ -46,17 +55,29 @@ pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> C
         interruption: None,
         first_failed_task: None,
         output_readers: JoinSet::new(),
+        facts: CaseFacts::default(),
     };
-    for task in &plan.tasks {
-        case.run_or_skip(task).await;
-    }
+    // kinder's files cannot have `failFast`, so no violation requests this stop.
+    let invariants = InvariantMonitor::start(plan, events, stop, &stop.child());
+    let run_tasks = async {
+        for task in &plan.tasks {
+            case.run_or_skip(task).await;
+        }
+    };
+    context.watch_during(Box::pin(run_tasks)).await;
+
+    let mut facts = case.facts;
+    invariants.finish(&mut facts);
+    events.read_state(|state| facts.record_final_state(&state.cluster));
+    facts.record_signal_if_any(stop);
+    let checks = publish_final_verdicts(decide_case(plan, &facts), events);
 
     // A failure takes precedence over a Ctrl-C, which cancels `stop.soft`.
-    let is_only_stopped = case.first_failed_task.is_none() && stop.soft.is_cancelled();
+    let first_failure = case.first_failed_task.or(checks.first_failure);
     CaseResult {
-        stopped: is_only_stopped,
-        first_failure: case.first_failed_task,
-        ..CaseResult::default()
+        stopped: first_failure.is_none() && stop.soft.is_cancelled(),
+        first_failure,
+        ..checks
     }
 }
 
@@ -91,6 +112,7 @@ struct KinderCase<'a> {
     first_failed_task: Option<String>,
     /// These keep reading the output of processes that tasks have left running.
     output_readers: JoinSet<()>,
+    facts: CaseFacts,
 }
 
 impl KinderCase<'_> {
@@ -131,7 +153,7 @@ impl KinderCase<'_> {
     /// failure is remembered, so that the following tasks are skipped.
     async fn run_task(&mut self, task: &Task) {
         publish_task_start(task, self.events);
-        let started = Instant::now();
+        let (began, started) = (Stamp::now(), Instant::now());
         let outcome = match self.resolve_command(task) {
             Ok(command) => self.run_command(task, &command).await,
             Err(error) => Outcome::NotStarted {
@@ -144,6 +166,14 @@ impl KinderCase<'_> {
             self.let_forced_tasks_run_until_third_signal();
         }
 
+        self.facts.tasks.push(TaskFacts {
+            index: task.index,
+            began,
+            step: outcome.clone().into(),
+            running_versions: CustomPrograms::default().builds(None, None),
+            assessment: Some(Assessment::default()),
+            fault_verdicts: Vec::new(),
+        });
         let result = TaskResult {
             fails_case: fails_case(&outcome, task.ignore_error),
             has_known_failure: false,

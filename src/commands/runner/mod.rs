@@ -41,6 +41,7 @@ mod task;
 mod task_expectations;
 mod task_faults;
 mod throttling;
+mod watched_cluster;
 
 pub use case::run_case;
 pub use cluster_options::ClusterOptions;
@@ -56,7 +57,7 @@ pub(crate) use case_setup::{
     check_replaced_programs,
 };
 pub(crate) use child_executor::{ChildExecutor, log_path};
-pub(crate) use cluster_options::{LedgerKey, parse_path, parse_patience};
+pub(crate) use cluster_options::{Enforcement, LedgerKey, parse_path, parse_patience};
 pub(crate) use conclusion::{Conclusion, InconclusivePolicy, decide_exit_code};
 pub(crate) use examples::{
     example_unless_file_exists, examples_in_group, find_example, list_examples,

@@ -148,6 +148,7 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, options: &ClusterOptions
         // This version records all observations that the checks need, so a replay may insist on them. Old releases
         // recorded fewer.
         requires_evidence: true,
+        watch: plan.watch.clone(),
         workflow: plan.workflow.clone(),
         ..options.to_record()
     }

@@ -110,7 +110,11 @@ fn plan_stored_workflow(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>
         &options,
         parser_for_kinder_format,
     )?;
-    Ok(loaded.plans.into_iter().next())
+    let plan = loaded.plans.into_iter().next();
+    Ok(plan.map(|plan| Plan {
+        watch: recorded.watch.clone(),
+        ..plan
+    }))
 }
 
 /// A case that is being judged again.

@@ -19,6 +19,7 @@ use super::run_folder::{CreateRootError, RunFolder};
 use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
 use super::starvation::record_starvation_during;
+use super::watched_cluster::WatchContext;
 use crate::pods::PodsError;
 use joinder_cluster::ClusterImages;
 use joinder_containers::engine::label::Lifetime;
@@ -47,7 +48,7 @@ pub(crate) enum RunError {
 pub(crate) struct Run<'a> {
     pub(crate) id: &'a str,
     pub(crate) options: &'a RunOptions,
-    /// `None` if all workflows are in kinder's language.
+    /// Workflows in kinder's language also run without it.
     pub(crate) engine: Option<&'a ConnectedEngine>,
     pub(crate) events: &'a Bus,
     pub(crate) stop: &'a Stop,
@@ -120,7 +121,9 @@ impl Run<'_> {
         // If cases are repeated, the ledger file gets one line for each result.
         let ledger = folder.ledger_path(&self.options.rounds);
         let recording = self.start_recording(&folder, ledger.as_deref())?;
-        self.collect_garbage().await;
+        if !schedule.iter().all(|case| is_kinder_workflow(&case.plan)) {
+            self.collect_garbage().await;
+        }
 
         let mut summary = RunSummary::requiring(&schedule);
         let setup_error = self.run_cases(&schedule, &folder, &mut summary).await.err();
@@ -357,7 +360,14 @@ impl Run<'_> {
 
     async fn run_kinder_workflow(&self, case: &ScheduledCase, folder: &RunFolder) -> CaseResult {
         let started = self.start_case(case, folder, &ClusterImages::default());
-        let result = run_kinder_case(&case.plan, self.events, self.stop).await;
+        let context = WatchContext {
+            plan: &case.plan,
+            engine: self.engine.map(|engine| &engine.runtime),
+            run_id: self.id,
+            events: self.events,
+            stop: self.stop,
+        };
+        let result = run_kinder_case(&context).await;
         self.finish_case(case, &result, started);
         result
     }

@@ -82,12 +82,12 @@ pub(super) async fn list_container_ids(
     engine: &dyn ContainerEngine,
     cluster_name: &str,
 ) -> Vec<String> {
-    let labels = [format!("{}={cluster_name}", label::CLUSTER)];
-    let Ok(Ok(containers)) = timeout(LIST_TIMEOUT, engine.list_containers(&labels)).await else {
+    let Ok(Ok(containers)) = timeout(LIST_TIMEOUT, engine.list_containers(&[])).await else {
         return Vec::new();
     };
     containers
         .into_iter()
+        .filter(|container| label::role_in_cluster(&container.labels, cluster_name).is_some())
         .map(|container| container.id)
         .collect()
 }

@@ -760,7 +760,8 @@ impl State {
             self.volumes.insert(volume.info.name.clone(), volume);
         }
 
-        let container = FakeContainer::new(spec, image.files.clone());
+        let mut container = FakeContainer::new(spec, image.files.clone());
+        container.info.id = format!("fake-container-{}", self.calls.len());
         self.containers.insert(name, container);
         Ok(())
     }

@@ -101,6 +101,15 @@ pub fn has_kind_labels(labels: &Labels) -> bool {
         .any(|(cluster_key, _)| labels.contains_key(*cluster_key))
 }
 
+/// The role of a container that joinder, kind or kinder has created for the cluster of this name.
+pub fn role_in_cluster<'a>(labels: &'a Labels, cluster: &str) -> Option<&'a str> {
+    let (_, role_key) = [(CLUSTER, ROLE)]
+        .into_iter()
+        .chain(KIND_KEYS)
+        .find(|(cluster_key, _)| labels.get(*cluster_key).is_some_and(|name| name == cluster))?;
+    labels.get(role_key).map(String::as_str)
+}
+
 /// Returns when the object with these labels was created, or `None` if that label is missing or invalid.
 pub(crate) fn creation_time(labels: &Labels) -> Option<Timestamp> {
     labels.get(CREATED)?.parse().ok()

@@ -38,6 +38,9 @@ pub enum Notice {
         /// Its `--name`; `None` in events of joinder 0.2.0 and older.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         name: Option<String>,
+        /// Its `--max-learners`, if it has that flag.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        max_learners: Option<usize>,
     },
     /// The hash of a member's data up to a revision (etcd's `HashKV`).
     DataHash {

@@ -6,6 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::ClusterWatch;
+
 /// What a fast cluster does differently, for reports.
 pub const FAST_MODE_SUMMARY: &str =
     "shorter waits around kubeadm, which may leave RSA keys and the kubelet's retries untested";
@@ -54,6 +56,9 @@ pub struct CasePlan {
     /// may as well have had nothing to judge.
     #[serde(default)]
     pub requires_evidence: bool,
+    /// The cluster that its commands create, if joinder watches one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watch: Option<ClusterWatch>,
     /// The workflow of this case, with imports, variables and matrix resolved. It can be read like a file and gives the same plan.
     pub workflow: Value,
 }

@@ -34,6 +34,7 @@ struct StoredJudgement {
     advice: Vec<String>,
     #[serde(default)]
     shows_known_bug: bool,
+    unenforced: Option<Verdict>,
 }
 
 impl<'de> Deserialize<'de> for Judgement {
@@ -50,6 +51,7 @@ impl<'de> Deserialize<'de> for Judgement {
             nodes: stored.nodes.unwrap_or_default(),
             advice: stored.advice,
             shows_known_bug: stored.shows_known_bug,
+            unenforced: stored.unenforced,
         };
         if is_old {
             Ok(add_facts_of_text(judgement))

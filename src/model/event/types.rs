@@ -10,7 +10,7 @@ use super::upstream::kubeadm_args::KubeadmArgs;
 use super::{
     CasePlan, CheckId, ClientCall, Collected, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
     Inspection, Judgement, KubeadmCall, MemberId, NodeChange, Notice, Operation, Outcome,
-    ProbeResult, ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan, ThrottlingQuota,
+    ProbeResult, ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan, ThrottlingQuota, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 
@@ -186,6 +186,11 @@ pub enum Event {
         node: String,
         #[serde(flatten)]
         change: NodeChange,
+    },
+    /// News of a cluster that commands create.
+    Watched {
+        #[serde(flatten)]
+        notice: WatchNotice,
     },
     /// All members of etcd are stopped, and will start as a new cluster with the data of the last backup.
     Restored {},
@@ -413,12 +418,18 @@ pub enum Event {
 }
 
 impl Event {
-    /// Whether a new etcd cluster begins with this event, because `kubeadm init` starts or a backup is restored. Member ids, terms and
-    /// revisions from before cannot be compared with those after it.
+    /// Whether a new etcd cluster begins with this event, because `kubeadm init` starts, a backup is restored, or a command has created
+    /// new nodes. Member ids, terms and revisions from before cannot be compared with those after it.
     pub fn begins_cluster(&self) -> bool {
         match self {
-            Self::KubeadmStarted { argv, .. } => KubeadmArgs::parse(argv).founds_etcd_cluster(),
-            Self::Restored {} => true,
+            Self::KubeadmStarted { argv, .. }
+            | Self::Watched {
+                notice: WatchNotice::UnrecordedKubeadm { argv, .. },
+            } => KubeadmArgs::parse(argv).founds_etcd_cluster(),
+            Self::Restored {}
+            | Self::Watched {
+                notice: WatchNotice::Attached { .. },
+            } => true,
             _ => false,
         }
     }

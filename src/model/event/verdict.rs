@@ -117,6 +117,9 @@ pub struct Judgement {
     /// Whether it is about an entry of `knownBad`, and the task has failed as that says.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shows_known_bug: bool,
+    /// In a cluster that is only watched, `verdict` is "not applicable", so that it counts nowhere. This is what it would be otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unenforced: Option<Verdict>,
 }
 
 impl Judgement {
@@ -137,7 +140,26 @@ impl Judgement {
             nodes: Vec::new(),
             advice: Vec::new(),
             shows_known_bug: false,
+            unenforced: None,
         }
+    }
+
+    /// The same finding, which does not count.
+    #[must_use]
+    pub fn into_unenforced(self) -> Self {
+        if self.verdict == Verdict::NotApplicable {
+            return self;
+        }
+        Self {
+            verdict: Verdict::NotApplicable,
+            unenforced: Some(self.verdict),
+            ..self
+        }
+    }
+
+    /// What was found, whether that counts or not.
+    pub fn finding(&self) -> Verdict {
+        self.unenforced.unwrap_or(self.verdict)
     }
 
     /// Corrects the verdict on an invariant in a record of joinder 0.2.0 or older. Those versions wrote "inconclusive" also when

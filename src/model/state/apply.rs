@@ -14,7 +14,7 @@ use super::{
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
 use crate::event::{
     CallKind, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, KubeadmCall, Member,
-    MemberId, MemberMilestone, NodeChange, Notice, Operation, Role,
+    MemberId, MemberMilestone, NodeChange, Notice, Operation, Role, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 
@@ -201,6 +201,9 @@ impl ClusterState {
                     description: format!("joinder could not see a kubeadm on {node}: {reason}"),
                 });
             }
+            Event::Watched {
+                notice: WatchNotice::UnrecordedKubeadm { node, argv },
+            } => self.record_unrecorded_kubeadm(node, &KubeadmArgs::parse(argv)),
             Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {
                 self.record_proxied_call(entry.seq, node, call);
             }
@@ -482,6 +485,17 @@ impl ClusterState {
             _ => {}
         }
         self.node_mut(node).record_kubeadm_start(run, seq);
+    }
+
+    fn record_unrecorded_kubeadm(&mut self, node: &str, args: &KubeadmArgs<'_>) {
+        self.has_kubeadm = true;
+        if args.may_be_join() {
+            self.join_count += 1;
+            self.node_mut(node).has_unrecorded_join = true;
+        } else if args.is_reset() {
+            self.last_disturbance_at = Some(self.now);
+            self.node_mut(node).has_unrecorded_join = false;
+        }
     }
 
     /// Records that an etcd member has reached a milestone, such as being started or promoted. If the milestone is

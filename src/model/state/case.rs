@@ -6,12 +6,12 @@ use std::time::Duration;
 use super::explained_verdict::EvidenceLog;
 use super::{
     CaseHistory, ExplainedVerdict, KubeadmFailure, STARVATION_CHECK, Starvation, TaskRecord,
-    node_names,
+    WatchRecord, node_names,
 };
 use crate::event::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use crate::event::{
     Event, EventRecord, Evidence, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Operation,
-    SavedLogs, TaskPlan, UsedImage, Verdict,
+    SavedLogs, TaskPlan, UsedImage, Verdict, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 
@@ -66,6 +66,8 @@ pub struct Case {
     pub tasks: Vec<TaskRecord>,
     /// The cluster's name, with which its nodes' names begin, once it is created.
     pub cluster_name: Option<String>,
+    /// The cluster that its commands create, if joinder watches one.
+    pub watch: Option<WatchRecord>,
     /// Total time of each kind of operation on the whole cluster.
     pub operation_durations: BTreeMap<Operation, Duration>,
     /// Verdicts on its invariants so far.
@@ -182,6 +184,7 @@ impl Case {
             inputs_id: plan.inputs_id,
             is_fast: plan.is_fast,
             has_fast_upgrades: plan.has_fast_upgrades,
+            watch: plan.watch.map(WatchRecord::new),
             vars,
             is_old_record,
             began: entry.time,
@@ -285,6 +288,16 @@ impl Case {
             .filter(move |invariant| invariant.judgement.verdict == verdict)
     }
 
+    /// The invariants of a cluster that is only watched, if they would have this verdict.
+    pub fn unenforced_invariants_with(
+        &self,
+        verdict: Verdict,
+    ) -> impl Iterator<Item = &ExplainedVerdict> {
+        self.invariants
+            .iter()
+            .filter(move |invariant| invariant.judgement.unenforced == Some(verdict))
+    }
+
     /// Number of expectations with this verdict.
     pub fn count_verdicts(&self, verdict: Verdict) -> usize {
         self.tasks
@@ -374,6 +387,7 @@ impl Case {
                 let task = self.get_or_insert_task(*task_index, unknown_name);
                 task.record_step_failures(failures);
             }
+            Event::Watched { notice } => self.record_watch_notice(notice, entry.time),
             Event::MachineStarved { .. } => self.starvation.apply(entry),
             Event::NeighboursCounted { clusters } => self.neighbours = Some(*clusters),
             Event::Cleaned { leftovers, .. } => self.leftovers.clone_from(leftovers),
@@ -391,6 +405,19 @@ impl Case {
     pub(super) fn close(&mut self, time: Stamp) {
         self.duration.get_or_insert(time.since(self.began));
         self.evidence = EvidenceLog::default();
+    }
+
+    fn record_watch_notice(&mut self, notice: &WatchNotice, time: Stamp) {
+        let Some(watch) = &mut self.watch else {
+            return;
+        };
+        watch.apply(notice, time);
+
+        if let WatchNotice::Attached { image, kubernetes } = notice {
+            self.cluster_name = Some(watch.plan.cluster.clone());
+            self.image.clone_from(image);
+            self.kubernetes.clone_from(kubernetes);
+        }
     }
 
     /// Turns a judgement into a verdict that describes the events it cites, and adds that to its task or to the

@@ -80,8 +80,8 @@ impl ClusterState {
             return true;
         }
         match self.node_of(member).and_then(|name| self.nodes.get(name)) {
-            Some(node) => node.is_joining,
-            None => self.nodes.values().any(|node| node.is_joining),
+            Some(node) => node.may_be_joining(),
+            None => self.nodes.values().any(NodeState::may_be_joining),
         }
     }
 

@@ -38,6 +38,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod time_series;
+mod watch_record;
 
 pub use case::{Case, CaseStatus, RecordedMistake};
 pub use case_history::{CaseHistory, ChangeKind, ClusterChange, CommandEnd, KubeadmCommand};
@@ -66,3 +67,4 @@ pub use run::{Note, RunEnd};
 pub use split::{Split, SplitKind};
 pub use starvation::{STARVATION_CHECK, Starvation};
 pub use task::{TaskRecord, TaskState};
+pub use watch_record::WatchRecord;

@@ -149,6 +149,8 @@ pub struct NodeState {
     /// Whether a `kubeadm join` is running on it.
     pub is_joining: bool,
     pub last_join_ended: Option<Stamp>,
+    /// Whether a join has begun on it whose end joinder cannot see, and no reset has followed.
+    pub has_unrecorded_join: bool,
     /// The last lines that kubeadm printed on it.
     pub kubeadm_lines: VecDeque<KubeadmLine>,
     /// When the newest of the dropped lines was printed.
@@ -255,6 +257,10 @@ impl NodeState {
             activity: Activity::Booting,
             since: created,
         })
+    }
+
+    pub fn may_be_joining(&self) -> bool {
+        self.is_joining || self.has_unrecorded_join
     }
 
     /// Whether the kubelet has prolonged this outage of etcd by waiting for the deletion of its mirror pod.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Case, CaseStatus, ClusterState};
-use crate::event::{Event, EventRecord};
+use crate::event::{Event, EventRecord, WatchNotice};
 use joinder_system::clock::Stamp;
 
 /// Maximum number of notes and warnings that are kept.
@@ -111,6 +111,9 @@ impl RunState {
             }
             // a workflow can create another cluster after it has deleted one
             Event::NodeUp { .. } if self.is_cluster_removed => self.begin_another_cluster(),
+            Event::Watched {
+                notice: WatchNotice::Attached { .. },
+            } if !self.cluster.nodes.is_empty() => self.begin_another_cluster(),
             Event::Cleaned { .. } => self.is_cluster_removed = true,
             Event::CaseFinished { .. } => self.close_case(entry.time),
             Event::RunFinished {

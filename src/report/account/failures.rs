@@ -1,5 +1,7 @@
 //! The failures of a case, with the one that explains the others first.
 
+use std::time::Duration;
+
 use crate::case_queries::{has_failed_subtask, was_running_at};
 use crate::tolerated_failure::has_hit_known_bug;
 use joinder_model::event::{DamageKind, Outcome, TaskRole, Verdict};
@@ -7,6 +9,9 @@ use joinder_model::state::{
     Case, ChangeKind, ExplainedVerdict, KubeadmCommand, TaskRecord, TaskState,
 };
 use joinder_system::clock::Stamp;
+
+/// After a kubeadm has failed, kind deletes its cluster before it exits.
+const MAX_TIME_TO_GIVE_UP: Duration = Duration::from_secs(30);
 
 /// A step or a check that has failed.
 #[derive(Clone, Copy)]
@@ -134,6 +139,11 @@ pub(crate) fn list_failures(case: &Case) -> Vec<Failure<'_>> {
     }
     let violations = case.invariants_with(Verdict::Fail);
     failures.extend(violations.map(|check| Failure::of_invariant(case, check)));
+    // These fail no case, but may explain why it has failed.
+    if !failures.is_empty() {
+        let violations = case.unenforced_invariants_with(Verdict::Fail);
+        failures.extend(violations.map(|check| Failure::of_invariant(case, check)));
+    }
 
     failures.sort_by_key(Failure::rank);
     failures
@@ -203,8 +213,9 @@ pub(super) fn find_failed_commands<'a>(
         if is_running(task) {
             return command.failure().is_some();
         }
-        let is_cause_of_error =
-            has_timed_out(task) || includes_node(&task.failed_nodes, &command.node);
+        let is_cause_of_error = has_timed_out(task)
+            || includes_node(&task.failed_nodes, &command.node)
+            || (case.watch.is_some() && has_ended_shortly_before(command, task));
         !command.has_succeeded() && is_cause_of_error
     });
     last_attempts.sort_by_key(|command| {
@@ -214,6 +225,15 @@ pub(super) fn find_failed_commands<'a>(
         )
     });
     last_attempts
+}
+
+/// A command that creates a cluster does not say on which node it has failed.
+fn has_ended_shortly_before(command: &KubeadmCommand, task: &TaskRecord) -> bool {
+    let task_end = task.run_time.and_then(|run_time| run_time.end);
+    match (&command.end, task_end) {
+        (Some(end), Some(task_end)) => task_end.since(end.time) <= MAX_TIME_TO_GIVE_UP,
+        _ => false,
+    }
 }
 
 /// `nodes` may lack the cluster's name.

@@ -90,7 +90,8 @@ pub(crate) fn render_run_without_case(exit_code: u8, duration: Duration) -> io::
     suite.to_xml()
 }
 
-/// The test suite as kinder writes it, for a workflow in its language: one testcase for each task.
+/// The test suite as kinder writes it, for a workflow in its language: one testcase for each task. Invariants follow if they
+/// are enforced.
 fn kinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
     // Many JUnit readers merge testcases of the same class and name, so several cases need
     // different classes.
@@ -99,11 +100,20 @@ fn kinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
     } else {
         KINDER_CLASS.to_owned()
     };
-    let testcases = case
+    let mut testcases: Vec<Testcase> = case
         .tasks
         .iter()
         .map(|task| task_testcase(task, now, kinder_format::task_result(task)))
         .collect();
+    if case
+        .watch
+        .as_ref()
+        .is_some_and(|watch| watch.plan.is_enforced)
+    {
+        let messages = FailureMessages::new(case);
+        let invariants = case.invariants.iter();
+        testcases.extend(invariants.map(|verdict| invariant_testcase(verdict, &messages)));
+    }
 
     TestSuite {
         dialect: Dialect::Kinder,
@@ -345,6 +355,9 @@ fn verdict_result(
     let judgement = &check.judgement;
     match judgement.verdict {
         Verdict::Pass => TestResult::Passed,
+        Verdict::NotApplicable if judgement.unenforced.is_some() => {
+            TestResult::Skipped(format!("not enforced: {}", judgement.actual))
+        }
         Verdict::NotApplicable => {
             TestResult::Skipped(format!("not applicable: {}", judgement.actual))
         }

@@ -53,6 +53,13 @@ impl CaseOutcome {
             parts.push(format!("{ignored} failed but ignored."));
         }
 
+        if account.is_none() && case.status() == CaseStatus::Passed {
+            let violated = invariant_names(case, Verdict::Fail).join(", ");
+            parts.extend(
+                (!violated.is_empty()).then(|| format!("Violated, but not enforced: {violated}.")),
+            );
+        }
+
         let sentence = parts.join(" ");
         Self { badge, sentence }
     }

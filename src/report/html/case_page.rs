@@ -14,11 +14,14 @@ use super::templates::render_template;
 use super::time_axis::Scale;
 use super::timeline::{Timeline, task_bands};
 use crate::account::account_of;
-use crate::case_queries::{has_step_passed, is_one_of_several_cases, task_timeout};
+use crate::case_queries::{
+    has_step_passed, invariants_found, is_one_of_several_cases, task_timeout,
+};
 use crate::causes::explain_failure_causes;
 use crate::node_times::NodeTimes;
 use crate::overload::describe_overload;
 use crate::tolerated_failure::has_failed_as_expected;
+use crate::watch_summary::describe_watch;
 use joinder_diagnosis::Row;
 use joinder_model::event::{FAST_MODE_SUMMARY, Outcome, Verdict};
 use joinder_model::state::{
@@ -180,6 +183,7 @@ fn header_facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
         ("Kubernetes", case.kubernetes.clone()),
         ("etcd", case.etcd.clone()),
         ("node image", case.image.clone()),
+        ("watched", describe_watch(case).join("; ")),
         ("fast", describe_fast_mode(case)),
         ("engine", info.engine),
         ("joinder", info.joinder_version),
@@ -236,18 +240,13 @@ fn describe_exit_code(run: &RunState, case: &Case) -> String {
 
 /// How many invariants have each verdict, such as `12 held, 1 broken, 1 not applicable`.
 fn describe_invariant_counts(case: &Case) -> String {
+    let count = |verdict| invariants_found(case, verdict).count();
     join_counts(&[
-        (case.invariants_with(Verdict::Pass).count(), "held"),
-        (case.invariants_with(Verdict::Fail).count(), "broken"),
-        (case.invariants_with(Verdict::KnownFailure).count(), "known"),
-        (
-            case.invariants_with(Verdict::Inconclusive).count(),
-            "inconclusive",
-        ),
-        (
-            case.invariants_with(Verdict::NotApplicable).count(),
-            "not applicable",
-        ),
+        (count(Verdict::Pass), "held"),
+        (count(Verdict::Fail), "broken"),
+        (count(Verdict::KnownFailure), "known"),
+        (count(Verdict::Inconclusive), "inconclusive"),
+        (count(Verdict::NotApplicable), "not applicable"),
     ])
 }
 

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::badge::{Badge, StatusClass};
 use super::time_axis::Scale;
-use crate::case_queries::{has_failed_subtask, task_verdicts, was_running_at};
+use crate::case_queries::{has_failed_subtask, invariants_found, task_verdicts, was_running_at};
 use crate::tolerated_failure::ToleratedFailure;
 use joinder_model::event::{INVARIANTS_TASK, Verdict};
 use joinder_model::state::{
@@ -89,6 +89,16 @@ pub(super) fn failures(run: &RunState, case: &Case, scale: Scale) -> Failures {
         }
     }
 
+    for verdict in [Verdict::Fail, Verdict::Inconclusive] {
+        let badge = Badge::new(StatusClass::Known, "WARNING");
+        for check in case.unenforced_invariants_with(verdict) {
+            problems.push(Problem {
+                severity: Severity::Tolerated,
+                finding: Finding::for_check(badge, INVARIANTS_TASK, check, scale),
+            });
+        }
+    }
+
     problems.sort_by_key(|problem| problem.severity);
     let mut failures = Failures::default();
     for Problem { severity, finding } in problems {
@@ -153,7 +163,7 @@ pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
             Verdict::NotApplicable => Badge::new(StatusClass::Known, "NOT APPLICABLE"),
             _ => Badge::for_verdict(verdict),
         };
-        for check in case.invariants_with(verdict) {
+        for check in invariants_found(case, verdict) {
             // Invariants belong to no task, so a fixed text stands in for the name of one.
             findings.push(Finding::for_check(badge, INVARIANTS_TASK, check, scale));
         }

@@ -10,7 +10,7 @@ use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tol
 use joinder_model::event::upstream::kubeadm::{describe_phase, failed_phase};
 use joinder_model::event::{
     Event, EventRecord, Evidence, FAST_MODE_SUMMARY, FaultStatus, Judgement, MemberId,
-    MemberMilestone, NodeReadiness, Operation, Outcome, Verdict,
+    MemberMilestone, NodeReadiness, Operation, Outcome, Verdict, WatchNotice,
 };
 use joinder_model::state::{Case, CaseStatus, TaskRecord, TaskState};
 use joinder_model::text::style::{
@@ -46,6 +46,10 @@ pub(super) fn event_line(
 
     match event {
         Event::CaseStarted { .. } => describe_case_start(event).map(StyledLine::plain),
+        Event::Judged { judgement, .. } if judgement.unenforced == Some(Verdict::Fail) => {
+            let headline = describe_failed_check(judgement).headline;
+            Some(StyledLine::warning(format!("  warning: {headline}")))
+        }
         Event::Judged { judgement, .. } => {
             (is_verbose || is_urgent(judgement, task)).then(|| verdict_line(judgement, view))
         }
@@ -136,6 +140,15 @@ fn cluster_change_line(event: &Event) -> Option<StyledLine> {
             argv,
         } => {
             let text = format!("  {node}: {}", argv.join(" "));
+            Some(StyledLine::faint(truncate_to_width(
+                &text,
+                MAX_VERDICT_WIDTH,
+            )))
+        }
+        Event::Watched {
+            notice: WatchNotice::UnrecordedKubeadm { node, argv },
+        } if !argv.is_empty() => {
+            let text = format!("  {node}, not recorded: {}", argv.join(" "));
             Some(StyledLine::faint(truncate_to_width(
                 &text,
                 MAX_VERDICT_WIDTH,
@@ -387,12 +400,12 @@ fn task_end_line(
 fn verdict_line(judgement: &Judgement, view: View) -> StyledLine {
     let Judgement {
         name,
-        verdict,
         expected,
         actual,
         ..
     } = judgement;
-    let label = verdict_label(*verdict);
+    let verdict = judgement.finding();
+    let label = verdict_label(verdict);
 
     let text = if view == View::Verbose {
         format!("  {label} {name}: wanted {expected}; saw {actual}")
@@ -407,7 +420,7 @@ fn verdict_line(judgement: &Judgement, view: View) -> StyledLine {
             MAX_VERDICT_WIDTH,
         )
     };
-    StyledLine::new(Tone::for_verdict(judgement.verdict), text)
+    StyledLine::new(Tone::for_verdict(verdict), text)
 }
 
 fn cleanup_line(removed_count: usize, leftovers: &[String]) -> StyledLine {

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use super::event_text::case_end_line;
 use super::output_mode::View;
-use crate::account::account_of;
+use crate::account::{account_of, describe_failed_check};
 use crate::artifacts::ArtifactsError;
 use crate::case_queries::{
-    describe_case_counts, expected_and_actual, invariant_names, is_ignored_failure,
-    is_one_of_several_cases, is_problem, task_verdicts,
+    describe_case_counts, expected_and_actual, invariant_names, invariants_found,
+    is_ignored_failure, is_one_of_several_cases, is_problem, task_verdicts,
 };
 use crate::causes::explain_failure_causes;
 use crate::failed_calls::describe_failed_calls;
@@ -17,6 +17,7 @@ use crate::mirror_pod_wait::{MIRROR_POD_REASON, describe_mirror_pod_waits};
 use crate::node_times::NodeTimes;
 use crate::overload::describe_overload;
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
+use crate::watch_summary::describe_watch;
 use joinder_diagnosis::Row;
 use joinder_model::event::{CheckId, Outcome, Verdict};
 use joinder_model::ledger::statistics;
@@ -210,7 +211,12 @@ impl Summary<'_> {
     /// Adds what has failed in a case, below its name. Unless the view is verbose, a case without any failure gets no line.
     fn add_case_briefly(&mut self, case: &Case) {
         let has_passed = case.status() == CaseStatus::Passed;
-        if has_passed && !self.is_verbose && !case.tasks.iter().any(has_tolerated_failure) {
+        let has_warning = case.tasks.iter().any(has_tolerated_failure)
+            || case
+                .unenforced_invariants_with(Verdict::Fail)
+                .next()
+                .is_some();
+        if has_passed && !self.is_verbose && !has_warning {
             return;
         }
 
@@ -227,6 +233,10 @@ impl Summary<'_> {
 
     /// The most important comes last, where the reader looks first. Causes are also given for expected failures.
     fn add_case_in_full(&mut self, case: &Case) {
+        let watch = describe_watch(case);
+        if !watch.is_empty() {
+            self.add_line(Tone::Plain, "watched", &watch.join("\n"));
+        }
         self.add_write_gaps(&self.run.cluster);
         // In a broken cluster, calls fail for reasons that only distract.
         if self.is_verbose || case.status() != CaseStatus::Failed {
@@ -270,8 +280,7 @@ impl Summary<'_> {
     }
 
     fn add_count_of_passed_checks(&mut self, case: &Case) {
-        let count =
-            case.count_verdicts(Verdict::Pass) + case.invariants_with(Verdict::Pass).count();
+        let count = case.count_verdicts(Verdict::Pass) + invariant_names(case, Verdict::Pass).len();
         let text = match count {
             0 => return,
             1 => "1 check (-v shows it)".to_owned(),
@@ -310,6 +319,20 @@ impl Summary<'_> {
             }
             for check in &task.verdicts {
                 self.add_check_if_tolerated(task, check);
+            }
+        }
+
+        // The account of a failed case has them.
+        if account_of(case).is_none() {
+            for check in case.unenforced_invariants_with(Verdict::Fail) {
+                let headline = describe_failed_check(&check.judgement).headline;
+                let text = format!(
+                    "{}: {}",
+                    check.judgement.name,
+                    case.strip_cluster_name(&headline)
+                );
+                self.add_line(Tone::Warning, "warning", &text);
+                self.add_evidence(check);
             }
         }
     }
@@ -539,10 +562,11 @@ fn indent_past_labels(text: &str) -> String {
 
 /// Names the invariants that do not apply, each with its reason unless there are many.
 fn describe_inapplicable_invariants(case: &Case) -> Vec<String> {
-    if case.invariants_with(Verdict::NotApplicable).count() > MAX_LISTED_REASONS {
-        return invariant_names(case, Verdict::NotApplicable);
+    let names = invariant_names(case, Verdict::NotApplicable);
+    if names.len() > MAX_LISTED_REASONS {
+        return names;
     }
-    case.invariants_with(Verdict::NotApplicable)
+    invariants_found(case, Verdict::NotApplicable)
         .map(|check| format!("{} ({})", check.judgement.name, check.judgement.actual))
         .collect()
 }

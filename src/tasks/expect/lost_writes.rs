@@ -124,15 +124,27 @@ pub async fn look_for_lost_writes(context: &GatherContext<'_>) {
 /// Only writes that were acknowledged during the task count, because an earlier task may have deleted the others on purpose.
 pub(super) fn find_writes_lost_in_task(context: &JudgeContext<'_>) -> Option<Damage> {
     let final_read = final_read::find_result(context)?.as_ref().ok()?;
-    let history = &context.state.client_history;
+    find_lost_writes(
+        &context.state.client_history,
+        final_read,
+        context.window.start,
+    )
+}
+
+/// The damage if `final_read` lacks a write that was acknowledged at `since` or later.
+pub(crate) fn find_lost_writes(
+    history: &ClientHistory,
+    final_read: &FinalRead,
+    since: Stamp,
+) -> Option<Damage> {
     let mut writes = unique_writes_before(history, final_read.began);
-    writes.retain(|write| write.acknowledged_at >= context.window.start);
+    writes.retain(|write| write.acknowledged_at >= since);
 
     let mut tally = WriteTally::default();
     tally.check_unique_keys(writes, history, final_read);
     (!tally.lost.is_empty()).then(|| Damage {
         kind: DamageKind::LostWrites,
-        since: context.window.start,
+        since,
         node: None,
         description: tally.describe(),
         summary: Some(tally.summarize()),

@@ -46,6 +46,7 @@ pub(crate) use joins::Joins;
 pub use judge_context::{JudgeContext, RunningVersions};
 pub use known_bad::{Affected, Build, Builds, KnownBad};
 pub use known_bad::{FailedTask, TaskPass};
+pub(crate) use lost_writes::find_lost_writes;
 pub use lost_writes::look_for_lost_writes;
 pub use members::Members;
 pub use nodes::NodesReady;

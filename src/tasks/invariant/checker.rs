@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use super::watched_cluster::WatchedClusterChecks;
 use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{EventRecord, Judgement, Verdict};
+use joinder_model::event::{DamageKind, EventRecord, Judgement, Verdict};
 use joinder_model::state::{ClusterState, UnwatchedMember};
 use joinder_system::time_range::TimeRange;
 
@@ -20,6 +21,9 @@ pub struct InvariantChecker {
     setup: CaseSetup,
     /// Those that the workflow expects to be violated.
     expected_violations: Vec<Invariant>,
+    /// `None` unless commands create the cluster.
+    watched: Option<WatchedClusterChecks>,
+    accepts_lost_writes: bool,
 }
 
 /// The verdict on an invariant.
@@ -44,6 +48,8 @@ impl InvariantChecker {
             .collect();
         Self {
             unviolated_rules: rules,
+            watched: setup.watch.clone().map(WatchedClusterChecks::new),
+            accepts_lost_writes: settings.accepts_damage(DamageKind::LostWrites),
             setup,
             expected_violations: settings.violated.clone(),
         }
@@ -53,8 +59,14 @@ impl InvariantChecker {
     /// those that it violates. A violated invariant is not checked again. `state` must already
     /// include the event.
     pub fn apply(&mut self, record: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
+        let lost_writes = self.check_writes_to_watched_cluster(record, state);
+
         let mut violated = Vec::new();
         for (invariant, rule) in &mut self.unviolated_rules {
+            let watched = self.watched.as_ref();
+            if watched.is_some_and(|watched| watched.find_exemption(*invariant).is_some()) {
+                continue;
+            }
             let context = RuleContext {
                 invariant: *invariant,
                 state,
@@ -80,14 +92,43 @@ impl InvariantChecker {
             self.unviolated_rules
                 .retain(|(invariant, _rule)| *invariant != verdict.invariant);
         }
-        invert_where_violation_is_expected(&mut violated, &self.expected_violations);
-        violated
+        violated.extend(lost_writes);
+        self.apply_settings(violated)
+    }
+
+    /// As in a workflow's own cluster, `one-cluster` stands for that damage.
+    fn check_writes_to_watched_cluster(
+        &mut self,
+        record: &EventRecord,
+        state: &ClusterState,
+    ) -> Option<InvariantVerdict> {
+        let damage = self.watched.as_mut()?.apply(record, state)?;
+        (!self.accepts_lost_writes).then(|| InvariantVerdict {
+            invariant: Invariant::OneCluster,
+            node: None,
+            judgement: damage.into_judgement(),
+            was_starved: false,
+            is_timeout: false,
+        })
+    }
+
+    /// Turns what was found into what it means for the case.
+    fn apply_settings(&self, mut verdicts: Vec<InvariantVerdict>) -> Vec<InvariantVerdict> {
+        if let Some(watched) = &self.watched {
+            for verdict in &mut verdicts {
+                verdict.judgement =
+                    watched.weaken_unless_enforced(verdict.invariant, verdict.judgement.clone());
+            }
+        }
+        invert_where_violation_is_expected(&mut verdicts, &self.expected_violations);
+        verdicts
     }
 
     /// Ends the case, and returns the verdicts on all invariants that no event has violated.
     pub fn finish(self, state: &ClusterState) -> Vec<InvariantVerdict> {
         let mut verdicts = Vec::new();
-        for (invariant, rule) in self.unviolated_rules {
+        for (invariant, rule) in &self.unviolated_rules {
+            let invariant = *invariant;
             let context = RuleContext {
                 invariant,
                 state,
@@ -107,11 +148,12 @@ impl InvariantChecker {
             {
                 result = RuleResult::Inconclusive(unseen.description.clone());
             }
+            if let Some(watched) = &self.watched {
+                result = watched.correct_result(invariant, result);
+            }
             verdicts.push(InvariantVerdict::from_result(invariant, result));
         }
-
-        invert_where_violation_is_expected(&mut verdicts, &self.expected_violations);
-        verdicts
+        self.apply_settings(verdicts)
     }
 }
 

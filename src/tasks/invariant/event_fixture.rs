@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use super::{CaseSetup, Invariant, InvariantChecker, Invariants};
 use joinder_model::event::{
-    CallKind, CallOutcome, ClientCall, EtcdSample, Event, EventRecord, FaultStatus, KubeadmCall,
-    Member, MemberId, MemberMilestone, MemberStatus, Notice, Operation, Outcome, Verdict,
+    CallKind, CallOutcome, ClientCall, ClusterWatch, EtcdSample, Event, EventRecord, FaultStatus,
+    FinalRead, Judgement, KubeadmCall, Member, MemberId, MemberMilestone, MemberStatus, Notice,
+    Operation, Outcome, Verdict, WatchNotice,
 };
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
@@ -352,6 +353,7 @@ impl EventFixture {
             Notice::InitialCluster {
                 entries,
                 name: Some(name.to_owned()),
+                max_learners: None,
             },
         )
     }
@@ -488,6 +490,71 @@ impl EventFixture {
     }
 
     /// Adds a clean-up that has removed one container, and has left these objects behind.
+    /// joinder finds the nodes that a command has created.
+    pub(super) fn attached(kubernetes: &str, node_count: u8) -> Self {
+        let mut events = Self::default().notices(WatchNotice::Attached {
+            image: "node".into(),
+            kubernetes: kubernetes.into(),
+        });
+        for record in Self::new(node_count).entries {
+            events = events.publish(record.event);
+        }
+        events
+    }
+
+    pub(super) fn notices(self, notice: WatchNotice) -> Self {
+        self.publish(Event::Watched { notice })
+    }
+
+    pub(super) fn starts_unrecorded_kubeadm(self, node: u64, command: &str) -> Self {
+        self.notices(WatchNotice::UnrecordedKubeadm {
+            node: node_name(node),
+            argv: vec!["kubeadm".into(), command.into()],
+        })
+    }
+
+    pub(super) fn allows_learners(self, node: u64, limit: usize) -> Self {
+        let notice = Notice::InitialCluster {
+            entries: Vec::new(),
+            name: None,
+            max_learners: Some(limit),
+        };
+        self.publish_notice(node, notice)
+    }
+
+    /// A write of the key `own/cp-1/NUMBER` is acknowledged.
+    pub(super) fn writes_unique_key(self, number: u64) -> Self {
+        let mut events = self.acknowledged_write(1).wait_ms(1);
+        if let Some(Event::ClientCallFinished { call }) =
+            events.entries.last_mut().map(|last| &mut last.event)
+        {
+            call.key = format!("own/cp-1/{number}");
+            call.value = Some(number);
+        }
+        events
+    }
+
+    pub(super) fn reads_back(self, first: u64, last: u64) -> Self {
+        let read = FinalRead {
+            began: self.now(),
+            unique_keys: [("own/cp-1/".to_owned(), vec![(first, last)])].into(),
+            registers: Vec::new(),
+        };
+        self.notices(WatchNotice::WritesReadBack { read })
+    }
+
+    pub(super) fn judge_watched(self, invariant: Invariant, is_enforced: bool) -> Judgement {
+        let cluster = "one".to_owned();
+        let setup = CaseSetup {
+            watch: Some(ClusterWatch {
+                cluster,
+                is_enforced,
+            }),
+            ..CaseSetup::default()
+        };
+        self.first_judgement(&settings_with_only(invariant), setup)
+    }
+
     pub(super) fn cleans_up(self, leftovers: &[&str]) -> Self {
         self.publish(Event::Cleaned {
             removed: vec!["container x".into()],
@@ -540,6 +607,11 @@ impl EventFixture {
     }
 
     fn judge_with(self, settings: &Invariants, setup: CaseSetup) -> (Verdict, String) {
+        let judgement = self.first_judgement(settings, setup);
+        (judgement.verdict, judgement.actual)
+    }
+
+    fn first_judgement(self, settings: &Invariants, setup: CaseSetup) -> Judgement {
         let mut checker = InvariantChecker::new(settings, setup);
 
         let mut state = RunState::default();
@@ -549,13 +621,11 @@ impl EventFixture {
             if let Some(violated) = checker.apply(record, &state.cluster).pop() {
                 let judgement = violated.judgement;
                 assert!(!judgement.evidence.is_empty(), "a violation needs evidence");
-                return (judgement.verdict, judgement.actual);
+                return judgement;
             }
         }
 
-        let only_verdict = checker.finish(&state.cluster).remove(0);
-        let judgement = only_verdict.judgement;
-        (judgement.verdict, judgement.actual)
+        checker.finish(&state.cluster).remove(0).judgement
     }
 }
 

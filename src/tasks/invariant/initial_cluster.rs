@@ -133,7 +133,7 @@ impl InitialCluster {
         match &record.event {
             Event::Noticed {
                 node,
-                notice: Notice::InitialCluster { entries, name },
+                notice: Notice::InitialCluster { entries, name, .. },
                 ..
             } if context.is_joining(node) => {
                 self.nodes_with_manifest.insert(node.clone());

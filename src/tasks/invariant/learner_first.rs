@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::{Event, EventRecord, MemberId, MemberMilestone};
-use joinder_model::state::{ClusterState, MemberHistory};
+use joinder_model::state::{ClusterState, MemberHistory, NodeState};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a member that `kubeadm join` adds is a learner before it votes",
@@ -87,13 +87,16 @@ impl LearnerFirst {
         let Some(node) = member.node.as_deref() else {
             return Ok(());
         };
-        if !context.is_joining(node) {
+        let node_state = context.state.nodes.get(node);
+        if !node_state.is_some_and(NodeState::may_be_joining) {
             return Ok(());
         }
 
         let has_started = member.has_reached(MemberMilestone::Started);
         let listing = match milestone {
             MemberMilestone::Announced => FirstListing::Learner { seq: milestone_seq },
+            // An unrecorded join may be older than the first sample.
+            MemberMilestone::Founded if has_started && !context.is_joining(node) => return Ok(()),
             // A running voter may have been a learner between two samples.
             MemberMilestone::Founded if has_started => FirstListing::StartedVoter,
             // etcd only promotes a running learner, so a voter that has not started was never a learner.
@@ -105,6 +108,10 @@ impl LearnerFirst {
             _ => return Ok(()),
         };
         self.added_members.insert(node.to_owned(), listing);
+        // A join that is not recorded, or runs in phases, has no event for its end.
+        if context.setup.watch.is_some() {
+            self.record_finished_join(node, context);
+        }
         Ok(())
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::member_answers::describe_member_list;
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{Event, EventRecord, Member, MemberId, MemberMilestone};
+use joinder_model::event::{Event, EventRecord, Member, MemberId, MemberMilestone, Notice};
 use joinder_system::clock::{Stamp, human_duration};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
@@ -20,6 +20,8 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 #[derive(Default)]
 pub(super) struct LearnerLimit {
     has_list: bool,
+    /// The highest in any manifest. The plan does not know how commands configure etcd.
+    limit_of_watched_cluster: usize,
     learner_since: BTreeMap<MemberId, Stamp>,
     /// Who held the learner slot, and for how long.
     former_learners: PassedChecks,
@@ -49,10 +51,24 @@ impl Rule for LearnerLimit {
                 name,
                 observed_at,
             } => self.record_time_as_learner(*id, name, *observed_at, record.seq),
+            Event::Noticed {
+                notice:
+                    Notice::InitialCluster {
+                        max_learners: Some(limit),
+                        ..
+                    },
+                ..
+            } if context.setup.watch.is_some() => {
+                self.limit_of_watched_cluster = self.limit_of_watched_cluster.max(*limit);
+            }
             Event::EtcdSampled { node, sample } => {
                 if let Some(members) = &sample.members {
                     self.has_list = true;
-                    check_learner_count(node, members, record.seq, context)?;
+                    let limit = context
+                        .setup
+                        .max_learners
+                        .max(self.limit_of_watched_cluster);
+                    check_learner_count(node, members, record.seq, limit)?;
                 }
             }
             _ => {}
@@ -99,10 +115,10 @@ fn check_learner_count(
     node: &str,
     members: &[Member],
     seq: u64,
-    context: &RuleContext,
+    limit: usize,
 ) -> Result<(), Violation> {
     let learners = members.iter().filter(|member| member.is_learner).count();
-    if learners <= context.setup.max_learners {
+    if learners <= limit {
         return Ok(());
     }
 

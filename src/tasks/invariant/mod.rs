@@ -48,6 +48,7 @@ mod services;
 mod settings;
 mod stable_leader;
 mod task_timeouts;
+mod watched_cluster;
 mod writes_acknowledged;
 
 pub use alive_at_end::probe_cluster_at_end;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{Invariant, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
-use joinder_model::event::{Event, Operation};
+use joinder_model::event::{ClusterWatch, Event, Operation};
 use joinder_model::state::{ClusterState, KubeadmRun};
 
 /// Why invariants about etcd's members do not apply.
@@ -36,6 +36,8 @@ pub struct CaseSetup {
     pub installer_tasks: BTreeSet<usize>,
     /// The indexes of the tasks with `moveLeader`.
     pub tasks_that_move_leader: BTreeSet<usize>,
+    /// The cluster that commands create, if joinder watches one.
+    pub watch: Option<ClusterWatch>,
 }
 
 impl Default for CaseSetup {
@@ -49,6 +51,7 @@ impl Default for CaseSetup {
             nodes_expected_to_fail: BTreeSet::new(),
             installer_tasks: BTreeSet::new(),
             tasks_that_move_leader: BTreeSet::new(),
+            watch: None,
         }
     }
 }

@@ -37,6 +37,15 @@ impl Invariants {
         }
     }
 
+    /// Only those that apply to a cluster that commands create.
+    pub(crate) fn of_watched_cluster() -> Self {
+        let mut settings = Self::none();
+        settings
+            .off
+            .retain(|invariant| !invariant.applies_to_watched_cluster());
+        settings
+    }
+
     /// Whether a violation of this invariant stops the ordinary tasks.
     pub fn stops_tasks_after(&self, invariant: Invariant, is_installer_running: bool) -> bool {
         let info = invariant.info();

@@ -161,7 +161,7 @@ pub(super) fn plan_case(
     };
     line_warnings.extend(findings.format_warnings(inputs.sources));
 
-    let plan = Plan {
+    let mut plan = Plan {
         task_lines: find_task_lines(
             &workflow.tasks,
             &KeyPath::default(),
@@ -177,6 +177,7 @@ pub(super) fn plan_case(
         env: inputs.env,
         cluster: topology.spec.clone(),
         topology,
+        watch: None,
         load: workflow.load,
         known_bad: workflow.known_bad,
         invariants: workflow.invariants,
@@ -184,6 +185,11 @@ pub(super) fn plan_case(
         line_warnings,
         config,
     };
+    plan.watch = super::plan_cluster_watch(
+        &plan,
+        workflow.cluster.name.as_ref(),
+        inputs.cluster.options,
+    );
     check_supported_by_kubernetes(&plan, &mut findings);
     Ok(plan)
 }

@@ -5,6 +5,7 @@ mod client_load;
 mod cluster_checks;
 mod cluster_planner;
 mod cluster_values;
+mod cluster_watch;
 mod external_etcd;
 mod faults;
 mod file_planner;
@@ -26,11 +27,12 @@ pub use cluster_checks::is_valid_mount;
 pub use cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
 };
+pub(crate) use cluster_watch::plan_cluster_watch;
 pub use file_planner::PlannedFile;
 pub use file_planner::plan_text;
 pub(crate) use file_planner::{OtherLanguage, plan_file};
 pub use options::PlanOptions;
-pub use options::{ArtifactsLocation, ClusterFlags, OFFLINE_VARIABLE, VERSION_VAR};
+pub use options::{ArtifactsLocation, ClusterFlags, OFFLINE_VARIABLE, VERSION_VAR, WatchFlags};
 pub use task::{Group, Step, Task};
 pub use types::Plan;
 pub use types::{Language, UnsupportedPlan};

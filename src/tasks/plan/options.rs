@@ -21,6 +21,7 @@ pub(super) const ETCD_VERSION_VAR: &str = "etcd";
 pub struct PlanOptions {
     /// Replaces the cluster's name.
     pub cluster_name: Option<String>,
+    pub watch: WatchFlags,
     /// `--fast`: as if each cluster with Kubernetes had `fast: true`.
     pub fast: bool,
     /// Only the shortcuts of upgrades.
@@ -56,6 +57,14 @@ impl PlanOptions {
             .clone()
             .with_label("default", kubernetes_minor())
     }
+}
+
+/// Flags about a cluster that the workflow's commands create.
+#[derive(Clone, Debug, Default)]
+pub struct WatchFlags {
+    /// Its name, if the user has given one.
+    pub cluster: Option<String>,
+    pub is_enforced: bool,
 }
 
 /// Flags that change a workflow's `cluster`.

@@ -12,7 +12,7 @@ use joinder_cluster::config_file::ConfigReport;
 use joinder_cluster::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_cluster::kubeadm::versioned_settings::MissingSetting;
-use joinder_model::event::{TaskLines, TaskPlan};
+use joinder_model::event::{ClusterWatch, TaskLines, TaskPlan};
 use joinder_model::workflow::{ClusterSpec, Load, Selector, SelectorTerm, Timeouts};
 
 /// The language of a workflow; it also decides by which rules the workflow runs.
@@ -73,6 +73,8 @@ pub struct Plan {
     pub cluster: ClusterSpec,
     /// The cluster's nodes with their names and addresses.
     pub topology: Topology,
+    /// The cluster that its commands create, if it has no nodes of its own.
+    pub watch: Option<ClusterWatch>,
     /// What joinder's own clients do.
     pub load: Load,
     /// Versions that are known to fail, and how.
@@ -128,6 +130,7 @@ impl Plan {
             has_external_etcd: has_etcd_services
                 || patches.cluster_setting("/etcd/external").is_some(),
             adds_learners,
+            watch: self.watch.clone(),
             nodes_expected_to_fail: self.nodes_expected_to_fail(),
             tasks_that_move_leader: self
                 .all_tasks()

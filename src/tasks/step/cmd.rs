@@ -100,7 +100,7 @@ impl Cmd {
         words.cloned().collect()
     }
 
-    pub(super) fn simple_commands(&self) -> Vec<Words> {
+    pub(crate) fn simple_commands(&self) -> Vec<Words> {
         split_commands(self.words())
     }
 

@@ -303,12 +303,8 @@ pub(super) fn load_settings(context: &CaseContext, load: Load) -> LoadSettings {
     let topology = &context.topology;
     let has_external_etcd = topology.spec.etcd.external.is_some();
     LoadSettings {
-        writes_per_second: load.write_rate(),
-        reads_per_second: load.read_rate(),
-        value_size: usize::try_from(load.effective_value_size().bytes()).unwrap_or(usize::MAX),
-        run_id: context.run_id.clone(),
-        waits_for_init: false,
         first_node_of_external_etcd: has_external_etcd.then(|| topology.nodes[0].name.clone()),
+        ..LoadSettings::new(load, &context.run_id)
     }
 }
 

@@ -123,6 +123,6 @@ pub(super) fn assigns(words: &[String], variable: &str) -> bool {
         .any(|(name, value)| name == variable && !value.is_empty())
 }
 
-pub(super) fn program_name(word: &str) -> &str {
+pub(crate) fn program_name(word: &str) -> &str {
     word.rsplit('/').next().unwrap_or(word)
 }

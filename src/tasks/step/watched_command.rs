@@ -12,7 +12,7 @@ use super::watch_reporter::WatchReporter;
 use super::{CaseContext, KubeadmContext, Result};
 use joinder_agent::kubeadm_watch::config_copy_path;
 use joinder_cluster::kubeadm::KubeadmError;
-use joinder_cluster::kubeadm::watch::{EndedRun, KubeadmWatch, WatchEvent};
+use joinder_cluster::kubeadm::watch::{EndedRun, KubeadmWatch, WatchEvent, publish_unseen_kubeadm};
 use joinder_cluster::node::{Node, Role, path};
 use joinder_cluster::observe::LoadSettings;
 use joinder_cluster::{Cluster, NodeSetup, Secrets};
@@ -253,6 +253,9 @@ impl<'a> NodeFollower<'a> {
                         }
                     }
                     WatchEvent::Ended(_) => {}
+                    WatchEvent::Unseen(unseen) => {
+                        publish_unseen_kubeadm(&kubeadm.runner.events, node, unseen.reason);
+                    }
                 }
             }
         };

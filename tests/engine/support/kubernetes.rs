@@ -149,6 +149,7 @@ impl Kubernetes {
         Some(Notice::InitialCluster {
             entries,
             name: Some(self.name_of(node).to_owned()),
+            max_learners: None,
         })
     }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::anyhow;
 
-use crate::cli::args::{DisplayArgs, RunArgs, WorkflowArgs};
+use crate::cli::args::{ClusterArgs, DisplayArgs, RunArgs, WorkflowArgs};
 use crate::cli::run::{self, OutputStyle};
 use crate::cli::{CommandResult, Exit, stderr};
 
@@ -27,6 +27,11 @@ pub(crate) async fn run_workflow(args: WorkflowArgs) -> CommandResult {
             .filter(|dir| !dir.is_empty())
             .map(PathBuf::from),
         dry_run: args.dry_run,
+        cluster: ClusterArgs {
+            name: args.name,
+            ..ClusterArgs::default()
+        },
+        enforcement: args.enforcement,
         display: DisplayArgs {
             verbose: args.verbose,
             ..DisplayArgs::default()

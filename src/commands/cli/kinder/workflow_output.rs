@@ -67,6 +67,8 @@ struct TaskCounts {
     passed: usize,
     failed: usize,
     skipped: usize,
+    /// An invariant can fail a case whose tasks have all passed.
+    has_case_failed: bool,
 }
 
 impl TaskCounts {
@@ -79,6 +81,11 @@ impl TaskCounts {
                 counts_as_failure,
                 ..
             } => self.add_finished_task(outcome, *counts_as_failure),
+            Event::CaseFinished {
+                failed_task,
+                inconclusive,
+                ..
+            } => self.has_case_failed |= failed_task.is_some() || *inconclusive,
             _ => {}
         }
     }
@@ -102,8 +109,10 @@ impl TaskCounts {
             passed,
             failed,
             skipped,
+            has_case_failed,
         } = self;
-        let is_success = *failed == 0 && passed + skipped == *total && has_complete_record;
+        let is_success =
+            !has_case_failed && *failed == 0 && passed + skipped == *total && has_complete_record;
         let result = if is_success { "SUCCESS!" } else { "FAIL!" };
 
         format!(

@@ -132,6 +132,11 @@ impl<'a> KubeadmArgs<'a> {
         }
     }
 
+    /// Whether it is a join, or nothing is known about it.
+    pub fn may_be_join(&self) -> bool {
+        self.words.is_empty() || self.setup() == Some(Operation::Join)
+    }
+
     /// Whether it leaves no phase that a node needs to another command.
     pub fn runs_all_essential_phases(&self) -> bool {
         let is_optional =

@@ -127,14 +127,20 @@ fn plan_decoded_file(
     let timeout_warnings = tasks.iter().filter_map(short_timeout_warning);
     plan.topology.warnings.extend(timeout_warnings);
 
-    Some(Plan {
+    let mut plan = Plan {
         language: Language::V1 { artifacts },
         summary: file.summary,
         env,
         tasks,
         line_warnings: file.warnings,
         ..plan
-    })
+    };
+    plan.watch = plan::plan_cluster_watch(&plan, None, options);
+    if plan.watch.is_some() {
+        plan.load = Load::default();
+        plan.invariants = Invariants::of_watched_cluster();
+    }
+    Some(plan)
 }
 
 /// Sets the variable `ARTIFACTS` to the folder for the run's artifacts, and returns that folder.
@@ -187,8 +193,7 @@ fn empty_plan(path: &Path, options: &PlanOptions, problems: &mut Vec<Problem>) -
         file: path.display().to_string(),
         case: path.file_stem().unwrap_or_default().display().to_string(),
         topology,
-        // kinder's tasks run external programs, whose cluster joinder cannot see. So it sends no test traffic (`load`),
-        // and checks no invariants.
+        // Both need a cluster to watch.
         load: Load {
             off: true,
             ..Load::default()

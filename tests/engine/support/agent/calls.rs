@@ -111,7 +111,7 @@ impl CallHandler {
                 CallResult::Done
             }
             // Only real nodes have a kubeadm that others can start.
-            Call::WatchKubeadm => {
+            Call::WatchKubeadm | Call::VisitNode { .. } => {
                 self.reply(CallResult::WatchStarted);
                 self.stop.cancelled().await;
                 CallResult::Done

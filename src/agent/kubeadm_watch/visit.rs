@@ -1,0 +1,35 @@
+//! Watches kubeadm in a node that another process has created, and leaves the node as it was.
+
+use std::{fs, io};
+
+use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
+
+use super::listener::watch_kubeadm;
+use super::report::RUNTIME_DIR;
+use super::wrapped_files::{KubeadmFiles, remove_unused_real_binaries};
+use crate::PROGRAM_PATH;
+use crate::protocol::Responder;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Visit {
+    pub kubeadm_files: KubeadmFiles,
+    /// Whether the agent was copied into the node for this visit.
+    pub removes_agent: bool,
+}
+
+pub(crate) async fn visit_node(
+    visit: Visit,
+    responder: &Responder,
+    stop: &CancellationToken,
+) -> io::Result<()> {
+    let result = watch_kubeadm(visit.kubeadm_files, responder, stop).await;
+
+    // A script that could not be replaced needs the real binary and the agent.
+    remove_unused_real_binaries()?;
+    let _ = fs::remove_dir_all(RUNTIME_DIR);
+    if visit.removes_agent {
+        fs::remove_file(PROGRAM_PATH)?;
+    }
+    result
+}

@@ -1,0 +1,278 @@
+//! Follows one node of a watched cluster: attaches to it, records kubeadm, and notices when it stops, returns or is deleted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::{self, StreamExt};
+use thiserror::Error;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::cluster::WatchedCluster;
+use super::{publish_notice, publish_watch_failure};
+use crate::agent_client::AgentError;
+use crate::inventory::advertised_address;
+use crate::kubeadm::watch::{EndedRun, KubeadmWatch, WatchEvent, publish_unseen_kubeadm};
+use crate::node::{FileOverrides, Node, NodeError, NodeIdentity, Role, archive_with_agent};
+use joinder_agent::kubeadm_watch::{KubeadmFiles, UnseenKubeadm, Visit};
+use joinder_agent::{Call, PROGRAM_PATH};
+use joinder_containers::engine::{Container, ContainerEngine, EngineError, EngineErrorKind, label};
+use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
+use joinder_model::event::{Event, NodeChange, WatchNotice};
+use joinder_system::clock::Stamp;
+use joinder_system::secret;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// After its processes have ended, the engine calls a container "running" for a moment.
+const STATE_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Error)]
+enum AttachError {
+    #[error("it has no IPv4 address")]
+    NoAddress,
+    #[error("cannot read joinder's own binary: {0}")]
+    OwnBinary(#[from] std::io::Error),
+    #[error(transparent)]
+    Engine(#[from] EngineError),
+    #[error(transparent)]
+    Node(#[from] NodeError),
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ContainerState {
+    Running,
+    /// Also if the engine does not answer.
+    Stopped,
+    Deleted,
+}
+
+struct Visitor<'a> {
+    container: Container,
+    engine: &'a Arc<dyn ContainerEngine>,
+    cluster: &'a WatchedCluster<'a>,
+}
+
+/// Returns when the node is deleted, or once joinder has left it after `leave`.
+pub(super) async fn visit_node(
+    container: Container,
+    role: Role,
+    engine: &Arc<dyn ContainerEngine>,
+    cluster: &WatchedCluster<'_>,
+    leave: &CancellationToken,
+) {
+    let visitor = Visitor {
+        container,
+        engine,
+        cluster,
+    };
+    if let Err(error) = visitor.attach_and_follow(role, leave).await {
+        visitor.give_up(&error).await;
+    }
+}
+
+impl Visitor<'_> {
+    async fn attach_and_follow(
+        &self,
+        role: Role,
+        leave: &CancellationToken,
+    ) -> Result<(), AttachError> {
+        let node = Arc::new(self.attach(role).await?);
+        let kubernetes = node.read_kubernetes_version().await.unwrap_or_default();
+        let kubeadm = self.cluster.kubeadm();
+        let watch = KubeadmWatch::start_with_call(&kubeadm, &node, self.visit_call()).await?;
+        self.cluster
+            .add_node(&node, self.container.image.clone(), kubernetes);
+
+        let end = leave.child_token();
+        let follow_container = async {
+            match leave
+                .run_until_cancelled(self.wait_for_deletion(&node))
+                .await
+            {
+                Some(time) => self.cluster.remove_node(&node.name, time),
+                None => self.check_state_at_end(&node).await,
+            }
+            end.cancel();
+        };
+        tokio::join!(self.follow_kubeadm(watch, &node, &end), follow_container);
+        Ok(())
+    }
+
+    async fn attach(&self, role: Role) -> Result<Node, AttachError> {
+        let inspected = self.engine.inspect_container(&self.container.name).await?;
+        let identity = NodeIdentity {
+            name: self.container.name.clone(),
+            role,
+            index: self.cluster.next_node_index(),
+            address: advertised_address(&inspected).ok_or(AttachError::NoAddress)?,
+            has_disks: false,
+        };
+        self.copy_agent_if_missing().await?;
+        Ok(Node::attach(identity, self.engine, CONNECT_TIMEOUT).await?)
+    }
+
+    /// The nodes that a joinder has created come with their agent.
+    fn lacks_agent(&self) -> bool {
+        !self.container.labels.contains_key(label::RUN)
+    }
+
+    async fn copy_agent_if_missing(&self) -> Result<(), AttachError> {
+        if self.lacks_agent() {
+            let archive = archive_with_agent(&FileOverrides::default(), &[])?;
+            self.engine
+                .upload_archive(&self.container.name, archive)
+                .await?;
+        }
+        Ok(())
+    }
+
+    fn visit_call(&self) -> Call {
+        let kubeadm_files = if self.cluster.plan.is_enforced {
+            KubeadmFiles::Wrapped
+        } else {
+            KubeadmFiles::Untouched
+        };
+        let visit = Visit {
+            kubeadm_files,
+            removes_agent: self.lacks_agent(),
+        };
+        Call::VisitNode { visit }
+    }
+
+    /// A node that is deleted at once has had nothing to watch.
+    async fn give_up(&self, error: &AttachError) {
+        let name = &self.container.name;
+        if self.lacks_agent() {
+            let remove_agent = ["rm", "-f", PROGRAM_PATH].map(str::to_owned);
+            if let Ok(exec) = self.engine.exec(name, &remove_agent).await {
+                exec.output.count().await;
+            }
+        }
+
+        sleep(STATE_POLL_INTERVAL).await;
+        if self.read_state().await != ContainerState::Deleted {
+            publish_watch_failure(self.cluster.events, format!("cannot watch {name}: {error}"));
+        }
+    }
+
+    /// The last command may have deleted or stopped the node a moment ago.
+    async fn check_state_at_end(&self, node: &Node) {
+        match self.read_state().await {
+            ContainerState::Deleted => self.cluster.remove_node(&node.name, Stamp::now()),
+            ContainerState::Stopped if self.lacks_agent() => self.cluster.events.warn(format!(
+                "{} does not run, so joinder cannot remove {PROGRAM_PATH} from it",
+                node.name
+            )),
+            ContainerState::Stopped | ContainerState::Running => {}
+        }
+    }
+
+    async fn read_state(&self) -> ContainerState {
+        match self.engine.inspect_container(&self.container.name).await {
+            Ok(current) if current.id != self.container.id || current.state == "removing" => {
+                ContainerState::Deleted
+            }
+            Ok(current) if current.is_running() => ContainerState::Running,
+            Err(error) if error.has_kind(EngineErrorKind::NotFound) => ContainerState::Deleted,
+            _ => ContainerState::Stopped,
+        }
+    }
+
+    /// Attaches again after each restart. Returns the time at which the node has stopped for good.
+    async fn wait_for_deletion(&self, node: &Node) -> Stamp {
+        loop {
+            node.agent().wait_until_lost().await;
+            let began = Stamp::now();
+            if self.wait_until_running_or_deleted(node, began).await == ContainerState::Deleted {
+                return began;
+            }
+
+            // After an error, the node has no samples, which the invariants report. The next round tries again.
+            if self.copy_agent_if_missing().await.is_ok() {
+                let _ = node.reconnect(CONNECT_TIMEOUT).await;
+            }
+        }
+    }
+
+    /// The commands own the node, so the time in which it is stopped is a downtime on purpose.
+    async fn wait_until_running_or_deleted(&self, node: &Node, began: Stamp) -> ContainerState {
+        let publish = |change| {
+            let node = node.name.clone();
+            self.cluster
+                .events
+                .publish(Event::NodeChanged { node, change });
+        };
+
+        publish(NodeChange::EtcdStopped { began });
+        loop {
+            sleep(STATE_POLL_INTERVAL).await;
+            match self.read_state().await {
+                ContainerState::Stopped => {}
+                ContainerState::Deleted => return ContainerState::Deleted,
+                ContainerState::Running => {
+                    publish(NodeChange::EtcdStarted);
+                    return ContainerState::Running;
+                }
+            }
+        }
+    }
+
+    async fn follow_kubeadm(&self, watch: KubeadmWatch<'_>, node: &Node, end: &CancellationToken) {
+        let (sender, mut ended_runs) = mpsc::unbounded_channel();
+        let record = watch.follow(end, move |event| match event {
+            WatchEvent::Ended(ended) if ended.run.command.args().changes_cluster() => {
+                self.publish_if_node_is_set_up(&ended, node);
+                self.cluster.request_read_back();
+                drop(sender.send(ended));
+            }
+            WatchEvent::Unseen(unseen) => self.report_unseen(unseen, node),
+            WatchEvent::Started(_) | WatchEvent::Ended(_) => {}
+        });
+
+        let inspect =
+            stream::poll_fn(|context| ended_runs.poll_recv(context)).for_each(async |ended| {
+                ended.inspect_if_failed(&self.cluster.kubeadm(), node).await;
+            });
+        tokio::join!(record, inspect);
+    }
+
+    fn publish_if_node_is_set_up(&self, ended: &EndedRun, node: &Node) {
+        let args = ended.run.command.args();
+        if let Some(operation) = args.setup()
+            && args.runs_all_essential_phases()
+            && ended.result(node).is_ok()
+        {
+            self.cluster
+                .events
+                .publish_operation(operation, &node.name, ended.run.began);
+        }
+    }
+
+    /// Only a join that gets around the wrapped kubeadm makes invariants inconclusive. Any other is not meant to be recorded, has begun
+    /// before the watch, or does not matter for them.
+    fn report_unseen(&self, unseen: UnseenKubeadm, node: &Node) {
+        let events = self.cluster.events;
+        let is_missed_join = self.cluster.plan.is_enforced
+            && !unseen.is_older_than_watch
+            && KubeadmArgs::parse(&unseen.argv).may_be_join();
+        if is_missed_join {
+            let reason = "it was not started as /usr/bin/kubeadm or /usr/local/bin/kubeadm";
+            let reason = if unseen.argv.is_empty() {
+                unseen.reason
+            } else {
+                reason.to_owned()
+            };
+            return publish_unseen_kubeadm(events, node, reason);
+        }
+
+        secret::remember_from(&unseen.argv);
+        let notice = WatchNotice::UnrecordedKubeadm {
+            node: node.name.clone(),
+            argv: unseen.argv,
+        };
+        publish_notice(events, notice);
+    }
+}

@@ -1,0 +1,288 @@
+//! Which invariants apply to a cluster that commands create, and whether they count. It also looks for lost writes there.
+
+use super::{EXTERNAL_ETCD, Invariant, RuleResult};
+use crate::expect::find_lost_writes;
+use joinder_model::event::{
+    ClusterWatch, Damage, ENFORCE_FLAG, Event, EventRecord, Judgement, WatchNotice,
+};
+use joinder_model::state::{ClusterState, WatchRecord};
+use joinder_system::clock::Stamp;
+
+/// They are about the run, whoever creates a cluster.
+const ABOUT_THE_RUN: [Invariant; 2] = [Invariant::Limits, Invariant::NothingLeft];
+const JUDGED_BY_SAMPLES: [Invariant; 9] = [
+    Invariant::OneCluster,
+    Invariant::SameList,
+    Invariant::LearnerLimit,
+    Invariant::LearnerFlag,
+    Invariant::DataEqual,
+    Invariant::OneLeader,
+    Invariant::NoAlarm,
+    Invariant::StableLeader,
+    Invariant::LearnerFirst,
+];
+const JUDGED_BY_RECORDED_JOINS: [Invariant; 4] = [
+    Invariant::Started,
+    Invariant::Truthful,
+    Invariant::InitialCluster,
+    Invariant::Promoted,
+];
+/// Before this version, the feature gate `EtcdLearnerMode` may be off.
+const FIRST_MINOR_WITH_ONLY_LEARNERS: u64 = 32;
+
+impl Invariant {
+    /// Whether it can be judged in a cluster that commands create.
+    pub(crate) fn applies_to_watched_cluster(self) -> bool {
+        JUDGED_BY_SAMPLES.contains(&self)
+            || JUDGED_BY_RECORDED_JOINS.contains(&self)
+            || self == Self::WriteGap
+    }
+}
+
+pub(super) struct WatchedClusterChecks {
+    record: WatchRecord,
+    /// Earlier writes have gone with an earlier cluster.
+    cluster_began: Stamp,
+    has_reported_lost_writes: bool,
+}
+
+impl WatchedClusterChecks {
+    pub(super) fn new(plan: ClusterWatch) -> Self {
+        Self {
+            record: WatchRecord::new(plan),
+            cluster_began: Stamp::default(),
+            has_reported_lost_writes: false,
+        }
+    }
+
+    /// Returns the first loss of writes.
+    pub(super) fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Option<Damage> {
+        if entry.event.begins_cluster() {
+            self.cluster_began = entry.time;
+        }
+        let Event::Watched { notice } = &entry.event else {
+            return None;
+        };
+        self.record.apply(notice, entry.time);
+
+        let WatchNotice::WritesReadBack { read } = notice else {
+            return None;
+        };
+        if self.has_reported_lost_writes {
+            return None;
+        }
+        let damage = find_lost_writes(&state.client_history, read, self.cluster_began);
+        self.has_reported_lost_writes = damage.is_some();
+        damage
+    }
+
+    /// Why the invariant does not apply, by what is known so far.
+    pub(super) fn find_exemption(&self, invariant: Invariant) -> Option<Exemption<'_>> {
+        let record = &self.record;
+        if ABOUT_THE_RUN.contains(&invariant) {
+            None
+        } else if !invariant.applies_to_watched_cluster() {
+            Some(Exemption::NotCreatedByJoinder)
+        } else if record.has_external_etcd {
+            Some(Exemption::ExternalEtcd)
+        } else if invariant == Invariant::WriteGap && !record.plan.is_enforced {
+            Some(Exemption::NoClients)
+        } else if invariant == Invariant::LearnerFirst && may_add_voters(&record.kubernetes) {
+            Some(Exemption::MayAddVoters)
+        } else if JUDGED_BY_RECORDED_JOINS.contains(&invariant) {
+            let node = record.node_with_unrecorded_join.as_deref()?;
+            Some(Exemption::UnrecordedJoin { node })
+        } else {
+            None
+        }
+    }
+
+    /// Corrects what a rule has concluded at the end of the case for what joinder has not seen.
+    pub(super) fn correct_result(&self, invariant: Invariant, result: RuleResult) -> RuleResult {
+        if let Some(exemption) = self.find_exemption(invariant) {
+            return RuleResult::NotApplicable(exemption.to_string());
+        }
+        if ABOUT_THE_RUN.contains(&invariant) || matches!(result, RuleResult::Violated(_)) {
+            return result;
+        }
+        match self.record.describe_missing_nodes() {
+            Some(reason) => RuleResult::Inconclusive(reason),
+            None => result,
+        }
+    }
+
+    pub(super) fn weaken_unless_enforced(
+        &self,
+        invariant: Invariant,
+        judgement: Judgement,
+    ) -> Judgement {
+        if self.record.plan.is_enforced || ABOUT_THE_RUN.contains(&invariant) {
+            judgement
+        } else {
+            judgement.into_unenforced()
+        }
+    }
+}
+
+pub(super) enum Exemption<'a> {
+    NotCreatedByJoinder,
+    ExternalEtcd,
+    NoClients,
+    MayAddVoters,
+    UnrecordedJoin { node: &'a str },
+}
+
+impl std::fmt::Display for Exemption<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::NotCreatedByJoinder => f.write_str("a command creates the cluster"),
+            Self::ExternalEtcd => f.write_str(EXTERNAL_ETCD),
+            Self::NoClients => write!(f, "joinder only writes to this cluster with {ENFORCE_FLAG}"),
+            Self::MayAddVoters => write!(
+                f,
+                "a kubeadm before 1.{FIRST_MINOR_WITH_ONLY_LEARNERS} may add voters"
+            ),
+            Self::UnrecordedJoin { node } => write!(f, "kubeadm on {node} was not recorded"),
+        }
+    }
+}
+
+fn may_add_voters(kubernetes: &str) -> bool {
+    let version = semver::Version::parse(kubernetes.trim_start_matches('v'));
+    version.is_ok_and(|version| version.minor < FIRST_MINOR_WITH_ONLY_LEARNERS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::invariant::event_fixture::EventFixture;
+    use joinder_model::event::{DamageKind, MemberMilestone, Verdict};
+
+    fn one_voter(kubernetes: &str) -> EventFixture {
+        EventFixture::attached(kubernetes, 3)
+            .in_cluster(1, 0xc1)
+            .lists_voters(1, &[1])
+    }
+
+    fn adds_voter(events: EventFixture) -> EventFixture {
+        events
+            .lists_nameless_voter(1, 2)
+            .reaches_without_name(2, MemberMilestone::Founded)
+    }
+
+    fn enforced(events: EventFixture, invariant: Invariant) -> Verdict {
+        events.judge_watched(invariant, true).verdict
+    }
+
+    #[test]
+    fn a_violation_only_counts_if_it_is_enforced() {
+        for joining in [
+            one_voter("v1.36.3").starts_kubeadm(2, "join"),
+            one_voter("v1.38.0-alpha.0.12+0123abc").starts_unrecorded_kubeadm(2, "join"),
+        ] {
+            let events = adds_voter(joining);
+            let watched = events.clone().judge_watched(Invariant::LearnerFirst, false);
+
+            assert_eq!(watched.verdict, Verdict::NotApplicable);
+            assert_eq!(watched.unenforced, Some(Verdict::Fail));
+            assert_eq!(enforced(events, Invariant::LearnerFirst), Verdict::Fail);
+        }
+    }
+
+    #[test]
+    fn an_old_kubeadm_may_add_a_voter() {
+        let events = adds_voter(one_voter("v1.28.9").starts_kubeadm(2, "join"));
+        assert_eq!(
+            enforced(events, Invariant::LearnerFirst),
+            Verdict::NotApplicable
+        );
+    }
+
+    #[test]
+    fn a_slow_join_that_is_not_recorded_is_not_blamed() {
+        let slow_join = |events: EventFixture| events.lists_new_learner(1, 2).repeat_samples(30);
+        let unrecorded = one_voter("v1.36.3").starts_unrecorded_kubeadm(2, "join");
+        let ended = one_voter("v1.36.3")
+            .starts_kubeadm(2, "join")
+            .ends_kubeadm(2, Some(0), None);
+
+        assert_eq!(
+            enforced(slow_join(unrecorded), Invariant::Started),
+            Verdict::NotApplicable
+        );
+        assert_eq!(
+            enforced(slow_join(ended), Invariant::Started),
+            Verdict::Fail
+        );
+    }
+
+    #[test]
+    fn nothing_holds_for_a_cluster_with_a_node_that_was_not_watched() {
+        let failure = WatchNotice::Failed {
+            reason: "cannot watch cp-2".into(),
+        };
+
+        assert_eq!(
+            enforced(one_voter("v1.36.3"), Invariant::OneCluster),
+            Verdict::Pass
+        );
+        for events in [
+            one_voter("v1.36.3").notices(failure),
+            EventFixture::default(),
+        ] {
+            assert_eq!(
+                enforced(events, Invariant::OneCluster),
+                Verdict::Inconclusive
+            );
+        }
+    }
+
+    #[test]
+    fn an_external_etcd_is_not_missed() {
+        let events = EventFixture::attached("v1.36.3", 1)
+            .notices(WatchNotice::ExternalEtcd)
+            .initialized();
+        assert_eq!(
+            enforced(events, Invariant::OneCluster),
+            Verdict::NotApplicable
+        );
+    }
+
+    #[test]
+    fn the_limit_of_learners_is_that_of_the_manifests() {
+        let two_learners = |events: EventFixture| {
+            enforced(
+                events.lists_new_learners(1, &[2, 3]),
+                Invariant::LearnerLimit,
+            )
+        };
+        assert_eq!(two_learners(one_voter("v1.36.3")), Verdict::Fail);
+        assert_eq!(
+            two_learners(one_voter("v1.36.3").allows_learners(1, 2)),
+            Verdict::Pass
+        );
+    }
+
+    #[test]
+    fn writes_may_only_go_with_their_cluster() {
+        let written = one_voter("v1.36.3")
+            .writes_unique_key(1)
+            .writes_unique_key(2);
+        let initialized_again = written.clone().starts_unrecorded_kubeadm(1, "init");
+
+        let lost = written
+            .clone()
+            .reads_back(2, 2)
+            .judge_watched(Invariant::OneCluster, true);
+        assert_eq!(
+            (lost.verdict, lost.damage()),
+            (Verdict::Fail, Some(DamageKind::LostWrites))
+        );
+        for events in [
+            written.reads_back(1, 2),
+            initialized_again.writes_unique_key(3).reads_back(3, 3),
+        ] {
+            assert_eq!(enforced(events, Invariant::OneCluster), Verdict::Pass);
+        }
+    }
+}

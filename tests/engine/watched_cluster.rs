@@ -1,0 +1,180 @@
+//! Clusters that commands create. While a command waits, the tests create and delete the containers as kind would.
+
+use std::time::Duration;
+
+use joinder_containers::engine::api::Subnet;
+use joinder_containers::engine::fake::FailingCalls;
+use joinder_containers::engine::{
+    ContainerEngine, ContainerSpec, NetworkAttachment, NetworkSpec, label,
+};
+use joinder_model::event::{Event, Operation, Verdict, WatchNotice};
+use joinder_tasks::plan::Plan;
+use tokio::time::sleep;
+
+use crate::assertions::assert_contains;
+use crate::support::{FinishedRun, REFUSE, Rig, plan};
+
+const SUBNET: Subnet = Subnet([172, 18, 0]);
+
+fn plan_that_watches(is_enforced: bool) -> Plan {
+    let mut plan =
+        plan("{version: 2, cluster: {name: mine}, tasks: [{name: job, wait: {time: 1m}}]}");
+    plan.watch.as_mut().expect("a watch").is_enforced = is_enforced;
+    plan
+}
+
+async fn rig_with_kinds_network() -> Rig {
+    let rig = Rig::new();
+    let network = NetworkSpec {
+        name: "kind".into(),
+        subnet: SUBNET,
+        has_ipv6: false,
+        is_internal: false,
+        labels: label::Labels::new(),
+    };
+    rig.engine.create_network(&network).await.expect("created");
+    rig
+}
+
+async fn create_node(rig: &Rig, cluster: &str, number: u8) {
+    let spec = ContainerSpec {
+        name: format!("{cluster}-control-plane{number}"),
+        image: "node".into(),
+        labels: label::from_pairs([
+            ("io.x-k8s.kind.cluster", cluster),
+            ("io.x-k8s.kind.role", "control-plane"),
+        ]),
+        network: Some(NetworkAttachment {
+            network: "kind".into(),
+            address: SUBNET.address(number + 10),
+            ipv6_address: None,
+        }),
+        ..ContainerSpec::default()
+    };
+    rig.engine.create_container(&spec).await.expect("created");
+    rig.engine
+        .start_container(&spec.name)
+        .await
+        .expect("started");
+}
+
+async fn run_while(rig: &Rig, plan: &Plan, job: impl Future<Output = ()>) -> FinishedRun {
+    let delayed_job = async {
+        sleep(Duration::from_secs(5)).await;
+        job.await;
+    };
+    tokio::join!(rig.run(plan), delayed_job).0
+}
+
+fn watched_nodes(run: &FinishedRun) -> Vec<&str> {
+    let nodes = run.events.iter().filter_map(|event| match event {
+        Event::NodeUp { node, .. } => Some(node.as_str()),
+        _ => None,
+    });
+    nodes.collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_new_nodes_of_the_named_cluster_are_touched_and_none_is_removed() {
+    let rig = rig_with_kinds_network().await;
+    create_node(&rig, "mine", 1).await;
+
+    let run = run_while(&rig, &plan_that_watches(false), async {
+        create_node(&rig, "mine", 2).await;
+        create_node(&rig, "mine-too", 3).await;
+    })
+    .await;
+
+    run.assert_passed();
+    assert_eq!(watched_nodes(&run), ["mine-control-plane2"]);
+    for other in ["mine-control-plane1", "mine-too-control-plane3"] {
+        let calls = rig.engine.calls();
+        let own_calls = ["create container", "start container"];
+        assert!(
+            calls
+                .iter()
+                .all(|call| call.target != other || own_calls.contains(&call.action)),
+            "{other}"
+        );
+    }
+    assert_eq!(
+        rig.engine.list_containers(&[]).await.expect("listed").len(),
+        3
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_may_restart_and_a_deleted_cluster_may_come_again() {
+    let rig = rig_with_kinds_network().await;
+    let node = "mine-control-plane1";
+    let pause = || sleep(Duration::from_secs(5));
+
+    let run = run_while(&rig, &plan_that_watches(false), async {
+        create_node(&rig, "mine", 1).await;
+        pause().await;
+        rig.engine
+            .stop_container(node, Duration::ZERO)
+            .await
+            .expect("stopped");
+        pause().await;
+        rig.engine.start_container(node).await.expect("started");
+        pause().await;
+        rig.engine.remove_container(node).await.expect("removed");
+        create_node(&rig, "mine", 1).await;
+    })
+    .await;
+
+    run.assert_passed();
+    assert_eq!(watched_nodes(&run), [node, node]);
+    let is_attachment = |event: &Event| {
+        matches!(
+            event,
+            Event::Watched {
+                notice: WatchNotice::Attached { .. }
+            }
+        )
+    };
+    let is_deletion = |event: &Event| {
+        matches!(
+            event,
+            Event::OperationFinished {
+                operation: Operation::Delete,
+                ..
+            }
+        )
+    };
+    assert_eq!((run.count(is_attachment), run.count(is_deletion)), (2, 1));
+    assert_eq!(
+        run.count(|event| matches!(event, Event::Warning { .. })),
+        0,
+        "{}",
+        run.messages()
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_to_attach_only_matters_if_invariants_are_enforced() {
+    for (is_enforced, exit_code, verdict) in [
+        (false, 0, Verdict::NotApplicable),
+        (true, 102, Verdict::Inconclusive),
+    ] {
+        let rig = rig_with_kinds_network().await;
+        let calls = FailingCalls::Next {
+            action: "exec",
+            target: "mine-control-plane1".into(),
+            times: usize::MAX,
+        };
+        rig.engine.fail_calls(calls, REFUSE);
+
+        let run = run_while(
+            &rig,
+            &plan_that_watches(is_enforced),
+            create_node(&rig, "mine", 1),
+        )
+        .await;
+
+        assert_eq!(run.exit_code(), exit_code);
+        assert_eq!(run.judgement("I1 one-cluster").verdict, verdict);
+        assert_contains(&run.messages(), "cannot watch mine-control-plane1");
+    }
+}
