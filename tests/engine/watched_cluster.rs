@@ -66,6 +66,15 @@ async fn run_while(rig: &Rig, plan: &Plan, job: impl Future<Output = ()>) -> Fin
     tokio::join!(rig.run(plan), delayed_job).0
 }
 
+fn refuse_exec(rig: &Rig, node: &str) {
+    let calls = FailingCalls::Next {
+        action: "exec",
+        target: node.into(),
+        times: usize::MAX,
+    };
+    rig.engine.fail_calls(calls, REFUSE);
+}
+
 fn watched_nodes(run: &FinishedRun) -> Vec<&str> {
     let nodes = run.events.iter().filter_map(|event| match event {
         Event::NodeUp { node, .. } => Some(node.as_str()),
@@ -153,18 +162,35 @@ async fn nodes_may_restart_and_a_deleted_cluster_may_come_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_that_cannot_be_reached_after_a_restart_is_reported_once() {
+    let rig = rig_with_kinds_network().await;
+    let node = "mine-control-plane1";
+
+    let run = run_while(&rig, &plan_that_watches(false), async {
+        create_node(&rig, "mine", 1).await;
+        sleep(Duration::from_secs(5)).await;
+        refuse_exec(&rig, node);
+        rig.engine
+            .stop_container(node, Duration::ZERO)
+            .await
+            .expect("stopped");
+        rig.engine.start_container(node).await.expect("started");
+    })
+    .await;
+
+    run.assert_passed();
+    assert_eq!(run.messages().matches("cannot watch").count(), 1);
+    assert_contains(&run.messages(), "its files stay there");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failure_to_attach_only_matters_if_invariants_are_enforced() {
     for (is_enforced, exit_code, verdict) in [
         (false, 0, Verdict::NotApplicable),
         (true, 102, Verdict::Inconclusive),
     ] {
         let rig = rig_with_kinds_network().await;
-        let calls = FailingCalls::Next {
-            action: "exec",
-            target: "mine-control-plane1".into(),
-            times: usize::MAX,
-        };
-        rig.engine.fail_calls(calls, REFUSE);
+        refuse_exec(&rig, "mine-control-plane1");
 
         let run = run_while(
             &rig,

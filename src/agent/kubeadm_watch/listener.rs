@@ -35,7 +35,10 @@ pub(crate) async fn watch_kubeadm(
 ) -> io::Result<()> {
     let listener = listen()?;
     // The first link to a file of the image copies it, which must not hold up the samplers.
-    spawn_blocking(move || for_each_kubeadm(files, KubeadmFile::wrap)).await??;
+    if let Err(error) = spawn_blocking(move || for_each_kubeadm(files, KubeadmFile::wrap)).await? {
+        for_each_kubeadm(files, KubeadmFile::restore)?;
+        return Err(error);
+    }
     let watch = Watch {
         files,
         responder,

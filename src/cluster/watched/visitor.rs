@@ -1,5 +1,6 @@
 //! Follows one node of a watched cluster: attaches to it, records kubeadm, and notices when it stops, returns or is deleted.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,8 +16,8 @@ use crate::agent_client::AgentError;
 use crate::inventory::advertised_address;
 use crate::kubeadm::watch::{EndedRun, KubeadmWatch, WatchEvent, publish_unseen_kubeadm};
 use crate::node::{FileOverrides, Node, NodeError, NodeIdentity, Role, archive_with_agent};
+use joinder_agent::Call;
 use joinder_agent::kubeadm_watch::{KubeadmFiles, UnseenKubeadm, Visit};
-use joinder_agent::{Call, PROGRAM_PATH};
 use joinder_containers::engine::{Container, ContainerEngine, EngineError, EngineErrorKind, label};
 use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
 use joinder_model::event::{Event, NodeChange, WatchNotice};
@@ -26,6 +27,9 @@ use joinder_system::secret;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// After its processes have ended, the engine calls a container "running" for a moment.
 const STATE_POLL_INTERVAL: Duration = Duration::from_millis(500);
+const MAX_RECONNECT_ATTEMPTS: u32 = 20;
+/// While kubeadm's real binary is put aside, the script in its place needs the agent.
+const REMOVE_AGENT_SCRIPT: &str = "[ -e /kind/real ] || rm -f /kind/joinder";
 
 #[derive(Debug, Error)]
 enum AttachError {
@@ -53,6 +57,7 @@ struct Visitor<'a> {
     container: Container,
     engine: &'a Arc<dyn ContainerEngine>,
     cluster: &'a WatchedCluster<'a>,
+    has_lost_agent: Cell<bool>,
 }
 
 /// Returns when the node is deleted, or once joinder has left it after `leave`.
@@ -67,6 +72,7 @@ pub(super) async fn visit_node(
         container,
         engine,
         cluster,
+        has_lost_agent: Cell::new(false),
     };
     if let Err(error) = visitor.attach_and_follow(role, leave).await {
         visitor.give_up(&error).await;
@@ -88,16 +94,21 @@ impl Visitor<'_> {
 
         let end = leave.child_token();
         let follow_container = async {
-            match leave
+            let deletion = leave
                 .run_until_cancelled(self.wait_for_deletion(&node))
-                .await
-            {
-                Some(time) => self.cluster.remove_node(&node.name, time),
-                None => self.check_state_at_end(&node).await,
+                .await;
+            if let Some(time) = deletion {
+                self.cluster.remove_node(&node.name, time);
             }
             end.cancel();
+            deletion
         };
-        tokio::join!(self.follow_kubeadm(watch, &node, &end), follow_container);
+        let ((), deletion) =
+            tokio::join!(self.follow_kubeadm(watch, &node, &end), follow_container);
+
+        if deletion.is_none() {
+            self.finish_visit(&node).await;
+        }
         Ok(())
     }
 
@@ -144,30 +155,54 @@ impl Visitor<'_> {
 
     /// A node that is deleted at once has had nothing to watch.
     async fn give_up(&self, error: &AttachError) {
-        let name = &self.container.name;
         if self.lacks_agent() {
-            let remove_agent = ["rm", "-f", PROGRAM_PATH].map(str::to_owned);
-            if let Ok(exec) = self.engine.exec(name, &remove_agent).await {
+            let argv = ["sh", "-c", REMOVE_AGENT_SCRIPT].map(str::to_owned);
+            if let Ok(exec) = self.engine.exec(&self.container.name, &argv).await {
                 exec.output.count().await;
             }
         }
 
         sleep(STATE_POLL_INTERVAL).await;
         if self.read_state().await != ContainerState::Deleted {
-            publish_watch_failure(self.cluster.events, format!("cannot watch {name}: {error}"));
+            self.report_failure(error);
         }
     }
 
-    /// The last command may have deleted or stopped the node a moment ago.
-    async fn check_state_at_end(&self, node: &Node) {
-        match self.read_state().await {
-            ContainerState::Deleted => self.cluster.remove_node(&node.name, Stamp::now()),
-            ContainerState::Stopped if self.lacks_agent() => self.cluster.events.warn(format!(
-                "{} does not run, so joinder cannot remove {PROGRAM_PATH} from it",
+    fn report_failure(&self, error: &AttachError) {
+        let reason = format!("cannot watch {}: {error}", self.container.name);
+        publish_watch_failure(self.cluster.events, reason);
+    }
+
+    /// The last command may have deleted, stopped or restarted the node a moment ago.
+    async fn finish_visit(&self, node: &Node) {
+        let has_own_files = self.lacks_agent() || self.cluster.plan.is_enforced;
+        let is_clean = match self.read_state().await {
+            ContainerState::Deleted => return self.cluster.remove_node(&node.name, Stamp::now()),
+            ContainerState::Stopped => false,
+            ContainerState::Running if self.has_lost_agent.get() => {
+                self.visit_briefly(node).await.is_ok()
+            }
+            ContainerState::Running => true,
+        };
+
+        if has_own_files && !is_clean {
+            self.cluster.events.warn(format!(
+                "joinder cannot reach {}, so its files stay there in /kind; that node's kubeadm may need them",
                 node.name
-            )),
-            ContainerState::Stopped | ContainerState::Running => {}
+            ));
         }
+    }
+
+    /// The end of a visit also removes what an agent has left that was killed with its node.
+    async fn visit_briefly(&self, node: &Node) -> Result<(), AttachError> {
+        self.reconnect(node).await?;
+        let kubeadm = self.cluster.kubeadm();
+        let watch = KubeadmWatch::start_with_call(&kubeadm, node, self.visit_call()).await?;
+
+        let end = CancellationToken::new();
+        end.cancel();
+        watch.follow(&end, drop).await;
+        Ok(())
     }
 
     async fn read_state(&self) -> ContainerState {
@@ -185,39 +220,46 @@ impl Visitor<'_> {
     async fn wait_for_deletion(&self, node: &Node) -> Stamp {
         loop {
             node.agent().wait_until_lost().await;
+            self.has_lost_agent.set(true);
+
+            // The commands own the node, so the time in which it is stopped is a downtime on purpose.
             let began = Stamp::now();
-            if self.wait_until_running_or_deleted(node, began).await == ContainerState::Deleted {
+            self.publish_change(NodeChange::EtcdStopped { began });
+            if self.wait_until_attached_or_deleted(node).await == ContainerState::Deleted {
                 return began;
             }
+            self.publish_change(NodeChange::EtcdStarted);
+        }
+    }
 
-            // After an error, the node has no samples, which the invariants report. The next round tries again.
-            if self.copy_agent_if_missing().await.is_ok() {
-                let _ = node.reconnect(CONNECT_TIMEOUT).await;
+    async fn wait_until_attached_or_deleted(&self, node: &Node) -> ContainerState {
+        let mut attempts_left = MAX_RECONNECT_ATTEMPTS;
+        loop {
+            sleep(STATE_POLL_INTERVAL).await;
+            match self.read_state().await {
+                ContainerState::Deleted => return ContainerState::Deleted,
+                ContainerState::Running if attempts_left > 0 => attempts_left -= 1,
+                ContainerState::Running | ContainerState::Stopped => continue,
+            }
+
+            match self.reconnect(node).await {
+                Ok(()) => return ContainerState::Running,
+                Err(error) if attempts_left == 0 => self.report_failure(&error),
+                Err(_) => {}
             }
         }
     }
 
-    /// The commands own the node, so the time in which it is stopped is a downtime on purpose.
-    async fn wait_until_running_or_deleted(&self, node: &Node, began: Stamp) -> ContainerState {
-        let publish = |change| {
-            let node = node.name.clone();
-            self.cluster
-                .events
-                .publish(Event::NodeChanged { node, change });
-        };
+    async fn reconnect(&self, node: &Node) -> Result<(), AttachError> {
+        self.copy_agent_if_missing().await?;
+        Ok(node.reconnect(CONNECT_TIMEOUT).await?)
+    }
 
-        publish(NodeChange::EtcdStopped { began });
-        loop {
-            sleep(STATE_POLL_INTERVAL).await;
-            match self.read_state().await {
-                ContainerState::Stopped => {}
-                ContainerState::Deleted => return ContainerState::Deleted,
-                ContainerState::Running => {
-                    publish(NodeChange::EtcdStarted);
-                    return ContainerState::Running;
-                }
-            }
-        }
+    fn publish_change(&self, change: NodeChange) {
+        let node = self.container.name.clone();
+        self.cluster
+            .events
+            .publish(Event::NodeChanged { node, change });
     }
 
     async fn follow_kubeadm(&self, watch: KubeadmWatch<'_>, node: &Node, end: &CancellationToken) {

@@ -37,8 +37,11 @@ use joinder_system::random;
 use joinder_system::secret::mask;
 use joinder_system::self_usage::ProcessUsage;
 use joinder_system::shell::quoted;
-use joinder_system::wait::set_patience_factor;
+use joinder_system::wait::{set_patience_factor, timeout};
 use joinder_tasks::plan::{ArtifactsLocation, Plan, PlanOptions};
+
+/// An engine that hangs must not hold up a job that is only watched.
+const OPTIONAL_ENGINE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Which program's output and exit codes to use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -675,7 +678,11 @@ impl RunCommand<'_> {
         if needs_engine {
             Ok(Some(connect_engine_unless_stopped(&self.signals).await?))
         } else if schedule.iter().any(|case| case.plan.watch.is_some()) {
-            Ok(connect_engine_unless_stopped(&self.signals).await.ok())
+            let connection = timeout(
+                OPTIONAL_ENGINE_TIMEOUT,
+                connect_engine_unless_stopped(&self.signals),
+            );
+            Ok(connection.await.ok().and_then(Result::ok))
         } else {
             Ok(None)
         }

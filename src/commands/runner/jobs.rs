@@ -75,8 +75,8 @@ impl ExtraJob {
 /// Whether two plans of one case have the same cluster name or the same subnet, so that their clusters cannot exist at
 /// the same time.
 fn clusters_would_clash(first: &Plan, second: &Plan) -> bool {
-    // kinder's workflows name their clusters themselves.
-    let has_same_name = is_kinder_workflow(second);
+    // Commands name their clusters themselves.
+    let has_same_name = is_kinder_workflow(second) || second.watch.is_some();
     let has_same_subnet =
         second.topology.subnet.is_some() && second.topology.subnet == first.topology.subnet;
     has_same_name || has_same_subnet

@@ -168,7 +168,11 @@ fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
         }
     }
 
-    for verdict in &case.invariants {
+    for verdict in case
+        .invariants
+        .iter()
+        .filter(|check| !is_unenforced_damage(check))
+    {
         testcases.push(invariant_testcase(verdict, &messages));
     }
 
@@ -189,6 +193,15 @@ fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
         });
     }
     testcases
+}
+
+/// Damage only has a verdict if it is found, and a cluster that is only watched must add no testcase.
+fn is_unenforced_damage(check: &ExplainedVerdict) -> bool {
+    let judgement = &check.judgement;
+    let is_damage = judgement
+        .damage()
+        .is_some_and(|kind| kind.check_id() == judgement.name);
+    is_damage && judgement.unenforced.is_some()
 }
 
 /// Appends `(2)`, `(3)` and so on to repeated names.

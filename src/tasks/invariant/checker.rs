@@ -149,7 +149,7 @@ impl InvariantChecker {
                 result = RuleResult::Inconclusive(unseen.description.clone());
             }
             if let Some(watched) = &self.watched {
-                result = watched.correct_result(invariant, result);
+                result = watched.correct_result(invariant, result, state);
             }
             verdicts.push(InvariantVerdict::from_result(invariant, result));
         }

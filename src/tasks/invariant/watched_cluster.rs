@@ -1,12 +1,16 @@
 //! Which invariants apply to a cluster that commands create, and whether they count. It also looks for lost writes there.
 
+use std::time::Duration;
+
 use super::{EXTERNAL_ETCD, Invariant, RuleResult};
 use crate::expect::find_lost_writes;
 use joinder_model::event::{
-    ClusterWatch, Damage, ENFORCE_FLAG, Event, EventRecord, Judgement, WatchNotice,
+    CallKind, CallOutcome, ClusterWatch, Damage, ENFORCE_FLAG, Event, EventRecord, Judgement,
+    WatchNotice,
 };
 use joinder_model::state::{ClusterState, WatchRecord};
-use joinder_system::clock::Stamp;
+use joinder_system::clock::{Stamp, human_duration};
+use joinder_system::time_range::TimeRange;
 
 /// They are about the run, whoever creates a cluster.
 const ABOUT_THE_RUN: [Invariant; 2] = [Invariant::Limits, Invariant::NothingLeft];
@@ -27,6 +31,8 @@ const JUDGED_BY_RECORDED_JOINS: [Invariant; 4] = [
     Invariant::InitialCluster,
     Invariant::Promoted,
 ];
+/// They are read back every 10 s.
+const MAX_TIME_OF_UNREAD_WRITES: Duration = Duration::from_secs(40);
 /// Before this version, the feature gate `EtcdLearnerMode` may be off.
 const FIRST_MINOR_WITH_ONLY_LEARNERS: u64 = 32;
 
@@ -44,6 +50,9 @@ pub(super) struct WatchedClusterChecks {
     /// Earlier writes have gone with an earlier cluster.
     cluster_began: Stamp,
     has_reported_lost_writes: bool,
+    has_member_responded: bool,
+    /// From the first to the last write that was acknowledged after the last read.
+    unread_writes: Option<TimeRange>,
 }
 
 impl WatchedClusterChecks {
@@ -52,6 +61,8 @@ impl WatchedClusterChecks {
             record: WatchRecord::new(plan),
             cluster_began: Stamp::default(),
             has_reported_lost_writes: false,
+            has_member_responded: false,
+            unread_writes: None,
         }
     }
 
@@ -60,6 +71,8 @@ impl WatchedClusterChecks {
         if entry.event.begins_cluster() {
             self.cluster_began = entry.time;
         }
+        self.track_evidence(entry);
+
         let Event::Watched { notice } = &entry.event else {
             return None;
         };
@@ -74,6 +87,46 @@ impl WatchedClusterChecks {
         let damage = find_lost_writes(&state.client_history, read, self.cluster_began);
         self.has_reported_lost_writes = damage.is_some();
         damage
+    }
+
+    fn track_evidence(&mut self, entry: &EventRecord) {
+        match &entry.event {
+            Event::EtcdSampled { sample, .. } if sample.status.is_some() => {
+                self.has_member_responded = true;
+            }
+            Event::ClientCallFinished { call }
+                if call.kind == CallKind::Write && call.outcome == CallOutcome::Ok =>
+            {
+                let first = self.unread_writes.map_or(entry.time, |range| range.start);
+                self.unread_writes = Some(TimeRange::new(first, entry.time));
+            }
+            Event::Watched {
+                notice: WatchNotice::WritesReadBack { .. },
+            } => self.unread_writes = None,
+            _ => {}
+        }
+    }
+
+    fn describe_missing_evidence(
+        &self,
+        invariant: Invariant,
+        state: &ClusterState,
+    ) -> Option<String> {
+        if let Some(reason) = self.record.describe_missing_nodes() {
+            return Some(reason);
+        }
+        if !self.has_member_responded {
+            return Some("no member of etcd has responded".to_owned());
+        }
+
+        let unread_time = self.unread_writes?.duration();
+        let is_too_long = unread_time > state.extend_for_slow_machine(MAX_TIME_OF_UNREAD_WRITES);
+        (invariant == Invariant::OneCluster && is_too_long).then(|| {
+            format!(
+                "the writes of the last {} could not be read back",
+                human_duration(unread_time)
+            )
+        })
     }
 
     /// Why the invariant does not apply, by what is known so far.
@@ -98,14 +151,19 @@ impl WatchedClusterChecks {
     }
 
     /// Corrects what a rule has concluded at the end of the case for what joinder has not seen.
-    pub(super) fn correct_result(&self, invariant: Invariant, result: RuleResult) -> RuleResult {
+    pub(super) fn correct_result(
+        &self,
+        invariant: Invariant,
+        result: RuleResult,
+        state: &ClusterState,
+    ) -> RuleResult {
         if let Some(exemption) = self.find_exemption(invariant) {
             return RuleResult::NotApplicable(exemption.to_string());
         }
         if ABOUT_THE_RUN.contains(&invariant) || matches!(result, RuleResult::Violated(_)) {
             return result;
         }
-        match self.record.describe_missing_nodes() {
+        match self.describe_missing_evidence(invariant, state) {
             Some(reason) => RuleResult::Inconclusive(reason),
             None => result,
         }
@@ -230,6 +288,25 @@ mod tests {
             one_voter("v1.36.3").notices(failure),
             EventFixture::default(),
         ] {
+            assert_eq!(
+                enforced(events, Invariant::OneCluster),
+                Verdict::Inconclusive
+            );
+        }
+    }
+
+    #[test]
+    fn nothing_holds_without_samples_or_for_writes_that_were_not_read_back() {
+        let silent = EventFixture::attached("v1.36.3", 1).does_not_answer(1);
+        let unread = one_voter("v1.36.3").each_second(60, |events| {
+            events.acknowledged_write(1).lists_voters(1, &[1])
+        });
+
+        assert_eq!(
+            enforced(unread.clone().reads_back(1, 1), Invariant::OneCluster),
+            Verdict::Pass
+        );
+        for events in [silent, unread] {
             assert_eq!(
                 enforced(events, Invariant::OneCluster),
                 Verdict::Inconclusive
