@@ -17,7 +17,10 @@ const LAYERS: [(&str, &[&str]); 5] = [
         &["event", "state", "text", "workflow", "record", "ledger"],
     ),
     ("containers", &["engine", "image"]),
-    ("cluster", &["kubeadm", "snapshot", "config_file"]),
+    (
+        "cluster",
+        &["kubeadm", "watched", "snapshot", "config_file"],
+    ),
     (
         "tasks",
         &["fault", "step", "expect", "invariant", "plan", "kinder"],

@@ -2,6 +2,7 @@
 //!
 //! The files next to this one handle networks, addresses, the load balancer and readiness; start at `create.rs`. On top of them,
 //! [`kubeadm`] runs kubeadm in the nodes, and [`config_file`] turns a user's file of kubeadm or kind into a test cluster.
+//! [`watched`] attaches to the nodes that other commands create.
 
 mod addresses;
 pub mod agent_client;

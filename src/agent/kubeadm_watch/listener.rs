@@ -16,9 +16,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
+use super::options::KubeadmFiles;
 use super::report::{RUNTIME_DIR, SOCKET, ShimReport};
 use super::unseen::{UnseenDetector, UnseenKubeadm};
-use super::wrapped_files::{KubeadmFile, KubeadmFiles};
+use super::wrapped_files::KubeadmFile;
 use crate::protocol::{CallResult, Responder};
 use joinder_system::lock;
 use joinder_system::wait::timeout;

@@ -10,6 +10,7 @@
 mod added_flag;
 mod config_input;
 mod listener;
+mod options;
 mod report;
 mod shim;
 mod unseen;
@@ -18,11 +19,11 @@ mod wrapped_files;
 
 pub use added_flag::AddedFlag;
 pub(crate) use listener::watch_kubeadm;
+pub use options::{KubeadmFiles, Visit};
 pub(crate) use report::UNWATCHED_VARIABLE;
 pub use report::{KubeadmCommand, ShimReport, config_copy_path};
 pub(crate) use shim::through_shim_if_watched;
-pub use shim::{INSTALLER_IMAGE_MARKER, SHIM_SUBCOMMAND, run_shim};
+pub use shim::{INSTALLER_IMAGE_MARKER, run_shim};
 pub use unseen::UnseenKubeadm;
-pub use visit::Visit;
 pub(crate) use visit::visit_node;
-pub use wrapped_files::KubeadmFiles;
+pub use wrapped_files::SHIM_SUBCOMMAND;

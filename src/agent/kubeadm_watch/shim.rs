@@ -18,15 +18,13 @@ use nix::unistd::Pid;
 use super::added_flag::AddedFlag;
 use super::config_input::ConfigInput;
 use super::report::{KubeadmCommand, SOCKET, ShimReport, UNWATCHED_VARIABLE};
-use super::wrapped_files::{is_any_kubeadm_wrapped, is_kept_real_binary};
+use super::wrapped_files::{SHIM_SUBCOMMAND, is_any_kubeadm_wrapped, is_kept_real_binary};
 use crate::PROGRAM_PATH;
 use crate::proxy::enter_kubeadm_cgroup_if_proxied;
 use joinder_system::clock::Stamp;
 use joinder_system::process::{LineSplitter, Pipe};
 use joinder_system::{env, lock};
 
-/// `joinder kubeadm-shim REAL_KUBEADM ARGUMENT...`
-pub const SHIM_SUBCOMMAND: &str = "kubeadm-shim";
 /// Only the image for installers has this file.
 pub const INSTALLER_IMAGE_MARKER: &str = "/kind/machine/boot";
 

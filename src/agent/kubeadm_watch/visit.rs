@@ -2,21 +2,14 @@
 
 use std::{fs, io};
 
-use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
 use super::listener::watch_kubeadm;
+use super::options::Visit;
 use super::report::RUNTIME_DIR;
-use super::wrapped_files::{KubeadmFiles, remove_unused_real_binaries};
+use super::wrapped_files::remove_unused_real_binaries;
 use crate::PROGRAM_PATH;
 use crate::protocol::Responder;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Visit {
-    pub kubeadm_files: KubeadmFiles,
-    /// Whether the agent was copied into the node for this visit.
-    pub removes_agent: bool,
-}
 
 pub(crate) async fn visit_node(
     visit: Visit,

@@ -6,11 +6,10 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
-use super::shim::SHIM_SUBCOMMAND;
 use crate::PROGRAM_PATH;
 
+/// `joinder kubeadm-shim REAL_KUBEADM ARGUMENT...`
+pub const SHIM_SUBCOMMAND: &str = "kubeadm-shim";
 /// Where packages and installers put kubeadm.
 const USUAL_PATHS: [&str; 7] = [
     "usr/bin/kubeadm",
@@ -26,13 +25,6 @@ const SETTLE_TIME: Duration = Duration::from_secs(1);
 /// In joinder's own nodes, the real binaries stay here for good, because an installer may have copied a script.
 const REAL_DIR: &str = "kind/real";
 const MAX_SCRIPT_BYTES: u64 = 1024;
-
-/// What a watch does with the files of kubeadm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum KubeadmFiles {
-    Wrapped,
-    Untouched,
-}
 
 pub(super) fn is_any_kubeadm_wrapped() -> bool {
     let files = KubeadmFile::find_all(Path::new("/"));

@@ -164,7 +164,7 @@ impl Observer {
             return;
         }
 
-        self.start_etcd_clients(settings);
+        self.start_member_clients(settings);
         if let Some(context) = self.clients.clone() {
             let nodes = self.shared_nodes.clone();
             self.tasks
@@ -172,8 +172,8 @@ impl Observer {
         }
     }
 
-    /// They run in each node while its member is a voter, also in nodes that are added later.
-    pub(crate) fn start_etcd_clients(&mut self, settings: LoadSettings) {
+    /// Starts only the clients of etcd. They run in each node while its member is a voter, also in nodes that are added later.
+    pub(crate) fn start_member_clients(&mut self, settings: LoadSettings) {
         let (sender, voters) = watch::channel(Voters::new());
         self.tasks.spawn(track_voters(
             self.events.clone(),

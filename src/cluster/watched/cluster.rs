@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
-use super::publish_notice;
+use super::notices::publish_notice;
 use crate::kubeadm::{FailureInspector, Kubeadm};
 use crate::node::{Node, Role, path};
 use crate::observe::{LoadSettings, Observer};
@@ -49,7 +49,7 @@ impl<'a> WatchedCluster<'a> {
             .map(|load| LoadSettings::key_prefix(&load.run_id));
         let mut observer = Observer::start_for_watched_cluster(events);
         if let Some(load) = load {
-            observer.start_etcd_clients(load);
+            observer.start_member_clients(load);
         }
 
         Self {

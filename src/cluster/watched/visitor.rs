@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::WatchedCluster;
-use super::{publish_notice, publish_watch_failure};
+use super::notices::{publish_notice, publish_watch_failure};
 use crate::agent_client::AgentError;
 use crate::inventory::advertised_address;
 use crate::kubeadm::watch::{EndedRun, KubeadmWatch, WatchEvent, publish_unseen_kubeadm};

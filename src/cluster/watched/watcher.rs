@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::WatchedCluster;
-use super::publish_notice;
+use super::notices::publish_notice;
 use super::visitor::visit_node;
 use crate::inventory::EXTERNAL_ETCD_ROLE;
 use crate::node::Role;

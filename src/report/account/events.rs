@@ -246,7 +246,22 @@ impl<'a> EventSelector<'a> {
         // In a group, a command may be that of another task.
         let has_run_kubeadm = task.plan.group.is_none()
             && commands.any(|command| command.pid.is_none() && was_running_at(task, command.began));
-        task.plan.role == TaskRole::Action && !is_in_headline && !has_run_kubeadm
+        task.plan.role == TaskRole::Action
+            && !is_in_headline
+            && !has_run_kubeadm
+            && !self.is_setup_of_watched_cluster(task)
+    }
+
+    /// Whether the task has begun before the nodes existed, or has run an `init` or a `join`, which have their own events.
+    fn is_setup_of_watched_cluster(&self, task: &TaskRecord) -> bool {
+        let (Some(watch), Some(run_time)) = (&self.case.watch, task.run_time) else {
+            return false;
+        };
+        let mut commands = self.case.history.commands.iter();
+        watch.since.is_some_and(|since| run_time.start < since)
+            || commands.any(|command| {
+                command.args().setup().is_some() && was_running_at(task, command.began)
+            })
     }
 
     fn describe_command(&self, command: &KubeadmCommand) -> Option<Candidate> {

@@ -8,6 +8,7 @@ use crate::case_queries::{is_problem, join_task_names};
 use crate::optional_text::{prefix_unless_empty, suffix_unless_empty};
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
 use joinder_model::event::upstream::kubeadm::{describe_phase, failed_phase};
+use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
 use joinder_model::event::{
     Event, EventRecord, Evidence, FAST_MODE_SUMMARY, FaultStatus, Judgement, MemberId,
     MemberMilestone, NodeReadiness, Operation, Outcome, Verdict, WatchNotice,
@@ -138,7 +139,7 @@ fn cluster_change_line(event: &Event) -> Option<StyledLine> {
             node,
             pid: Some(_),
             argv,
-        } => {
+        } if !is_mere_question(argv) => {
             let text = format!("  {node}: {}", argv.join(" "));
             Some(StyledLine::faint(truncate_to_width(
                 &text,
@@ -186,6 +187,14 @@ fn cluster_change_line(event: &Event) -> Option<StyledLine> {
         } => Some(fault_line(id, node, description, status)),
         _ => None,
     }
+}
+
+/// `kinder do` asks each node for these before each action.
+fn is_mere_question(argv: &[String]) -> bool {
+    matches!(
+        KubeadmArgs::parse(argv).words(),
+        ["version"] | ["config", "images", "list"]
+    )
 }
 
 fn readiness_line(nodes: &NodeReadiness, elapsed: Duration) -> StyledLine {

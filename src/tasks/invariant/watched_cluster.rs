@@ -345,7 +345,10 @@ mod tests {
         let written = one_voter("v1.36.3")
             .writes_unique_key(1)
             .writes_unique_key(2);
-        let initialized_again = written.clone().starts_unrecorded_kubeadm(1, "init");
+        let initialized_again = written
+            .clone()
+            .starts_unrecorded_kubeadm(1, "init")
+            .lists_voters(1, &[1]);
 
         let lost = written
             .clone()

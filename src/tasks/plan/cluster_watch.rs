@@ -99,19 +99,18 @@ fn find_flag<'a>(words: &'a [String], names: &[&str]) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use crate::kinder::plan_workflow_text;
-    use crate::plan::PlanOptions;
+    use crate::plan::{PlanOptions, plan_text};
 
     fn watched_cluster(workflow: &str, flag: Option<&str>) -> Option<String> {
         let mut options = PlanOptions::default();
         options.watch.cluster = flag.map(str::to_owned);
-        let mut file = plan_workflow_text("w.yaml".as_ref(), workflow, &options)
+        let mut file = plan_text("w.yaml".as_ref(), workflow, &options, None)
             .unwrap_or_else(|problems| panic!("{problems}"));
         Some(file.plans.remove(0).watch?.cluster)
     }
 
-    fn with_script(version: u32, script: &str) -> String {
-        format!("{{version: {version}, tasks: [{{name: a, cmd: bash, args: [-c, {script:?}]}}]}}")
+    fn with_script(script: &str) -> String {
+        format!("{{version: 2, tasks: [{{name: a, cmd: bash, args: [-c, {script:?}]}}]}}")
     }
 
     #[test]
@@ -132,10 +131,8 @@ mod tests {
             ("kinder do kubeadm-join --name=a", None),
             ("eksctl create cluster --name=a", None),
         ] {
-            for version in [1, 2] {
-                let found = watched_cluster(&with_script(version, script), None);
-                assert_eq!(found.as_deref(), expected, "{script}");
-            }
+            let found = watched_cluster(&with_script(script), None);
+            assert_eq!(found.as_deref(), expected, "{script}");
         }
     }
 
@@ -147,7 +144,7 @@ mod tests {
 
         let script = format!("kind create cluster --config {}", config.display());
         assert_eq!(
-            watched_cluster(&with_script(2, &script), None).unwrap(),
+            watched_cluster(&with_script(&script), None).unwrap(),
             "from-file"
         );
     }

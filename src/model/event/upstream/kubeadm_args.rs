@@ -68,6 +68,10 @@ impl<'a> KubeadmArgs<'a> {
         parsed
     }
 
+    pub fn words(&self) -> &[&'a str] {
+        &self.words
+    }
+
     pub fn subcommand(&self) -> Option<&'a str> {
         self.words.first().copied().filter(|word| !word.is_empty())
     }
