@@ -37,3 +37,20 @@ fn enforcing_needs_an_engine_and_the_name_of_a_cluster() {
         }
     }
 }
+
+#[test]
+fn a_dry_run_says_what_is_watched() {
+    for version in [1, 2] {
+        let rig = Rig::with_workflow(&format!(
+            "{{version: {version}, tasks: [{{name: a, cmd: kind, args: [create, cluster]}}]}}"
+        ));
+
+        let plan = rig
+            .joinder(&["run", "w.yaml", "--dry-run"])
+            .assert_exit_code(0)
+            .stdout;
+
+        assert_contains(&plan, "watches: the cluster kind");
+        assert!(!plan.contains("nodes:"), "{plan}");
+    }
+}

@@ -31,7 +31,7 @@ pub(super) struct WorkflowArgs {
     #[arg(long)]
     pub(super) dry_run: bool,
     /// Also show the output of the tasks
-    #[arg(long)]
+    #[arg(long, short)]
     pub(super) verbose: bool,
     /// Accepted for kinder's sake; after a failure, only cleanup tasks run in any case
     #[arg(long)]

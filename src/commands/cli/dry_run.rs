@@ -17,11 +17,25 @@ use joinder_tasks::plan::{Language, Plan, Step, Task};
 pub(super) fn describe_plan(plan: &Plan, options: &ClusterOptions) -> String {
     let mut text = format!("{}\n", title(plan));
     match &plan.language {
+        Language::V2 if plan.watch.is_some() => write_disabled_invariants(plan, &mut text),
         Language::V2 => write_cluster(plan, options, &mut text),
         // A workflow of version 1, the format of the tool kinder, describes no cluster. It only runs commands.
         Language::V1 { artifacts } => {
             let _ = writeln!(text, "  artifacts: {}", artifacts.display());
         }
+    }
+
+    if let Some(watch) = &plan.watch {
+        let effect = if watch.is_enforced {
+            "are enforced"
+        } else {
+            "only warn"
+        };
+        let _ = writeln!(
+            text,
+            "  watches: the cluster {}, once a command creates it; its invariants {effect}",
+            watch.cluster
+        );
     }
 
     for warning in plan.warnings() {

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::options::RoundOptions;
+use joinder_model::record::RecordWriter;
 use joinder_system::env;
 
 /// By default, each run has a folder in here.
@@ -35,7 +36,13 @@ impl RunFolder {
         let path = if let Some(requested) = requested {
             requested.to_owned()
         } else if let Some(from_environment) = env::var("ARTIFACTS") {
-            PathBuf::from(from_environment)
+            // A joinder that a task calls inherits the folder of that task's run.
+            let folder = PathBuf::from(from_environment);
+            if RecordWriter::is_writing_in(&folder) {
+                folder.join(run_id)
+            } else {
+                folder
+            }
         } else {
             Self::default_path(run_id)
         };

@@ -30,8 +30,25 @@ impl RecordWriter {
     pub fn create(dir: &Path) -> io::Result<Self> {
         let path = dir.join(EVENTS_FILE);
         check_replaceable(&path)?;
-        let file = BufWriter::new(File::create(&path)?);
-        Ok(Self { path, file })
+        let file = File::create(&path)?;
+        // Only for `is_writing_in`, so a file system without locks is no error.
+        let _ = file.try_lock();
+        Ok(Self {
+            path,
+            file: BufWriter::new(file),
+        })
+    }
+
+    /// Whether a run that has not ended writes its record in `dir`.
+    pub fn is_writing_in(dir: &Path) -> bool {
+        let path = dir.join(EVENTS_FILE);
+        path.is_file()
+            && File::open(path).is_ok_and(|file| {
+                matches!(
+                    file.try_lock_shared(),
+                    Err(std::fs::TryLockError::WouldBlock)
+                )
+            })
     }
 
     /// Writes an event as one line of JSON. It is flushed at once, so that no event is lost if the run is killed.
@@ -67,6 +84,18 @@ impl RecordWriter {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_folder_is_in_use_until_its_writer_is_gone() {
+        let dir = tempfile::tempdir().expect("a folder");
+        assert!(!RecordWriter::is_writing_in(dir.path()));
+
+        let writer = RecordWriter::create(dir.path()).expect("created");
+        assert!(RecordWriter::is_writing_in(dir.path()));
+
+        drop(writer);
+        assert!(!RecordWriter::is_writing_in(dir.path()));
+    }
 
     #[test]
     fn events_go_to_a_regular_file_only() {

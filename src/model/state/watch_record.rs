@@ -61,7 +61,7 @@ impl WatchRecord {
         self.failure.clone().or_else(|| {
             has_found_none.then(|| {
                 format!(
-                    "no command has created a cluster named {:?}; if it has another name, pass that with --name",
+                    "no new node of a cluster named {:?} has appeared; if it has another name, pass that with --name",
                     self.plan.cluster
                 )
             })

@@ -6,7 +6,7 @@ use crate::case_queries::{find_task, is_one_of_several_cases, was_running_at};
 use crate::ci::github;
 use crate::ci::gitlab::Section;
 use crate::tolerated_failure::has_failed_as_expected;
-use joinder_model::event::{Event, EventRecord};
+use joinder_model::event::{Event, EventRecord, Verdict};
 use joinder_model::state::{Case, RunState, TaskRecord};
 use joinder_model::text::style::{StyledLine, make_printable, paint};
 use joinder_system::clock::Stamp;
@@ -37,7 +37,9 @@ pub(crate) fn render_event(entry: &EventRecord, run: &RunState, mode: OutputMode
     let problems = ended_task
         .into_iter()
         .flat_map(|task| problem_lines(task, mode.view));
-    for line in problems.chain(event_line(entry, task, mode.view)) {
+    let own_line = event_line(entry, task, mode.view)
+        .filter(|_| mode.view == View::Verbose || !repeats_missing_evidence(entry, run));
+    for line in problems.chain(own_line) {
         text += &render_line(&time_column, &line, mode);
     }
     if let Some(task) = ended_task
@@ -55,6 +57,16 @@ pub(crate) fn render_event(entry: &EventRecord, run: &RunState, mode: OutputMode
         text += &render_last_output(task, &indent, mode);
     }
     text
+}
+
+/// Whether the event calls an invariant inconclusive for the same reason as an earlier one.
+fn repeats_missing_evidence(entry: &EventRecord, run: &RunState) -> bool {
+    let (Event::Judged { judgement, .. }, Some(case)) = (&entry.event, &run.current_case) else {
+        return false;
+    };
+    let mut inconclusive = case.invariants_with(Verdict::Inconclusive);
+    let first = inconclusive.find(|check| check.judgement.actual == judgement.actual);
+    first.is_some_and(|first| first.judgement.name != judgement.name)
 }
 
 /// Whether the task's output ends with the error of a kubeadm that its step has run. The summary quotes that.

@@ -235,7 +235,16 @@ impl Summary<'_> {
     fn add_case_in_full(&mut self, case: &Case) {
         let watch = describe_watch(case);
         if !watch.is_empty() {
-            self.add_line(Tone::Plain, "watched", &watch.join("\n"));
+            let is_complete = case
+                .watch
+                .iter()
+                .all(|watch| watch.describe_missing_nodes().is_none());
+            let tone = if is_complete {
+                Tone::Plain
+            } else {
+                Tone::Warning
+            };
+            self.add_line(tone, "watched", &watch.join("\n"));
         }
         self.add_write_gaps(&self.run.cluster);
         // In a broken cluster, calls fail for reasons that only distract.
