@@ -28,8 +28,7 @@ pub struct ClusterWatcher<'a> {
     events: &'a Bus,
     /// The containers that are older than the watch, or have been found already.
     known_ids: BTreeSet<String>,
-    /// Those whose visits have not ended.
-    visited_ids: BTreeSet<String>,
+    ids_being_visited: BTreeSet<String>,
 }
 
 struct NewNode {
@@ -50,7 +49,7 @@ impl<'a> ClusterWatcher<'a> {
             engine,
             events,
             known_ids: existing.into_iter().map(|container| container.id).collect(),
-            visited_ids: BTreeSet::new(),
+            ids_being_visited: BTreeSet::new(),
         })
     }
 
@@ -91,7 +90,7 @@ impl<'a> ClusterWatcher<'a> {
 
         while !visits.is_empty() && !end.is_cancelled() {
             tokio::select! {
-                Some(id) = visits.next() => drop(self.visited_ids.take(&id)),
+                Some(id) = visits.next() => drop(self.ids_being_visited.take(&id)),
                 nodes = self.wait_for_new_nodes() => visits.extend(nodes.into_iter().map(&visit)),
                 () = end.cancelled() => {}
             }
@@ -111,7 +110,7 @@ impl<'a> ClusterWatcher<'a> {
             let containers = self.engine.list_containers(&[]).await.unwrap_or_default();
             // A new node may have the name of a deleted one, or begin another cluster, so deletions come first.
             let is_listed = |id: &String| containers.iter().any(|container| container.id == *id);
-            if !self.visited_ids.iter().all(is_listed) {
+            if !self.ids_being_visited.iter().all(is_listed) {
                 continue;
             }
 
@@ -135,7 +134,7 @@ impl<'a> ClusterWatcher<'a> {
             publish_notice(self.events, WatchNotice::ExternalEtcd);
         }
         let role = Role::from_name(role)?;
-        self.visited_ids.insert(container.id.clone());
+        self.ids_being_visited.insert(container.id.clone());
         Some(NewNode { container, role })
     }
 }

@@ -28,7 +28,7 @@ pub(super) struct WatchContext<'a> {
 }
 
 impl WatchContext<'_> {
-    /// Only runs the `tasks` if the plan has no cluster to watch.
+    /// Runs the `tasks`, and meanwhile watches the cluster that they create, if the plan names one.
     pub(super) async fn watch_during<T>(&self, tasks: impl Future<Output = T>) -> T {
         let Some(watch) = &self.plan.watch else {
             return tasks.await;

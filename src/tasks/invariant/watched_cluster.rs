@@ -31,7 +31,7 @@ const JUDGED_BY_RECORDED_JOINS: [Invariant; 4] = [
     Invariant::InitialCluster,
     Invariant::Promoted,
 ];
-/// They are read back every 10 s.
+/// Writes are read back every 10 s, so this allows for a few reads that fail.
 const MAX_TIME_OF_UNREAD_WRITES: Duration = Duration::from_secs(40);
 /// Before this version, the feature gate `EtcdLearnerMode` may be off.
 const FIRST_MINOR_WITH_ONLY_LEARNERS: u64 = 32;

@@ -23,8 +23,9 @@ pub(crate) fn plan_cluster_watch(
         return None;
     }
 
-    let mut own_env = plan.env.iter().map(|(name, value)| (name, value));
-    let variable_of_kind = own_env
+    let variable_of_kind = plan
+        .env
+        .iter()
         .find_map(|(name, value)| (name == KIND_NAME_VARIABLE).then_some(value))
         .or_else(|| options.env.get(KIND_NAME_VARIABLE));
     let named_by_command = || {
