@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::etcd::{Credentials, CredentialsError, EtcdAccess, EtcdClient, EtcdError, MemberChange};
+use super::etcd::{CredentialsError, EtcdAccess, EtcdClient, EtcdError, MemberChange};
 use super::protocol::CallResult;
 use joinder_model::event::upstream::etcd::{CallFailure, REQUEST_TIMEOUT};
 use joinder_model::event::{Member, Notice};
@@ -28,9 +28,9 @@ pub(super) async fn create_client(
     etcd: &EtcdAccess,
     call_timeout: Duration,
 ) -> Result<EtcdClient, EtcdCallError> {
-    let etcd = etcd.on_this_node();
-    let credentials = Credentials::load(&etcd)?;
-    Ok(EtcdClient::new(&etcd.address, &credentials, call_timeout).await?)
+    let member = etcd.on_this_node();
+    let credentials = member.load_credentials()?;
+    Ok(EtcdClient::new(member.address(), credentials.as_ref(), call_timeout).await?)
 }
 
 pub(super) async fn read_members(etcd: &EtcdAccess) -> Result<Vec<Member>, EtcdCallError> {

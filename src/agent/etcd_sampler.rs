@@ -143,7 +143,7 @@ impl Sampler {
         }
 
         // Try the port first, because the gRPC client would wait for its whole timeout if the connection is refused.
-        let address = self.etcd.on_this_node().address;
+        let address = self.etcd.on_this_node().address().to_owned();
         let connection = timeout(READ_TIMEOUT, TcpStream::connect(&address)).await;
         match connection {
             Ok(Ok(_)) => Ok(create_client(&self.etcd, READ_TIMEOUT).await?),

@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use serde_json::Value;
 
+use super::etcd::EtcdAccess;
 use super::procfs_reader::ProcFs;
 
 /// The sections of etcd's configuration file, each with the prefix that its keys have as flags.
@@ -20,14 +21,6 @@ pub(super) struct EtcdSettings {
     process_dir: String,
     /// By the names of their flags.
     values: BTreeMap<String, String>,
-}
-
-/// `IP:PORT`, and the paths of a client's files.
-pub(super) struct ClientAccess {
-    pub(super) address: String,
-    pub(super) ca: String,
-    pub(super) cert: String,
-    pub(super) key: String,
 }
 
 impl EtcdSettings {
@@ -56,7 +49,7 @@ impl EtcdSettings {
 
     /// Borrows one of the member's own certificates. Only that for its peers is certain to be valid for a client, but it may come
     /// from another CA. Returns `None` if the member has no TLS.
-    pub(super) fn client_access(&self) -> Option<ClientAccess> {
+    pub(super) fn access_with_tls(&self) -> Option<EtcdAccess> {
         let peer_ca = self.path("peer-trusted-ca-file");
         let ca = self.path("trusted-ca-file").or(peer_ca.clone())?;
         let prefix = if peer_ca.as_ref() == Some(&ca) {
@@ -65,16 +58,22 @@ impl EtcdSettings {
             ""
         };
 
-        Some(ClientAccess {
+        Some(EtcdAccess {
             address: self.listener("listen-client-urls", "https://")?.to_string(),
             ca,
-            cert: self.path(&format!("{prefix}cert-file"))?,
+            cert: Some(self.path(&format!("{prefix}cert-file"))?),
             key: self.path(&format!("{prefix}key-file"))?,
         })
     }
 
+    pub(super) fn address_without_tls(&self) -> Option<SocketAddr> {
+        self.listener("listen-client-urls", "http://")
+    }
+
+    /// etcd also serves its metrics on the port for clients.
     pub(super) fn metrics_address(&self) -> Option<SocketAddr> {
         self.listener("listen-metrics-urls", "http://")
+            .or_else(|| self.address_without_tls())
     }
 
     /// Prefers a loopback address, because no fault affects it. In place of `0.0.0.0`, a certificate has the advertised address.
@@ -169,8 +168,8 @@ mod tests {
         fs::write(dir.path().join("cmdline"), cmdline.replace(' ', "\0")).unwrap();
 
         let process_dir = dir.path().display().to_string();
-        let access = EtcdSettings::read(process_dir.clone())?.client_access()?;
-        Some(format!("{} {} {}", access.address, access.ca, access.cert).replace(&process_dir, ""))
+        let access = EtcdSettings::read(process_dir.clone())?.access_with_tls()?;
+        Some(format!("{} {} {}", access.address, access.ca, access.cert?).replace(&process_dir, ""))
     }
 
     #[test]
@@ -201,10 +200,25 @@ peer-transport-security: {trusted-ca-file: /peer-ca, cert-file: /peer, key-file:
     }
 
     #[test]
-    fn a_member_without_tls_is_not_sampled() {
-        assert_eq!(
-            access("", "etcd --listen-client-urls=http://127.0.0.1:2379", ""),
-            None
-        );
+    fn a_member_without_tls_has_an_address_and_no_certificate() {
+        for (flags, address) in [
+            (
+                "etcd --name c-etcd --advertise-client-urls http://127.0.0.1:2379 --listen-client-urls http://0.0.0.0:2379",
+                "127.0.0.1:2379",
+            ),
+            (
+                "/usr/local/bin/etcd --advertise-client-urls=http://10.213.0.3:2379 --listen-client-urls=http://0.0.0.0:2379",
+                "10.213.0.3:2379",
+            ),
+        ] {
+            let settings = EtcdSettings {
+                process_dir: String::new(),
+                values: parse_flags(&flags.replace(' ', "\0")),
+            };
+
+            assert_eq!(settings.access_with_tls(), None);
+            assert_eq!(settings.address_without_tls(), address.parse().ok());
+            assert_eq!(settings.metrics_address(), address.parse().ok());
+        }
     }
 }

@@ -21,9 +21,7 @@ pub(crate) fn describe_watch(case: &Case) -> Vec<String> {
         watch.plan.cluster,
         since.since(case.time_origin).as_secs_f64()
     );
-    if watch.has_external_etcd {
-        first_line += ", but not its external etcd";
-    } else if !watch.plan.is_enforced {
+    if !watch.plan.is_enforced {
         first_line = format!("{first_line}; its invariants only warn without {ENFORCE_FLAG}");
     }
 

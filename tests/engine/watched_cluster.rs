@@ -37,12 +37,16 @@ async fn rig_with_kinds_network() -> Rig {
 }
 
 async fn create_node(rig: &Rig, cluster: &str, number: u8) {
+    create_container(rig, cluster, "control-plane", number).await;
+}
+
+async fn create_container(rig: &Rig, cluster: &str, role: &str, number: u8) {
     let spec = ContainerSpec {
-        name: format!("{cluster}-control-plane{number}"),
+        name: format!("{cluster}-{role}{number}"),
         image: "node".into(),
         labels: label::from_pairs([
             ("io.x-k8s.kind.cluster", cluster),
-            ("io.x-k8s.kind.role", "control-plane"),
+            ("io.x-k8s.kind.role", role),
         ]),
         network: Some(NetworkAttachment {
             network: "kind".into(),
@@ -109,6 +113,25 @@ async fn only_new_nodes_of_the_named_cluster_are_touched_and_none_is_removed() {
     assert_eq!(
         rig.engine.list_containers(&[]).await.expect("listed").len(),
         3
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_external_etcd_is_watched_even_if_it_comes_first_and_a_load_balancer_is_not() {
+    let rig = rig_with_kinds_network().await;
+
+    let run = run_while(&rig, &plan_that_watches(false), async {
+        create_container(&rig, "mine", "external-etcd", 1).await;
+        create_container(&rig, "mine", "external-load-balancer", 2).await;
+        sleep(Duration::from_secs(5)).await;
+        create_node(&rig, "mine", 3).await;
+    })
+    .await;
+
+    run.assert_passed();
+    assert_eq!(
+        watched_nodes(&run),
+        ["mine-control-plane3", "mine-external-etcd1"]
     );
 }
 

@@ -5,13 +5,15 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::etcd_settings::{ClientAccess, EtcdSettings};
+use crate::etcd_settings::EtcdSettings;
 use crate::file_error::{FileError, read_file};
 use crate::node_layout::NodeLayout;
 use crate::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 
 /// The common name in the client's certificate, which appears in etcd's log.
 const CLIENT_NAME: &str = "joinder";
+/// It exists in each node of Kubernetes, but not in a container that only runs etcd.
+const SYSTEMD_RUNTIME_DIR: &str = "/run/systemd/system";
 
 /// How the node's member is reached with kubeadm's default configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,29 +45,55 @@ impl EtcdAccess {
         }
     }
 
-    /// Returns a copy that is adjusted to the layout of the node on which this process runs. The manifests are read
+    /// Finds out how the member is reached in the node on which this process runs. The manifests are read
     /// each time, because a call may have begun before kubeadm wrote them.
-    pub(crate) fn on_this_node(&self) -> Self {
+    pub(crate) fn on_this_node(&self) -> LocalMember {
         let layout = NodeLayout::of_this_node();
         let access = self.with_layout(&layout);
         if !layout.etcd_manifest.is_empty() || Path::new(&access.key).exists() {
-            return access;
+            return LocalMember::WithTls(access);
         }
 
-        // kubeadm has not set up a member here, but an installer may have.
-        match EtcdSettings::of_running_member().and_then(|member| member.client_access()) {
-            Some(ClientAccess {
-                address,
-                ca,
-                cert,
-                key,
-            }) => Self {
-                address,
-                ca,
-                cert: Some(cert),
-                key,
-            },
-            None => access,
+        // kubeadm has not set up a member here, but an installer or kinder may have.
+        LocalMember::find_running().unwrap_or(LocalMember::WithTls(access))
+    }
+}
+
+/// How the member in this node is reached.
+pub(crate) enum LocalMember {
+    WithTls(EtcdAccess),
+    /// kinder's external etcd.
+    WithoutTls {
+        address: String,
+    },
+}
+
+impl LocalMember {
+    fn find_running() -> Option<Self> {
+        let settings = EtcdSettings::of_running_member()?;
+        if let Some(access) = settings.access_with_tls() {
+            return Some(Self::WithTls(access));
+        }
+
+        // In a node of Kubernetes, an etcd without TLS may be anybody's.
+        if Path::new(SYSTEMD_RUNTIME_DIR).exists() {
+            return None;
+        }
+        let address = settings.address_without_tls()?.to_string();
+        Some(Self::WithoutTls { address })
+    }
+
+    /// `IP:PORT`.
+    pub(crate) fn address(&self) -> &str {
+        match self {
+            Self::WithTls(EtcdAccess { address, .. }) | Self::WithoutTls { address } => address,
+        }
+    }
+
+    pub(crate) fn load_credentials(&self) -> Result<Option<Credentials>, CredentialsError> {
+        match self {
+            Self::WithTls(access) => Credentials::load(access).map(Some),
+            Self::WithoutTls { .. } => Ok(None),
         }
     }
 }

@@ -22,19 +22,23 @@ pub(crate) struct EtcdClient {
 }
 
 impl EtcdClient {
-    /// Prepares a connection to `IP:PORT`; nothing is sent yet.
+    /// Prepares a connection to `IP:PORT`; nothing is sent yet. Without credentials, it has no TLS.
     ///
     /// # Errors
     /// [`CallFailure::NotSent`] when the credentials are unusable.
     pub(crate) async fn new(
         address: &str,
-        credentials: &Credentials,
+        credentials: Option<&Credentials>,
         call_timeout: Duration,
     ) -> Result<Self, EtcdError> {
-        let endpoint = format!("https://{address}");
-        let options = ConnectOptions::new()
-            .with_tls(tls_options(address, credentials))
-            .with_connect_timeout(call_timeout);
+        let mut options = ConnectOptions::new().with_connect_timeout(call_timeout);
+        let endpoint = match credentials {
+            Some(credentials) => {
+                options = options.with_tls(tls_options(address, credentials));
+                format!("https://{address}")
+            }
+            None => format!("http://{address}"),
+        };
 
         let connection = etcd_client::Client::connect([&endpoint], Some(options)).await;
         match connection {

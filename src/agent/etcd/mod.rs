@@ -10,7 +10,7 @@ mod metrics;
 
 pub(super) use call_error::EtcdError;
 pub use credentials::EtcdAccess;
-pub(super) use credentials::{Credentials, CredentialsError};
+pub(super) use credentials::{Credentials, CredentialsError, LocalMember};
 pub(super) use member_client::EtcdClient;
 pub use members::MemberChange;
 pub(super) use metrics::parse_metrics;

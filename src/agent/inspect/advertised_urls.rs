@@ -19,7 +19,7 @@ use tokio_rustls::TlsConnector;
 use super::probe_connection::{ANY_SOURCE, connect_directly, with_probe_timeout};
 use super::{InspectError, kubeadm_files, retry};
 use crate::api_credentials::{ADMIN_CONF, ApiAccess};
-use crate::etcd::EtcdAccess;
+use crate::etcd::{EtcdAccess, LocalMember};
 use crate::node_layout::NodeLayout;
 use crate::tls;
 use joinder_model::event::Collected;
@@ -168,14 +168,20 @@ fn client_config(service: Service, etcd: &EtcdAccess) -> Result<Arc<ClientConfig
     }
 }
 
-fn etcd_tls_config(etcd: &EtcdAccess) -> Result<ClientConfig, InspectError> {
-    let Some(cert_path) = &etcd.cert else {
+fn etcd_tls_config(member: &LocalMember) -> Result<ClientConfig, InspectError> {
+    let LocalMember::WithTls(EtcdAccess {
+        ca: ca_path,
+        cert: Some(cert_path),
+        key: key_path,
+        ..
+    }) = member
+    else {
         return Err(InspectError::missing("a client certificate for etcd"));
     };
 
-    let ca = fs::read(&etcd.ca).map_err(InspectError::reading(&etcd.ca))?;
+    let ca = fs::read(ca_path).map_err(InspectError::reading(ca_path))?;
     let cert = fs::read(cert_path).map_err(InspectError::reading(cert_path))?;
-    let key = fs::read(&etcd.key).map_err(InspectError::reading(&etcd.key))?;
+    let key = fs::read(key_path).map_err(InspectError::reading(key_path))?;
     tls::authenticated_client(&ca, &cert, &key).map_err(InspectError::invalid_pem)
 }
 

@@ -12,7 +12,7 @@ use super::advertised_urls::collect_urls;
 use super::etcd_process::EtcdProcess;
 use super::kubeadm_inputs::{NodeConfig, kubeadm_version};
 use super::{InspectError, api_objects, kubeadm_files, retry};
-use crate::etcd::{Credentials, EtcdAccess, EtcdClient};
+use crate::etcd::{EtcdAccess, EtcdClient};
 use crate::http_client::ApiClient;
 use crate::kubeadm_watch::KubeadmCommand;
 use crate::node_layout::host_name;
@@ -189,7 +189,9 @@ async fn read_member_urls(etcd: &EtcdAccess) -> Result<Vec<String>, InspectError
 }
 
 pub(super) async fn connect_to_etcd(etcd: &EtcdAccess) -> Result<EtcdClient, InspectError> {
-    let etcd = etcd.on_this_node();
-    let credentials = Credentials::load(&etcd).map_err(InspectError::invalid_pem)?;
-    Ok(EtcdClient::new(&etcd.address, &credentials, ETCD_TIMEOUT).await?)
+    let member = etcd.on_this_node();
+    let credentials = member
+        .load_credentials()
+        .map_err(InspectError::invalid_pem)?;
+    Ok(EtcdClient::new(member.address(), credentials.as_ref(), ETCD_TIMEOUT).await?)
 }

@@ -271,7 +271,7 @@ impl MemberProber {
             .ok_or_else(|| NotCollected(format!("{host} has no address")))?;
 
         let address = SocketAddr::new(ip, self.client_port).to_string();
-        EtcdClient::new(&address, credentials, CALL_TIMEOUT)
+        EtcdClient::new(&address, Some(credentials), CALL_TIMEOUT)
             .await
             .map_err(NotCollected::from_error)
     }

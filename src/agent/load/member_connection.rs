@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
 use super::finished_call::FinishedCall;
-use crate::etcd::{Credentials, CredentialsError, EtcdAccess, EtcdClient, EtcdError};
+use crate::etcd::{CredentialsError, EtcdAccess, EtcdClient, EtcdError};
 use joinder_model::event::write_ids;
 use joinder_system::wait::timeout;
 
@@ -131,10 +131,10 @@ impl MemberConnection {
 
     async fn open_client(&self) -> Result<EtcdClient, MemberError> {
         // The files are read again for each connection, because the CA may have been replaced.
-        let access = self.access.on_this_node();
-        check_port(&access.address).await?;
-        let credentials = Credentials::load(&access)?;
-        Ok(EtcdClient::new(&access.address, &credentials, CALL_TIMEOUT).await?)
+        let member = self.access.on_this_node();
+        check_port(member.address()).await?;
+        let credentials = member.load_credentials()?;
+        Ok(EtcdClient::new(member.address(), credentials.as_ref(), CALL_TIMEOUT).await?)
     }
 
     /// Forgets the connection on which a call has failed, unless another call has replaced it already.
@@ -170,6 +170,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+    use crate::etcd::Credentials;
     use joinder_model::event::CallOutcome;
 
     const PKI_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/pki");

@@ -34,7 +34,7 @@ pub(super) struct WatchedCluster<'a> {
     nodes: RefCell<Vec<Arc<Node>>>,
     /// Including those that are gone.
     node_count: Cell<u8>,
-    is_announced: Cell<bool>,
+    has_begun: Cell<bool>,
 }
 
 impl<'a> WatchedCluster<'a> {
@@ -61,7 +61,7 @@ impl<'a> WatchedCluster<'a> {
             read_back_request: Notify::new(),
             nodes: RefCell::default(),
             node_count: Cell::new(0),
-            is_announced: Cell::new(false),
+            has_begun: Cell::new(false),
         }
     }
 
@@ -71,8 +71,13 @@ impl<'a> WatchedCluster<'a> {
         self.node_count.get()
     }
 
+    /// Whether joinder has attached to any of its nodes.
+    pub(super) fn has_begun(&self) -> bool {
+        self.has_begun.get()
+    }
+
     pub(super) fn add_node(&self, node: &Arc<Node>, image: String, kubernetes: String) {
-        if !self.is_announced.replace(true) {
+        if !self.has_begun.replace(true) {
             publish_notice(self.events, WatchNotice::Attached { image, kubernetes });
         }
         self.events.publish(Event::NodeUp {
@@ -95,7 +100,7 @@ impl<'a> WatchedCluster<'a> {
         }
     }
 
-    /// It records kubeadm, and asks the control-plane nodes that exist now why that has failed.
+    /// What a node needs to record kubeadm. If that fails, the control-plane nodes that exist now are inspected.
     pub(super) fn kubeadm(&self) -> Kubeadm {
         let mut control_planes = self.nodes.borrow().clone();
         control_planes.retain(|node| node.role == Role::ControlPlane);

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::cluster::WatchedCluster;
 use super::notices::{publish_notice, publish_watch_failure};
 use crate::agent_client::AgentError;
-use crate::inventory::advertised_address;
+use crate::inventory::{EXTERNAL_ETCD_ROLE, advertised_address};
 use crate::kubeadm::watch::{EndedRun, KubeadmWatch, WatchEvent, publish_unseen_kubeadm};
 use crate::node::{FileOverrides, Node, NodeError, NodeIdentity, Role, archive_with_agent};
 use joinder_agent::Call;
@@ -74,6 +74,9 @@ pub(super) async fn visit_node(
         cluster,
         has_lost_agent: Cell::new(false),
     };
+    if visitor.is_external_etcd() {
+        publish_notice(cluster.events, WatchNotice::ExternalEtcd);
+    }
     if let Err(error) = visitor.attach_and_follow(role, leave).await {
         visitor.give_up(&error).await;
     }
@@ -125,9 +128,14 @@ impl Visitor<'_> {
         Ok(Node::attach(identity, self.engine, CONNECT_TIMEOUT).await?)
     }
 
+    fn is_external_etcd(&self) -> bool {
+        let role = label::role_in_cluster(&self.container.labels, &self.cluster.plan.cluster);
+        role == Some(EXTERNAL_ETCD_ROLE)
+    }
+
     /// The nodes that a joinder has created come with their agent.
     fn lacks_agent(&self) -> bool {
-        !self.container.labels.contains_key(label::RUN)
+        self.is_external_etcd() || !self.container.labels.contains_key(label::RUN)
     }
 
     async fn copy_agent_if_missing(&self) -> Result<(), AttachError> {
@@ -153,7 +161,7 @@ impl Visitor<'_> {
         Call::VisitNode { visit }
     }
 
-    /// A node that is deleted at once has had nothing to watch.
+    /// Removes the agent, and reports the error unless it has come from the deletion of the node.
     async fn give_up(&self, error: &AttachError) {
         if self.lacks_agent() {
             let argv = ["sh", "-c", REMOVE_AGENT_SCRIPT].map(str::to_owned);
@@ -293,8 +301,8 @@ impl Visitor<'_> {
         }
     }
 
-    /// Only a join that gets around the wrapped kubeadm makes invariants inconclusive. Any other is not meant to be recorded, has begun
-    /// before the watch, or does not matter for them.
+    /// Reports a kubeadm that was not recorded. If it is a join that has bypassed the wrapper, the invariants that need it are
+    /// inconclusive. Any other gets only a notice: recording is off, it began before the watch, or no invariant needs it.
     fn report_unseen(&self, unseen: UnseenKubeadm, node: &Node) {
         let events = self.cluster.events;
         let is_missed_join = self.cluster.plan.is_enforced

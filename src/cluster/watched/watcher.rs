@@ -9,13 +9,12 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::WatchedCluster;
-use super::notices::publish_notice;
 use super::visitor::visit_node;
 use crate::inventory::EXTERNAL_ETCD_ROLE;
 use crate::node::Role;
 use crate::observe::LoadSettings;
 use joinder_containers::engine::{Container, ContainerEngine, EngineError, label};
-use joinder_model::event::{ClusterWatch, WatchNotice};
+use joinder_model::event::ClusterWatch;
 use joinder_model::state::Bus;
 use joinder_system::stop::Stop;
 
@@ -61,7 +60,7 @@ impl<'a> ClusterWatcher<'a> {
         load: Option<LoadSettings>,
         stop: &Stop,
     ) {
-        while let Some(first_nodes) = end.run_until_cancelled(self.wait_for_new_nodes()).await {
+        while let Some(first_nodes) = end.run_until_cancelled(self.wait_for_new_nodes(None)).await {
             let cluster = WatchedCluster::new(self.plan, self.events, load.clone(), stop);
             tokio::select! {
                 () = self.visit_nodes(first_nodes, &cluster, end) => {}
@@ -91,7 +90,7 @@ impl<'a> ClusterWatcher<'a> {
         while !visits.is_empty() && !end.is_cancelled() {
             tokio::select! {
                 Some(id) = visits.next() => drop(self.ids_being_visited.take(&id)),
-                nodes = self.wait_for_new_nodes() => visits.extend(nodes.into_iter().map(&visit)),
+                nodes = self.wait_for_new_nodes(Some(cluster)) => visits.extend(nodes.into_iter().map(&visit)),
                 () = end.cancelled() => {}
             }
         }
@@ -103,7 +102,7 @@ impl<'a> ClusterWatcher<'a> {
         tokio::join!(check_and_leave, visits.count());
     }
 
-    async fn wait_for_new_nodes(&mut self) -> Vec<NewNode> {
+    async fn wait_for_new_nodes(&mut self, cluster: Option<&WatchedCluster<'_>>) -> Vec<NewNode> {
         loop {
             sleep(SEARCH_INTERVAL).await;
             // A command may restart the engine.
@@ -114,9 +113,10 @@ impl<'a> ClusterWatcher<'a> {
                 continue;
             }
 
+            let has_cluster_begun = cluster.is_some_and(WatchedCluster::has_begun);
             let nodes: Vec<NewNode> = containers
                 .into_iter()
-                .filter_map(|container| self.take_if_new_node(container))
+                .filter_map(|container| self.take_if_new_node(container, has_cluster_begun))
                 .collect();
             if !nodes.is_empty() {
                 return nodes;
@@ -124,16 +124,20 @@ impl<'a> ClusterWatcher<'a> {
         }
     }
 
-    fn take_if_new_node(&mut self, container: Container) -> Option<NewNode> {
-        let role = label::role_in_cluster(&container.labels, &self.plan.cluster)?;
+    fn take_if_new_node(
+        &mut self,
+        container: Container,
+        has_cluster_begun: bool,
+    ) -> Option<NewNode> {
+        let role = match label::role_in_cluster(&container.labels, &self.plan.cluster)? {
+            // The record of a cluster begins with a node of Kubernetes, which tells its image and version.
+            EXTERNAL_ETCD_ROLE => has_cluster_begun.then_some(Role::Etcd)?,
+            name => Role::from_name(name)?,
+        };
         if !container.is_running() || !self.known_ids.insert(container.id.clone()) {
             return None;
         }
 
-        if role == EXTERNAL_ETCD_ROLE {
-            publish_notice(self.events, WatchNotice::ExternalEtcd);
-        }
-        let role = Role::from_name(role)?;
         self.ids_being_visited.insert(container.id.clone());
         Some(NewNode { container, role })
     }

@@ -25,7 +25,7 @@ pub enum WatchNotice {
         /// Empty if the node does not say.
         kubernetes: String,
     },
-    /// The cluster has a container for its etcd, which joinder does not sample.
+    /// The cluster has a container for its etcd, so its control-plane nodes have no members.
     ExternalEtcd,
     /// A kubeadm has changed a node, and its output and its result are unknown.
     UnrecordedKubeadm {

@@ -38,6 +38,7 @@ impl WatchRecord {
             WatchNotice::Attached { kubernetes, .. } => {
                 self.since.get_or_insert(time);
                 self.kubernetes.clone_from(kubernetes);
+                self.has_external_etcd = false;
             }
             WatchNotice::ExternalEtcd => self.has_external_etcd = true,
             WatchNotice::UnrecordedKubeadm { node, argv } => {

@@ -60,6 +60,11 @@ impl InvariantChecker {
     /// include the event.
     pub fn apply(&mut self, record: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
         let lost_writes = self.check_writes_to_watched_cluster(record, state);
+        // No plan says where the etcd of such a cluster runs.
+        if let Some(watched) = &self.watched {
+            self.setup.has_external_etcd = watched.has_external_etcd();
+            self.setup.has_etcd_services = watched.has_external_etcd();
+        }
 
         let mut violated = Vec::new();
         for (invariant, rule) in &mut self.unviolated_rules {

@@ -26,7 +26,7 @@ pub struct CaseSetup {
     pub has_load: bool,
     /// Whether the workflow has an etcd that kubeadm does not manage.
     pub has_external_etcd: bool,
-    /// Whether joinder runs that etcd itself, so that its samples are required.
+    /// Whether joinder runs or watches that etcd, so that its samples are required.
     pub has_etcd_services: bool,
     /// Whether kubeadm is to add members as learners. Up to 1.31, a feature gate turns that off.
     pub adds_learners: bool,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{EXTERNAL_ETCD, Invariant, RuleResult};
+use super::{Invariant, RuleResult};
 use crate::expect::find_lost_writes;
 use joinder_model::event::{
     CallKind, CallOutcome, ClusterWatch, Damage, ENFORCE_FLAG, Event, EventRecord, Judgement,
@@ -89,6 +89,10 @@ impl WatchedClusterChecks {
         damage
     }
 
+    pub(super) fn has_external_etcd(&self) -> bool {
+        self.record.has_external_etcd
+    }
+
     fn track_evidence(&mut self, entry: &EventRecord) {
         match &entry.event {
             Event::EtcdSampled { sample, .. } if sample.status.is_some() => {
@@ -136,8 +140,6 @@ impl WatchedClusterChecks {
             None
         } else if !invariant.applies_to_watched_cluster() {
             Some(Exemption::NotCreatedByJoinder)
-        } else if record.has_external_etcd {
-            Some(Exemption::ExternalEtcd)
         } else if invariant == Invariant::WriteGap && !record.plan.is_enforced {
             Some(Exemption::NoClients)
         } else if invariant == Invariant::LearnerFirst && may_add_voters(&record.kubernetes) {
@@ -184,7 +186,6 @@ impl WatchedClusterChecks {
 
 pub(super) enum Exemption<'a> {
     NotCreatedByJoinder,
-    ExternalEtcd,
     NoClients,
     MayAddVoters,
     UnrecordedJoin { node: &'a str },
@@ -194,7 +195,6 @@ impl std::fmt::Display for Exemption<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::NotCreatedByJoinder => f.write_str("a command creates the cluster"),
-            Self::ExternalEtcd => f.write_str(EXTERNAL_ETCD),
             Self::NoClients => write!(f, "joinder only writes to this cluster with {ENFORCE_FLAG}"),
             Self::MayAddVoters => write!(
                 f,
@@ -315,13 +315,27 @@ mod tests {
     }
 
     #[test]
-    fn an_external_etcd_is_not_missed() {
-        let events = EventFixture::attached("v1.36.3", 1)
-            .notices(WatchNotice::ExternalEtcd)
-            .initialized();
+    fn an_external_etcd_is_judged_and_no_join_must_add_a_member() {
+        let unsampled = EventFixture::attached("v1.36.3", 3).notices(WatchNotice::ExternalEtcd);
+        let joined = unsampled
+            .clone()
+            .in_cluster(1, 0xc1)
+            .lists_voters(1, &[1])
+            .starts_kubeadm(2, "join")
+            .ends_kubeadm(2, Some(0), None)
+            .joined(2);
+
         assert_eq!(
-            enforced(events, Invariant::OneCluster),
+            enforced(joined.clone(), Invariant::OneCluster),
+            Verdict::Pass
+        );
+        assert_eq!(
+            enforced(joined, Invariant::Promoted),
             Verdict::NotApplicable
+        );
+        assert_eq!(
+            enforced(unsampled.initialized(), Invariant::OneCluster),
+            Verdict::Inconclusive
         );
     }
 
