@@ -18,3 +18,11 @@ go_in() {
   CGO_ENABLED=0 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false' GOGC=400 GOMEMLIMIT=2GiB GOWORK=off GOTOOLCHAIN=auto \
     go -C "$1" "${@:2}"
 }
+
+# The linker's flags that give Kubernetes' programs and test suites their version.
+version_flags() { # VERSION MINOR [COMMIT]
+  local package
+  for package in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
+    printf ' -X %s' "$package".{"gitVersion=$1",gitMajor=1,"gitMinor=$2","gitCommit=${3:-}",gitTreeState=clean}
+  done
+}

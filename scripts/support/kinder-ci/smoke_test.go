@@ -1,4 +1,4 @@
-// Takes the place of Kubernetes' conformance suite (e2e.test) in scripts/verify kinder, because that one needs public container images.
+// Takes the place of Kubernetes' conformance suite (e2e.test) in the shapes of scripts/verify kinder, which would take hours with it.
 // It takes the flags that kinder's workflows pass, runs under the real ginkgo, and has one spec: joinder's smoke test.
 package smoke
 
