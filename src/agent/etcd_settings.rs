@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::Path;
 
 use serde_json::Value;
 
@@ -16,11 +17,15 @@ const FILE_SECTIONS: [(&str, &str); 3] = [
     ("/peer-transport-security", "peer-"),
 ];
 
+/// It exists in each node of Kubernetes, but not in a container that only runs etcd.
+const SYSTEMD_RUNTIME_DIR: &str = "/run/systemd/system";
+
 pub(super) struct EtcdSettings {
     /// Such as `/proc/12`. Its files are read through this, because it may run in a container.
     process_dir: String,
     /// By the names of their flags.
     values: BTreeMap<String, String>,
+    is_in_kubernetes_node: bool,
 }
 
 impl EtcdSettings {
@@ -39,6 +44,7 @@ impl EtcdSettings {
         let mut settings = Self {
             process_dir,
             values,
+            is_in_kubernetes_node: Path::new(SYSTEMD_RUNTIME_DIR).exists(),
         };
         // With a file, etcd ignores all flags and variables.
         if let Some(file) = settings.path("config-file") {
@@ -66,7 +72,11 @@ impl EtcdSettings {
         })
     }
 
+    /// `None` in a node of Kubernetes, where an etcd without TLS may be anybody's.
     pub(super) fn address_without_tls(&self) -> Option<SocketAddr> {
+        if self.is_in_kubernetes_node {
+            return None;
+        }
         self.listener("listen-client-urls", "http://")
     }
 
@@ -200,7 +210,7 @@ peer-transport-security: {trusted-ca-file: /peer-ca, cert-file: /peer, key-file:
     }
 
     #[test]
-    fn a_member_without_tls_has_an_address_and_no_certificate() {
+    fn a_member_without_tls_is_only_called_in_a_container_of_its_own() {
         for (flags, address) in [
             (
                 "etcd --name c-etcd --advertise-client-urls http://127.0.0.1:2379 --listen-client-urls http://0.0.0.0:2379",
@@ -211,14 +221,19 @@ peer-transport-security: {trusted-ca-file: /peer-ca, cert-file: /peer, key-file:
                 "10.213.0.3:2379",
             ),
         ] {
-            let settings = EtcdSettings {
+            let mut settings = EtcdSettings {
                 process_dir: String::new(),
                 values: parse_flags(&flags.replace(' ', "\0")),
+                is_in_kubernetes_node: false,
             };
 
             assert_eq!(settings.access_with_tls(), None);
             assert_eq!(settings.address_without_tls(), address.parse().ok());
             assert_eq!(settings.metrics_address(), address.parse().ok());
+
+            settings.is_in_kubernetes_node = true;
+            assert_eq!(settings.address_without_tls(), None);
+            assert_eq!(settings.metrics_address(), None);
         }
     }
 }

@@ -12,8 +12,6 @@ use crate::pki::{Authority, CertificateSpec, KeyUsage, PkiError};
 
 /// The common name in the client's certificate, which appears in etcd's log.
 const CLIENT_NAME: &str = "joinder";
-/// It exists in each node of Kubernetes, but not in a container that only runs etcd.
-const SYSTEMD_RUNTIME_DIR: &str = "/run/systemd/system";
 
 /// How the node's member is reached with kubeadm's default configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,11 +71,6 @@ impl LocalMember {
         let settings = EtcdSettings::of_running_member()?;
         if let Some(access) = settings.access_with_tls() {
             return Some(Self::WithTls(access));
-        }
-
-        // In a node of Kubernetes, an etcd without TLS may be anybody's.
-        if Path::new(SYSTEMD_RUNTIME_DIR).exists() {
-            return None;
         }
         let address = settings.address_without_tls()?.to_string();
         Some(Self::WithoutTls { address })

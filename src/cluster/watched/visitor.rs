@@ -163,17 +163,33 @@ impl Visitor<'_> {
 
     /// Removes the agent, and reports the error unless it has come from the deletion of the node.
     async fn give_up(&self, error: &AttachError) {
-        if self.lacks_agent() {
-            let argv = ["sh", "-c", REMOVE_AGENT_SCRIPT].map(str::to_owned);
-            if let Ok(exec) = self.engine.exec(&self.container.name, &argv).await {
-                exec.output.count().await;
-            }
-        }
+        let is_clean = !self.lacks_agent() || self.remove_agent().await;
 
         sleep(STATE_POLL_INTERVAL).await;
-        if self.read_state().await != ContainerState::Deleted {
-            self.report_failure(error);
+        if self.read_state().await == ContainerState::Deleted {
+            return;
         }
+        self.report_failure(error);
+        if !is_clean {
+            self.warn_of_files_left();
+        }
+    }
+
+    /// Returns false if that has failed, as in an image without a shell.
+    async fn remove_agent(&self) -> bool {
+        let argv = ["sh", "-c", REMOVE_AGENT_SCRIPT].map(str::to_owned);
+        match self.engine.exec(&self.container.name, &argv).await {
+            // The script only prints errors.
+            Ok(exec) => exec.output.count().await == 0,
+            Err(_) => false,
+        }
+    }
+
+    fn warn_of_files_left(&self) {
+        self.cluster.events.warn(format!(
+            "joinder cannot reach {}, so its files stay there in /kind; that node's kubeadm may need them",
+            self.container.name
+        ));
     }
 
     fn report_failure(&self, error: &AttachError) {
@@ -194,10 +210,7 @@ impl Visitor<'_> {
         };
 
         if has_own_files && !is_clean {
-            self.cluster.events.warn(format!(
-                "joinder cannot reach {}, so its files stay there in /kind; that node's kubeadm may need them",
-                node.name
-            ));
+            self.warn_of_files_left();
         }
     }
 
