@@ -11,10 +11,14 @@ const QUOTA_ADVICE: &str =
     "raise the quota, run fewer jobs on this machine, or allow more time with --patience 3";
 const OVERLOAD_ADVICE: &str =
     "run fewer jobs on this machine, give it more CPUs, or allow more time with --patience 3";
+/// `--patience` does not reach the commands that create such a cluster.
+const WATCHED_CLUSTER_ADVICE: &str = "run fewer jobs on this machine, or give this one more CPUs";
 
 /// What was measured, what it means for the result, and what to do.
 pub(crate) fn describe_overload(case: &Case) -> Option<Vec<String>> {
-    let advice = if case.starvation.has_quota() {
+    let advice = if case.watch.is_some() {
+        WATCHED_CLUSTER_ADVICE
+    } else if case.starvation.has_quota() {
         QUOTA_ADVICE
     } else {
         OVERLOAD_ADVICE

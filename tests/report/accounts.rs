@@ -385,6 +385,23 @@ fn a_component_that_is_down_is_no_cause_of_a_check_on_something_else() {
 }
 
 #[test]
+fn a_script_keeps_the_full_names_of_containers() {
+    let text = account_after("joins", |mut event| {
+        if event["type"] == "case-started" {
+            let cluster = event["plan"]["cluster"].as_str().expect("a name");
+            let script = format!("docker kill {cluster}-etcd {cluster}-worker-1");
+            event["tasks"][1]["script"] = json!(script);
+        }
+        vec![event]
+    });
+
+    assert!(
+        text.contains("-etcd") && text.contains("-worker-1"),
+        "{text}"
+    );
+}
+
+#[test]
 fn each_change_is_listed_or_counted() {
     const SCRIPT_COUNT: usize = 9;
     let text = account_after("joins", |mut event| {

@@ -33,6 +33,8 @@ struct Candidate {
     time: Stamp,
     seq: Option<u64>,
     weight: Weight,
+    /// The names in a user's command must not be shortened.
+    describes_task: bool,
     text: String,
 }
 
@@ -172,7 +174,11 @@ impl<'a> EventSelector<'a> {
         let first = repetitions.iter().min_by_key(|candidate| candidate.time)?;
         let last = repetitions.iter().max_by_key(|candidate| candidate.time)?;
 
-        let text = self.case.strip_cluster_name(&first.text);
+        let text = if first.describes_task {
+            first.text.clone()
+        } else {
+            self.case.strip_cluster_name(&first.text)
+        };
         let text = match repetitions.len() {
             1 => text,
             count => format!(
@@ -225,6 +231,7 @@ impl<'a> EventSelector<'a> {
                     time: run_time.start,
                     seq: None,
                     weight: self.weigh_change(run_time.start, Weight::OnNode),
+                    describes_task: true,
                     text: describe_task(task, detail),
                 });
             }
@@ -270,6 +277,7 @@ impl<'a> EventSelector<'a> {
             time: command.began,
             seq: Some(command.seq),
             weight,
+            describes_task: false,
             text,
         };
 
@@ -321,6 +329,7 @@ impl<'a> EventSelector<'a> {
             time: end.time,
             seq: Some(end.seq),
             weight,
+            describes_task: false,
             text,
         })
     }
@@ -415,6 +424,7 @@ impl<'a> EventSelector<'a> {
             time: change.time,
             seq: Some(change.seq),
             weight,
+            describes_task: false,
             text,
         })
     }
@@ -444,6 +454,7 @@ impl<'a> EventSelector<'a> {
                     time: other.time,
                     seq: None,
                     weight: Weight::Disruption,
+                    describes_task: false,
                     text: format!(
                         "a check failed: {}",
                         describe_failed_check(judgement).headline

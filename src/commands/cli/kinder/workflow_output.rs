@@ -114,13 +114,45 @@ impl TaskCounts {
         let is_success =
             !has_case_failed && *failed == 0 && passed + skipped == *total && has_complete_record;
         let result = if is_success { "SUCCESS!" } else { "FAIL!" };
+        let advice = if *has_case_failed && passed + skipped == *total {
+            "no task has failed, but an invariant has not held; see junit_runner.xml and report.html"
+        } else {
+            "see junit_runner.xml and task logs files for more details"
+        };
 
         format!(
             "Ran {} of {total} tasks in {:.3} seconds\n\
              {result} -- {passed} tasks Passed | {failed} Failed | {skipped} Skipped\n\n\
-             see junit_runner.xml and task logs files for more details\n\n",
+             {advice}\n\n",
             passed + failed,
             took.as_secs_f64()
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_without_a_failed_task_names_the_invariants() {
+        for (passed, failed, names_invariant) in [(2, 0, true), (1, 1, false)] {
+            let counts = TaskCounts {
+                total: 2,
+                passed,
+                failed,
+                skipped: 0,
+                has_case_failed: true,
+            };
+
+            let summary = counts.summary(Duration::ZERO, true);
+
+            assert!(summary.contains("FAIL!"), "{summary}");
+            assert_eq!(
+                summary.contains("an invariant"),
+                names_invariant,
+                "{summary}"
+            );
+        }
     }
 }
