@@ -7,7 +7,6 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::etcd::EtcdAccess;
 use super::procfs_reader::ProcFs;
 
 /// The sections of etcd's configuration file, each with the prefix that its keys have as flags.
@@ -26,6 +25,14 @@ pub(super) struct EtcdSettings {
     /// By the names of their flags.
     values: BTreeMap<String, String>,
     is_in_kubernetes_node: bool,
+}
+
+/// `IP:PORT`, and the paths of a client's files.
+pub(super) struct ClientAccess {
+    pub(super) address: String,
+    pub(super) ca: String,
+    pub(super) cert: String,
+    pub(super) key: String,
 }
 
 impl EtcdSettings {
@@ -55,7 +62,7 @@ impl EtcdSettings {
 
     /// Borrows one of the member's own certificates. Only that for its peers is certain to be valid for a client, but it may come
     /// from another CA. Returns `None` if the member has no TLS.
-    pub(super) fn access_with_tls(&self) -> Option<EtcdAccess> {
+    pub(super) fn access_with_tls(&self) -> Option<ClientAccess> {
         let peer_ca = self.path("peer-trusted-ca-file");
         let ca = self.path("trusted-ca-file").or(peer_ca.clone())?;
         let prefix = if peer_ca.as_ref() == Some(&ca) {
@@ -64,10 +71,10 @@ impl EtcdSettings {
             ""
         };
 
-        Some(EtcdAccess {
+        Some(ClientAccess {
             address: self.listener("listen-client-urls", "https://")?.to_string(),
             ca,
-            cert: Some(self.path(&format!("{prefix}cert-file"))?),
+            cert: self.path(&format!("{prefix}cert-file"))?,
             key: self.path(&format!("{prefix}key-file"))?,
         })
     }
@@ -179,7 +186,7 @@ mod tests {
 
         let process_dir = dir.path().display().to_string();
         let access = EtcdSettings::read(process_dir.clone())?.access_with_tls()?;
-        Some(format!("{} {} {}", access.address, access.ca, access.cert?).replace(&process_dir, ""))
+        Some(format!("{} {} {}", access.address, access.ca, access.cert).replace(&process_dir, ""))
     }
 
     #[test]
@@ -227,7 +234,7 @@ peer-transport-security: {trusted-ca-file: /peer-ca, cert-file: /peer, key-file:
                 is_in_kubernetes_node: false,
             };
 
-            assert_eq!(settings.access_with_tls(), None);
+            assert!(settings.access_with_tls().is_none());
             assert_eq!(settings.address_without_tls(), address.parse().ok());
             assert_eq!(settings.metrics_address(), address.parse().ok());
 

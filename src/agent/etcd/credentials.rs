@@ -70,8 +70,14 @@ impl LocalMember {
     fn find_running() -> Option<Self> {
         let settings = EtcdSettings::of_running_member()?;
         if let Some(access) = settings.access_with_tls() {
-            return Some(Self::WithTls(access));
+            return Some(Self::WithTls(EtcdAccess {
+                address: access.address,
+                ca: access.ca,
+                cert: Some(access.cert),
+                key: access.key,
+            }));
         }
+
         let address = settings.address_without_tls()?.to_string();
         Some(Self::WithoutTls { address })
     }
