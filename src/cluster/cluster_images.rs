@@ -27,6 +27,8 @@ pub struct ClusterImages {
     pub etcd_images: BTreeMap<String, String>,
     /// Node images that later steps upgrade to, by the versions of Kubernetes and etcd that the steps name.
     pub upgrades: BTreeMap<UpgradeVersions, Self>,
+    /// The node images whose Machines Cluster API has replaced, by their versions of Kubernetes.
+    pub replaced_releases: BTreeMap<String, String>,
     /// The node image with Cluster API's managers.
     pub management: Option<Box<Self>>,
 }

@@ -27,7 +27,7 @@ pub struct UpgradeTarget<'a> {
 /// An upgrade that would skip a minor version of Kubernetes.
 #[derive(Debug, Error)]
 #[error(
-    "kubeadm changes one minor version at a time, and not {running} to {target}; add an `upgrade` to v1.{next_minor} before it"
+    "kubeadm changes one minor version at a time, and not {running} to {target}; upgrade to v1.{next_minor} in an earlier task"
 )]
 pub struct VersionGapError {
     running: String,

@@ -278,7 +278,7 @@ impl PlannedCluster {
                 format!(
                     "Cluster API manages these control-plane nodes, and would undo what `{key}` does"
                 ),
-                "change them with `capi`",
+                "change them with `capi`: their number with `replicas`, and their version with `kubernetes`",
             ),
             _ => return true,
         };

@@ -2,12 +2,32 @@
 
 use semver::Version;
 
+use joinder_containers::image::version::VersionRequest;
 use joinder_model::workflow::{Findings, KeyPath};
 
 /// The minor version of `v1.36.3` or `1.36`.
 pub fn kubernetes_minor(version: &str) -> Option<u64> {
     let after_major = version.trim_start_matches('v').strip_prefix("1.")?;
     after_major.split('.').next()?.parse().ok()
+}
+
+/// Returns the minor version of a version of Kubernetes from a workflow. If the text is not such a version, reports that and returns `None`.
+pub(super) fn parse_kubernetes_minor_or_report(
+    text: &str,
+    path: &KeyPath,
+    findings: &mut Findings<'_>,
+) -> Option<u64> {
+    let is_well_formed = VersionRequest::parse(text).is_ok();
+    if is_well_formed && let Some(minor) = kubernetes_minor(text) {
+        return Some(minor);
+    }
+
+    findings.report_with_help(
+        path,
+        format!("{text:?} is not a version of Kubernetes"),
+        "write it as in v1.37.3, or v1.37 for any patch version",
+    );
+    None
 }
 
 /// Parses a version of etcd such as `3.6.16` or `v3.6.16`.

@@ -8,13 +8,14 @@ use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::management::{ManagementCluster, ObjectKind};
+use super::new_version::{check_new_version, switch_to_version};
 use super::objects::{ControlPlaneSettings, cluster_objects, provisioned_status};
 use super::provider::{Progress, Provider};
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::StepActivity;
 use crate::step::planned_cluster::Stage;
 use crate::step::{
-    CaseContext, ImageNeed, PlannedCluster, Result, RunStep, StepError, TaskContext,
+    CaseContext, ImageNeed, PlannedCluster, Result, RunStep, StepError, TaskContext, UpgradeTarget,
     create_cluster, prefixed_or_empty,
 };
 use joinder_cluster::node::Role;
@@ -34,11 +35,12 @@ const WRAP_UP_TIME: Duration = Duration::from_secs(5);
 /// ```yaml
 /// - {name: grow, timeout: 15m, capi: {replicas: 3}, expect: {members: {voters: 3}}}
 /// - {name: replace all, timeout: 30m, capi: {rollout: true, maxSurge: 0}}
+/// - {name: upgrade, timeout: 30m, capi: {kubernetes: v1.37}}
 /// ```
 ///
 /// The first such step creates a management cluster: one more node in the same network, with the managers of `joinder build capi-managers`.
 /// Their `KubeadmControlPlane` then creates and deletes Machines. For each, joinder makes a node and runs its bootstrap data, as cloud-init
-/// would. The step ends when all Machines are available and up to date, and their nodes run. Use it instead of `init`, `join` and `scale`.
+/// would. The step ends when all Machines are available and up to date, and their nodes run. Use it instead of `init`, `join`, `scale` and `upgrade`.
 /// The logs of the managers are in `cluster-api` in the artifacts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -54,6 +56,9 @@ pub struct Capi {
     /// Replace all Machines by new ones.
     #[serde(default)]
     pub rollout: bool,
+    /// Replace all Machines with ones that run this version of Kubernetes, `v1.37.3`, or `v1.37` for any patch version. They get the node image
+    /// of that version, and its etcd. The binaries of `--kubeadm`, `--kubelet` and `--etcd` stay in use. Default: unchanged.
+    pub kubernetes: Option<String>,
     /// How many Machines a rollout may create before it deletes others: 0 or 1. Default: 1.
     pub max_surge: Option<u8>,
     /// From now on, replace Machines whose Node has not been Ready for this time. Default: unchanged, at first never.
@@ -69,9 +74,11 @@ impl RunStep for Capi {
     const CHANGES_NODES: bool = true;
 
     fn image_needs(&self, _: &Topology) -> Vec<ImageNeed<'_>> {
-        vec![ImageNeed::ClusterApi {
+        let mut needs = vec![ImageNeed::ClusterApi {
             version: self.version_or_default(),
-        }]
+        }];
+        needs.extend(self.new_version().map(ImageNeed::Upgrade));
+        needs
     }
 
     fn describe(&self) -> String {
@@ -84,9 +91,10 @@ impl RunStep for Capi {
             };
             actions.push(format!("scale to {replicas}{parallel}"));
         }
-        if self.rollout {
+        if self.replaces_all_machines() {
+            let new_version = prefixed_or_empty(" with ones that run ", self.kubernetes.as_ref());
             actions.push(format!(
-                "replace all Machines, maxSurge {}",
+                "replace all Machines{new_version}, maxSurge {}",
                 self.max_surge()
             ));
         }
@@ -136,6 +144,9 @@ impl RunStep for Capi {
             return;
         }
 
+        if let Some(target) = self.new_version() {
+            check_new_version(target, &path.key("kubernetes"), cluster, findings);
+        }
         cluster.advance_to(Stage::ManagedByClusterApi);
         if cluster.topology.count_nodes(Role::Worker) > 0 {
             findings.report_with_help(
@@ -155,6 +166,9 @@ impl RunStep for Capi {
     /// them, until that cluster is reached.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
         let began = Instant::now();
+        if let Some(target) = self.new_version() {
+            switch_to_version(target, context)?;
+        }
         let cluster = create_cluster(context, task.stop).await?;
         context.start_observer(&cluster);
         // Cluster API itself runs in a second, small cluster.
@@ -185,6 +199,17 @@ impl Capi {
         self.version
             .as_deref()
             .unwrap_or(default_versions::CLUSTER_API)
+    }
+
+    fn new_version(&self) -> Option<UpgradeTarget<'_>> {
+        Some(UpgradeTarget {
+            kubernetes: self.kubernetes.as_deref()?,
+            etcd: None,
+        })
+    }
+
+    fn replaces_all_machines(&self) -> bool {
+        self.rollout || self.kubernetes.is_some()
     }
 
     fn max_surge(&self) -> u8 {
@@ -219,6 +244,14 @@ impl Capi {
                 &path.key("parallel"),
                 "joinder can only add Machines to one that Cluster API has created",
                 "let an earlier task with `capi` create the first Machine, and set `replicas` here",
+            );
+        }
+
+        if self.parallel && self.kubernetes.is_some() {
+            findings.report_with_help(
+                &path.key("parallel"),
+                "`parallel` copies a Machine with its old version, so it cannot be combined with `kubernetes`",
+                "use one task for each",
             );
         }
 
@@ -277,6 +310,7 @@ impl Capi {
         for (key, is_set) in [
             ("replicas", self.replicas.is_some()),
             ("rollout", self.rollout),
+            ("kubernetes", self.kubernetes.is_some()),
             ("parallel", self.parallel),
         ] {
             if is_set {
@@ -329,7 +363,7 @@ impl Capi {
         cluster: &mut PlannedCluster,
     ) -> Result<(), TopologyError> {
         let existing_count = joined_count(cluster);
-        let staying_count = if self.rollout {
+        let staying_count = if self.replaces_all_machines() {
             0
         } else {
             existing_count.min(replicas)

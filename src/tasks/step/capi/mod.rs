@@ -7,6 +7,7 @@
 mod capi_step;
 mod cloud_init;
 mod management;
+mod new_version;
 mod objects;
 mod provider;
 

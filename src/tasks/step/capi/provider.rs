@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::cloud_init::bootstrap;
 use super::management::{ListError, ManagementCluster, ObjectKind};
+use super::new_version::provide_old_add_ons;
 use super::objects::provisioned_status;
 use crate::step::init::finish_init;
 use crate::step::scale::{add_nodes, delete_container};
@@ -110,6 +111,10 @@ impl Objects {
         if is_status_current(control_plane)
             && replicas.are_as_desired()
             && machines == replicas.desired
+            && self
+                .machines
+                .iter()
+                .all(|machine| machine["spec"]["version"] == control_plane["spec"]["version"])
         {
             return None;
         }
@@ -400,7 +405,9 @@ impl<'a> Provider<'a> {
 
         let created = add_nodes(self.context, grown.topology, &grown.new_nodes, self.stop).await?;
         // `add_nodes` returns the one new node, so this error cannot occur.
-        created.into_iter().next().ok_or(StepError::NoCluster)
+        let node = created.into_iter().next().ok_or(StepError::NoCluster)?;
+        provide_old_add_ons(self.context, &node, self.stop).await?;
+        Ok(node)
     }
 
     /// Whether this node is already given to one of the machines that Cluster API has requested.
@@ -560,6 +567,11 @@ mod tests {
                 "{status:?} {machines}"
             );
         }
+
+        let mut upgraded = objects(3, [3, 3, 3], 3);
+        upgraded.control_planes[0]["spec"]["version"] = json!("v1.37.0");
+        upgraded.machines[0] = json!({"spec": {"version": "v1.37.0"}});
+        assert!(upgraded.remaining_work().is_some());
 
         let mut outdated = objects(3, [3, 3, 3], 3);
         outdated.control_planes[0]["metadata"]["generation"] = json!(3);

@@ -4,9 +4,12 @@
 //! only if the tag in its own configuration is newer, so the step writes that tag first.
 
 mod procedure;
+mod release;
 mod release_files;
 mod shortcuts;
 mod upgrade_step;
 
 pub(crate) use procedure::UpgradeProcedure;
+pub(crate) use release::Release;
+pub(crate) use release_files::import_images_of_release;
 pub(crate) use upgrade_step::Upgrade;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use semver::Version;
 
+use super::release_files::{IMPORT_IMAGES, IMPORT_TIMEOUT};
 use super::shortcuts::with_shortcuts;
 use crate::step::kubeadm_config::kubeadm_upgrade_config;
 use crate::step::{
@@ -16,8 +17,6 @@ use joinder_cluster::{Cluster, ManifestError, retry_api_query};
 use joinder_system::stop::Stop;
 use joinder_system::wait::{WaitOptions, sample_until};
 
-/// Timeout for importing several images of 100 MB.
-const IMPORT_TIMEOUT: Duration = Duration::from_mins(5);
 /// Timeout for evicting a node's pods.
 const DRAIN_TIMEOUT: Duration = Duration::from_mins(3);
 /// Timeout of other commands in a node.
@@ -26,7 +25,6 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 const MANIFEST_TIMEOUT: Duration = Duration::from_secs(30);
 const MANIFEST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-const IMPORT_IMAGES: &str = include_str!("shell/import_images.sh");
 const LINK_PROGRAMS: &str = include_str!("shell/link_programs.sh");
 const RESTART_KUBELET: &str = "systemctl daemon-reload && systemctl restart kubelet";
 const CAN_READ_CONFIG_MAPS: &str = include_str!("shell/can_read_config_maps.sh");

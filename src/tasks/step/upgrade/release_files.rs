@@ -9,7 +9,9 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::slice;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::Mutex;
 
@@ -21,6 +23,10 @@ use joinder_system::stop::Stop;
 
 /// In a node's folder for upgrades: the ID of the node image whose files were uploaded last.
 const SOURCE_FILE: &str = "source";
+
+pub(super) const IMPORT_IMAGES: &str = include_str!("shell/import_images.sh");
+/// Timeout for importing several images of 100 MB.
+pub(super) const IMPORT_TIMEOUT: Duration = Duration::from_mins(5);
 
 static LAST_EXTRACTED: Mutex<Option<Arc<ExtractedRelease>>> = Mutex::const_new(None);
 
@@ -45,6 +51,22 @@ pub(super) async fn copy_release_to_nodes(
         context.engine.upload_archive(&node.name, archive).await?;
         node.write_file(&source_path, 0o644, source).await?;
     }
+    Ok(())
+}
+
+/// Gives a node the component images of the node image `image`, which has Kubernetes `version`.
+pub(crate) async fn import_images_of_release(
+    context: &CaseContext,
+    node: &Arc<Node>,
+    image: &str,
+    version: &str,
+    stop: &Stop,
+) -> Result<()> {
+    copy_release_to_nodes(context, slice::from_ref(node), image, version, stop).await?;
+
+    let dir = format!("{}/{version}", path::UPGRADE_DIR);
+    node.run_script(IMPORT_IMAGES, &[&dir], IMPORT_TIMEOUT)
+        .await?;
     Ok(())
 }
 

@@ -9,11 +9,14 @@ use semver::Version;
 use serde::Deserialize;
 
 use super::procedure::UpgradeProcedure;
+use super::release::Release;
 use super::release_files::copy_release_to_nodes;
 use crate::fault::{EtcdMethod, StepActivity};
 use crate::step::describe::describe_expected_failure;
 use crate::step::etcd_image_tag::set_etcd_image_tag;
-use crate::step::versions::{kubernetes_minor, parse_etcd_version_or_report};
+use crate::step::versions::{
+    kubernetes_minor, parse_etcd_version_or_report, parse_kubernetes_minor_or_report,
+};
 use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
     UpgradeTarget, prefixed_or_empty, select_at_least_one_node,
@@ -21,10 +24,9 @@ use crate::step::{
 use joinder_cluster::kubeadm::version_rules::VersionRules;
 use joinder_cluster::node::Node;
 use joinder_cluster::{
-    Cluster, ClusterImages, EmptySelection, FIRST_CONTROL_PLANE, NumberedNode, Topology,
-    check_selector, member_status,
+    Cluster, EmptySelection, FIRST_CONTROL_PLANE, NumberedNode, Topology, check_selector,
+    member_status,
 };
-use joinder_containers::image::version::VersionRequest;
 use joinder_model::workflow::{Findings, KeyPath, Selector};
 use joinder_system::stop::Stop;
 use joinder_system::wait::{Attempt, WaitOptions, wait};
@@ -115,7 +117,8 @@ impl RunStep for Upgrade {
         if !self.installs_release() {
             return self.check_without_release(path, cluster, findings);
         }
-        let Some(target_minor) = self.parse_target_minor_or_report(&path.key("to"), findings)
+        let Some(target_minor) =
+            parse_kubernetes_minor_or_report(&self.to, &path.key("to"), findings)
         else {
             return;
         };
@@ -162,7 +165,7 @@ impl RunStep for Upgrade {
                 .await;
         }
 
-        let release = self.find_release(&context.images)?;
+        let release = Release::find(self.target(), &context.images)?;
         check_first_control_plane_goes_first(&old_cluster, &nodes, &release.kubernetes)?;
 
         copy_release_to_nodes(
@@ -192,7 +195,10 @@ impl RunStep for Upgrade {
 
         // Record the new versions before kubeadm runs: even if it fails, it may have changed the cluster's version.
         context.cluster = Some(new_cluster.clone());
-        release.record_in(&mut context.images, etcd_change);
+        release.record_in(&mut context.images);
+        if let EtcdChange::KeepNewer { running } = etcd_change {
+            context.images.etcd = Some(running);
+        }
 
         let procedure = UpgradeProcedure {
             context,
@@ -217,32 +223,6 @@ enum EtcdChange {
     KeepNewer {
         running: String,
     },
-}
-
-/// The node image of an upgrade, and its versions.
-struct Release {
-    node_image: String,
-    kubernetes: String,
-    etcd: Option<String>,
-}
-
-impl Release {
-    /// Makes this the release from which later nodes are created.
-    fn record_in(&self, images: &mut ClusterImages, etcd_change: EtcdChange) {
-        images.node.clone_from(&self.node_image);
-        images.node_copy = None;
-        images.kubernetes = Some(self.kubernetes.clone());
-        images.etcd = match etcd_change {
-            EtcdChange::ToRelease => self.etcd.clone(),
-            EtcdChange::KeepNewer { running } => Some(running),
-        };
-    }
-
-    fn has_older_etcd_than(&self, version: &str) -> bool {
-        self.etcd
-            .as_ref()
-            .is_some_and(|etcd| is_older(etcd, version))
-    }
 }
 
 impl Upgrade {
@@ -341,26 +321,6 @@ impl Upgrade {
         }
     }
 
-    /// Returns the minor version of the step's `to`, such as 37 for `v1.37.3`. If `to` is not a version, reports that and returns
-    /// `None`.
-    fn parse_target_minor_or_report(
-        &self,
-        path: &KeyPath,
-        findings: &mut Findings<'_>,
-    ) -> Option<u64> {
-        let is_well_formed = VersionRequest::parse(&self.to).is_ok();
-        if is_well_formed && let Some(minor) = kubernetes_minor(&self.to) {
-            return Some(minor);
-        }
-
-        findings.report_with_help(
-            path,
-            format!("{:?} is not a version of Kubernetes", self.to),
-            "write it as in v1.37.3, or v1.37 for any patch version",
-        );
-        None
-    }
-
     /// Reports a version in the step's key `etcd` that kubeadm cannot start, or that the running etcd cannot be
     /// upgraded to.
     fn check_etcd(&self, path: &KeyPath, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
@@ -407,23 +367,6 @@ impl Upgrade {
         true
     }
 
-    /// Looks up the node image that was provided for this upgrade before the run began, with its exact versions.
-    fn find_release(&self, images: &ClusterImages) -> Result<Release> {
-        if let Some(image) = images.upgrades.get(&self.target().key())
-            && let Some(kubernetes) = &image.kubernetes
-        {
-            return Ok(Release {
-                node_image: image.node.clone(),
-                kubernetes: kubernetes.clone(),
-                etcd: image.etcd.clone(),
-            });
-        }
-        Err(StepError::Failed(format!(
-            "there is no node image for {}",
-            self.to
-        )))
-    }
-
     /// Tells kubeadm which etcd image to install (`None`: its default), and predicts whether it will install the
     /// release's etcd or keep a newer one that runs.
     async fn prepare_etcd_upgrade(
@@ -453,7 +396,11 @@ impl Upgrade {
         release: &Release,
         running: String,
     ) -> Result<EtcdChange> {
-        if !release.has_older_etcd_than(&running) {
+        let has_older_etcd = release
+            .etcd
+            .as_ref()
+            .is_some_and(|etcd| is_older(etcd, &running));
+        if !has_older_etcd {
             return Ok(EtcdChange::ToRelease);
         }
 
