@@ -100,7 +100,7 @@ impl<'a> WatchedCluster<'a> {
         }
     }
 
-    /// What a node needs to record kubeadm. If that fails, the control-plane nodes that exist now are inspected.
+    /// The recorder for a node's kubeadm. If kubeadm fails, it inspects the control-plane nodes that exist now.
     pub(super) fn kubeadm(&self) -> Kubeadm {
         let mut control_planes = self.nodes.borrow().clone();
         control_planes.retain(|node| node.role == Role::ControlPlane);

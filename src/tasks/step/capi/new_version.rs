@@ -1,4 +1,4 @@
-//! The key `kubernetes`: Cluster API replaces all Machines by ones with a different version.
+//! The key `kubernetes`: Cluster API replaces all Machines with ones that run a different version.
 
 use std::sync::Arc;
 
@@ -73,7 +73,8 @@ pub(super) fn switch_to_version(
     Ok(())
 }
 
-/// Cluster API keeps the first version's CoreDNS, and the last one's kube-proxy until a rollout has ended. A node may be unable to pull them.
+/// Gives a new node the images of the replaced releases, which it may be unable to pull. Cluster API does not upgrade CoreDNS, and
+/// upgrades kube-proxy only after the rollout.
 pub(super) async fn provide_old_add_ons(
     context: &CaseContext,
     node: &Arc<Node>,
