@@ -10,6 +10,7 @@ use joinder_model::event::{Damage, DamageKind, Judgement, Outcome, Verdict};
 use joinder_model::workflow::Residue;
 use joinder_system::clock::Stamp;
 use joinder_tasks::expect::KnownBad;
+use joinder_tasks::fault::Fault;
 use joinder_tasks::plan::{Plan, Step, Task};
 
 #[derive(Debug, Default)]
@@ -159,11 +160,12 @@ fn may_do_damage_on_purpose(task: &Task) -> bool {
         task.step,
         Step::Member(_) | Step::Replace(_) | Step::Restore(_) | Step::Scale(_) | Step::Fault(_)
     );
+    let has_faults_in_cluster = !task.faults.iter().all(Fault::is_in_management_cluster);
     acts_on_members
         || checks_its_own_result(task)
         || task.ignore_error
         || task.expects_failed_joins()
-        || (!task.faults.is_empty() && !task.watches_kubeadm())
+        || (has_faults_in_cluster && !task.watches_kubeadm())
 }
 
 /// The error of such a step, if it is not kubeadm's, says what the step has found.

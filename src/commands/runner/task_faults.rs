@@ -7,7 +7,9 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use super::case_facts::{CaseFacts, StepResult};
 use joinder_model::event::{Event, EventRecord, FaultStatus, Judgement, Outcome};
 use joinder_system::stop::Stop;
-use joinder_tasks::fault::{ArmedFaults, Fault, FaultManager, TriggerCause, remaining_faults};
+use joinder_tasks::fault::{
+    ArmedFaults, Fault, FaultClusters, FaultManager, TriggerCause, remaining_faults,
+};
 use joinder_tasks::plan::Task;
 use joinder_tasks::step::{CaseContext, StepError};
 
@@ -39,7 +41,7 @@ pub(super) async fn arm_faults(
         return Ok(None);
     }
 
-    let cluster = context.cluster()?;
+    let clusters = fault_clusters(context)?;
     let faults = remaining_faults(&task.faults, |id| facts.borrow().has_proof_of_fault(id));
     // Only the second Ctrl-C (`stop.hard`) interrupts the setup.
     let armed = context
@@ -48,12 +50,19 @@ pub(super) async fn arm_faults(
             task.index,
             &faults,
             watches_calls,
-            &cluster,
+            clusters,
             &context.events,
             &stop.hard,
         )
         .await?;
     Ok(Some(armed))
+}
+
+fn fault_clusters(context: &CaseContext) -> Result<FaultClusters, StepError> {
+    Ok(FaultClusters {
+        tested: context.cluster()?,
+        management: context.management.clone(),
+    })
 }
 
 /// Runs a step while its faults are armed, then heals them and returns their verdicts with the
@@ -106,7 +115,7 @@ pub(super) async fn inject_lasting_fault(
 ) -> Result<(), StepError> {
     // Subscribe before arming, so that the event of the injection cannot be missed.
     let mut events = context.events.subscribe();
-    let cluster = context.cluster()?;
+    let clusters = fault_clusters(context)?;
     let faults = std::slice::from_ref(fault);
     // This step runs no kubeadm, so there are no calls of kubeadm to record.
     let watches_calls = false;
@@ -117,7 +126,7 @@ pub(super) async fn inject_lasting_fault(
             task.index,
             faults,
             watches_calls,
-            &cluster,
+            clusters,
             &context.events,
             &stop.hard,
         )

@@ -23,6 +23,9 @@ use joinder_system::stop::Stop;
 /// The folder in the image that has the managers and their manifests.
 pub const CLUSTER_API_HOME: &str = "/cluster-api";
 
+/// The name of the manager that reconciles a `KubeadmControlPlane`.
+pub const CONTROL_PLANE_MANAGER: &str = "control-plane";
+
 /// One of Cluster API's controller programs.
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterApiManager {
@@ -42,20 +45,14 @@ pub const CLUSTER_API_MANAGERS: [ClusterApiManager; 3] = [
         source_subfolder: "bootstrap/kubeadm",
     },
     ClusterApiManager {
-        name: "control-plane",
+        name: CONTROL_PLANE_MANAGER,
         source_subfolder: "controlplane/kubeadm",
     },
 ];
 
 const MODULE: &str = "sigs.k8s.io/cluster-api";
-/// Further files for that folder: their names and contents.
-const EMBEDDED_FILES: [(&str, &str); 2] = [
-    ("start", include_str!("../../../images/cluster-api/start")),
-    (
-        "crds.yaml",
-        include_str!("../../../images/cluster-api/crds.yaml"),
-    ),
-];
+/// The kinds of joinder's own infrastructure provider.
+const PROVIDER_CRDS: &str = include_str!("../../../images/cluster-api/crds.yaml");
 /// For Go's cache and three programs.
 const REQUIRED_DISK_BYTES: u64 = 2 << 30;
 
@@ -229,19 +226,16 @@ impl ManagerBuild<'_> {
             paths.push(copy_to_cluster_api_home(manifests_dir, manager.name));
         }
 
-        paths.extend(self.write_embedded_files()?);
+        paths.push(self.write_provider_crds()?);
         Ok(paths)
     }
 
-    /// Writes the start script and the CRDs into the work folder, and returns the requests to copy them into the image.
-    fn write_embedded_files(&self) -> Result<Vec<CopiedPath>, ImageError> {
-        let mut paths = Vec::new();
-        for (name, text) in EMBEDDED_FILES {
-            let path = self.work_dir.join(name);
-            write_text(&path, text)?;
-            paths.push(copy_to_cluster_api_home(path, name));
-        }
-        Ok(paths)
+    /// Writes the CRDs into the work folder, and returns the request to copy them into the image.
+    fn write_provider_crds(&self) -> Result<CopiedPath, ImageError> {
+        let name = "crds.yaml";
+        let path = self.work_dir.join(name);
+        write_text(&path, PROVIDER_CRDS)?;
+        Ok(copy_to_cluster_api_home(path, name))
     }
 
     /// Copies the `go.mod` and `go.sum` of a downloaded release into the work folder, adapted so that the release

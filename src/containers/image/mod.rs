@@ -23,7 +23,9 @@ pub use build::{
     BinarySource, BuiltImage, CopiedPath, EtcdImagePlan, NodeImagePlan, VariantRequest,
     build_etcd_image, build_node_image, build_variant, cache_key, container_that_may_mount,
 };
-pub use cluster_api::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS, build_cluster_api_image};
+pub use cluster_api::{
+    CLUSTER_API_HOME, CLUSTER_API_MANAGERS, CONTROL_PLANE_MANAGER, build_cluster_api_image,
+};
 pub use error::ImageError;
 pub use host::{host_arch, is_executable_file};
 pub use lookup::custom_build::is_custom_build;

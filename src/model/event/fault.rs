@@ -33,6 +33,9 @@ pub enum FaultStatus {
         /// Whether it stops processes or disturbs the network. Other faults change files, or only kubeadm's calls.
         #[serde(default)]
         interrupts: bool,
+        /// Whether it affects Cluster API's manager, and so does not count as a disturbance of the tested cluster.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        in_management_cluster: bool,
     },
     /// There is proof that it took effect.
     #[serde(rename = "bit")]

@@ -362,24 +362,28 @@ impl ClusterState {
     }
 
     /// Keeps track of which injected faults are in effect. A fault is `Triggered` when it is injected, `Confirmed` when
-    /// its effect has been seen, and `Healed` when it is undone. Each of these counts as a disturbance of etcd.
+    /// its effect has been seen, and `Healed` when it is undone. Each of these counts as a disturbance of etcd, unless the fault is
+    /// in the management cluster.
     ///
     /// Faults that stop processes or disturb the network are also kept in `interrupting_faults`, because only they
     /// excuse a member that does not answer. `interrupted_until` is when the last of those was healed.
     fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
-            FaultStatus::Triggered { interrupts, .. } => {
+            FaultStatus::Triggered {
+                interrupts,
+                in_management_cluster: false,
+                ..
+            } => {
                 self.active_faults.insert(id.to_owned());
                 if *interrupts {
                     self.interrupting_faults.insert(id.to_owned());
                 }
                 self.last_disturbance_at = Some(self.now);
             }
-            FaultStatus::Confirmed { .. } => {
-                self.active_faults.insert(id.to_owned());
+            FaultStatus::Confirmed { .. } if self.active_faults.contains(id) => {
                 self.last_disturbance_at = Some(self.now);
             }
-            FaultStatus::Healed => {
+            FaultStatus::Healed if self.active_faults.contains(id) => {
                 self.active_faults.remove(id);
                 let was_interrupting = self.interrupting_faults.remove(id);
                 if was_interrupting {

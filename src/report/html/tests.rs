@@ -132,6 +132,7 @@ fn publish_fault(fixture: &mut RunFixture) {
         down_nodes: vec![node_name(2)],
         lasts_until_healed: true,
         interrupts: true,
+        in_management_cluster: false,
     }));
     fixture.publish(fault_event(FaultStatus::Confirmed {
         proof: "12 packets dropped".into(),

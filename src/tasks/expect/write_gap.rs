@@ -336,6 +336,7 @@ mod tests {
             down_nodes: strings(nodes),
             lasts_until_healed: true,
             interrupts: true,
+            in_management_cluster: false,
         }
     }
 

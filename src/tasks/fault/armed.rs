@@ -73,6 +73,13 @@ pub struct ArmedFaults {
     lasts_until_run_end: bool,
 }
 
+/// The clusters that faults can reach.
+pub struct FaultClusters {
+    pub tested: Arc<Cluster>,
+    /// The cluster in which Cluster API runs, once a step has created it.
+    pub management: Option<Arc<Cluster>>,
+}
+
 struct PreparedTrigger {
     trigger: PendingTrigger,
     /// The proxies that have got a rule for the trigger. Empty unless it is a call.
@@ -118,13 +125,14 @@ impl FaultManager {
         task_index: usize,
         faults: &[Fault],
         watch_calls: bool,
-        cluster: &Arc<Cluster>,
+        clusters: FaultClusters,
         events: &Bus,
         hard_stop: &CancellationToken,
     ) -> Result<ArmedFaults, ArmError> {
         let context = SharedContext::new(
             task_index,
-            cluster.clone(),
+            clusters.tested,
+            clusters.management,
             events.clone(),
             hard_stop.clone(),
         );
@@ -553,10 +561,27 @@ impl ArmedFaults {
         messages
     }
 
+    /// The nodes that had a member when the faults were armed, without those that the step has removed.
+    fn remaining_member_nodes(&self) -> Vec<Arc<Node>> {
+        let mut nodes: Vec<Arc<Node>> = self.context.cluster.member_nodes().cloned().collect();
+        self.context.events.read_state(|state| {
+            let known_nodes = &state.cluster.nodes;
+            nodes.retain(|node| {
+                known_nodes
+                    .get(&node.name)
+                    .is_none_or(|known| !known.is_removed)
+            });
+        });
+        nodes
+    }
+
     /// Publishes which nodes have an etcd member with a quorum, so that earlier problems are not blamed on the
     /// faults. `before_or_after` is the first word of the note.
     async fn report_health(&self, before_or_after: &str) {
-        let nodes: Vec<Arc<Node>> = self.context.cluster.member_nodes().cloned().collect();
+        let nodes = self.remaining_member_nodes();
+        if nodes.is_empty() {
+            return;
+        }
         let healthy = names_of_nodes_with_quorum(&nodes).await;
 
         let name_list = if healthy.is_empty() {

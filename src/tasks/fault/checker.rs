@@ -28,6 +28,15 @@ pub(crate) struct StepActivity {
     pub(crate) reports_phases: bool,
     /// The nodes on which kubeadm runs; `None` if that is not certain.
     pub(crate) kubeadm_nodes: Option<BTreeSet<NumberedNode>>,
+    pub(crate) driver: StepDriver,
+}
+
+/// Who decides what happens during a step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum StepDriver {
+    #[default]
+    Joinder,
+    ClusterApi,
 }
 
 impl StepActivity {
@@ -38,6 +47,7 @@ impl StepActivity {
         records_output: true,
         reports_phases: true,
         kubeadm_nodes: None,
+        driver: StepDriver::Joinder,
     };
 
     /// Whether kubeadm may make this call during the step, in a way that joinder records.
@@ -71,6 +81,8 @@ pub(crate) struct FaultChecker<'a> {
     pub(crate) topology: &'a Topology,
     /// Faults of earlier tasks that are still active.
     pub(crate) active_faults: &'a [Fault],
+    /// Whether an earlier task has started Cluster API.
+    pub(crate) has_management_cluster: bool,
 }
 
 impl FaultChecker<'_> {
@@ -271,7 +283,15 @@ impl FaultChecker<'_> {
         // For example `do.kill`.
         let action_path = do_path.key(fault.action.key());
         for target in action.targets() {
-            self.check_target(&target, &action_path.key(target.nodes_key), findings);
+            if target.is_in_management_cluster() {
+                self.check_manager_target(&target, &action_path, findings);
+            } else if target.nodes.0.is_empty() {
+                let message = format!("`{}` selects no node", target.nodes_key);
+                let help = format!("name at least one, as in `{}: cp2`", target.nodes_key);
+                findings.report_with_help(&action_path, message, help);
+            } else {
+                self.check_target(&target, &action_path.key(target.nodes_key), findings);
+            }
         }
 
         let context = CheckContext {
@@ -281,6 +301,24 @@ impl FaultChecker<'_> {
             topology: self.topology,
         };
         action.check(&context, findings);
+    }
+
+    /// Reports a fault on Cluster API's manager that names nodes, or is armed before the manager runs.
+    fn check_manager_target(&self, target: &Target, path: &KeyPath, findings: &mut Findings<'_>) {
+        if !self.has_management_cluster {
+            findings.report_with_help(
+                &path.key("what"),
+                "Cluster API does not run before this task",
+                "start it with `capi` in an earlier task",
+            );
+        }
+        if !target.nodes.0.is_empty() {
+            findings.report_with_help(
+                &path.key(target.nodes_key),
+                "Cluster API's manager runs in the management cluster, and not on these nodes",
+                "remove `nodes`",
+            );
+        }
     }
 
     /// Reports a target that selects no node, or selects workers although only control planes have the affected process
@@ -526,8 +564,10 @@ impl FaultChecker<'_> {
     /// Whether one of the `others` is the same process, file or network link as `target`, on at least one common node.
     fn overlaps_any(&self, target: &Target, others: &[Target]) -> bool {
         others.iter().any(|other| {
+            let are_on_management_node =
+                target.is_in_management_cluster() && other.is_in_management_cluster();
             target.shares_resource_with(other)
-                && self.selectors_overlap(&target.nodes, &other.nodes)
+                && (are_on_management_node || self.selectors_overlap(&target.nodes, &other.nodes))
         })
     }
 

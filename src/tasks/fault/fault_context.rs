@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use sha2::{Digest, Sha256};
 use tokio_util::sync::CancellationToken;
 
+use super::{Component, InjectError};
 use joinder_cluster::node::Node;
 use joinder_cluster::{Cluster, Host, SelectError, select_nodes};
 use joinder_model::state::Bus;
@@ -22,6 +23,8 @@ pub(super) struct SharedContext {
     /// Counted from 1.
     pub(super) task_index: usize,
     pub(super) cluster: Arc<Cluster>,
+    /// The cluster in which Cluster API runs, once a step has created it.
+    management: Option<Arc<Cluster>>,
     pub(super) events: Bus,
     /// Healing continues until this is cancelled.
     pub(super) hard_stop: CancellationToken,
@@ -33,12 +36,14 @@ impl SharedContext {
     pub(super) fn new(
         task_index: usize,
         cluster: Arc<Cluster>,
+        management: Option<Arc<Cluster>>,
         events: Bus,
         hard_stop: CancellationToken,
     ) -> Self {
         Self {
             task_index,
             cluster,
+            management,
             events,
             hard_stop,
             stopped_nodes: Arc::default(),
@@ -94,6 +99,21 @@ impl FaultContext {
     ) -> Result<Vec<Arc<Node>>, SelectError> {
         let allow_empty = selector.has_load_balancer();
         select_nodes(&self.shared.cluster, selector, allow_empty).await
+    }
+
+    /// The nodes on which a fault looks for `component`: the selected ones, or that of the management cluster.
+    pub(super) async fn select_nodes_of(
+        &self,
+        component: Component,
+        selector: &Selector,
+    ) -> Result<Vec<Arc<Node>>, InjectError> {
+        if !component.is_in_management_cluster() {
+            return Ok(self.select_nodes(selector).await?);
+        }
+        match &self.shared.management {
+            Some(management) => Ok(vec![management.first_node().clone()]),
+            None => Err(InjectError::NoManagementCluster),
+        }
     }
 }
 

@@ -41,6 +41,8 @@ pub(super) enum InjectError {
         process: &'static str,
         nodes: Vec<String>,
     },
+    #[error("Cluster API does not run, because no `capi` step has started it")]
+    NoManagementCluster,
     #[error("`from` and `to` select the same node, so nothing would be disconnected")]
     PartitionOfOneNode,
     #[error("only the proxies inject it")]

@@ -194,6 +194,7 @@ impl Lifecycle {
             down_nodes: Vec::new(),
             lasts_until_healed: false,
             interrupts: false,
+            in_management_cluster: false,
         };
         self.report_status_on(calling_node, status);
         self.report_evidence(calling_node, &call.description);
@@ -311,6 +312,7 @@ impl Lifecycle {
             down_nodes: etcd_outage.nodes,
             lasts_until_healed: etcd_outage.lasts_until_healed,
             interrupts: targets.iter().any(Target::is_process_or_network),
+            in_management_cluster: self.fault.is_in_management_cluster(),
         };
         self.report_status_on(trigger.calling_node.as_deref(), status);
     }

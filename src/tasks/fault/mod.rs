@@ -40,10 +40,10 @@ use target::Target;
 use workflow_keys::Until;
 
 pub use armed::FaultManager;
-pub use armed::{ArmedFaults, TaskVerdict};
+pub use armed::{ArmedFaults, FaultClusters, TaskVerdict};
 pub use call_selector::CallSelector;
 pub(crate) use call_selector::EtcdMethod;
-pub(crate) use checker::{FaultChecker, StepActivity};
+pub(crate) use checker::{FaultChecker, StepActivity, StepDriver};
 pub(crate) use fault_errors::ArmError;
 pub use once::remaining_faults;
 pub(crate) use phase_name::explain_unknown_phase;

@@ -11,6 +11,7 @@ use super::fault_context::node_names;
 use super::{COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, Outage, join_results};
 use joinder_cluster::agent_client::AgentError;
 use joinder_cluster::node::Node;
+use joinder_containers::image::CONTROL_PLANE_MANAGER;
 use joinder_model::workflow::Selector;
 use joinder_system::string_enum;
 use joinder_system::wait::{Attempt, WaitOptions, wait};
@@ -40,6 +41,8 @@ string_enum! {
         KubeControllerManager = "kube-controller-manager",
         /// kube-scheduler.
         KubeScheduler = "kube-scheduler",
+        /// Cluster API's controller of the `KubeadmControlPlane`. It runs in the management cluster, so it takes no `nodes`.
+        CapiControlPlaneManager = "capi-control-plane-manager",
     }
 }
 
@@ -48,12 +51,23 @@ impl Component {
         !matches!(self, Self::Node | Self::Kubeadm | Self::Kubelet)
     }
 
+    pub(super) fn is_in_management_cluster(self) -> bool {
+        self == Self::CapiControlPlaneManager
+    }
+
     /// `etcd on cp2`; for a whole node only `cp2`.
     pub(super) fn describe_on(self, nodes: &Selector) -> String {
-        if self == Self::Node {
-            nodes.to_string()
-        } else {
-            format!("{} on {nodes}", self.as_str())
+        match self {
+            Self::Node => nodes.to_string(),
+            Self::CapiControlPlaneManager => self.as_str().to_owned(),
+            _ => format!("{} on {nodes}", self.as_str()),
+        }
+    }
+
+    fn process_name(self) -> &'static str {
+        match self {
+            Self::CapiControlPlaneManager => CONTROL_PLANE_MANAGER,
+            _ => self.as_str(),
         }
     }
 }
@@ -281,7 +295,7 @@ async fn list_and_signal(
     component: Component,
     signal: Option<&str>,
 ) -> Result<ProcessList, AgentError> {
-    let name = component.as_str();
+    let name = component.process_name();
     let name_in_kernel = &name[..name.len().min(MAX_PROCESS_NAME_LENGTH)];
     let args = [name_in_kernel, signal.unwrap_or_default()];
     let output = node

@@ -79,6 +79,10 @@ impl Target {
         self.resource == Resource::Component(Component::Kubeadm)
     }
 
+    pub(super) fn is_in_management_cluster(&self) -> bool {
+        matches!(self.resource, Resource::Component(component) if component.is_in_management_cluster())
+    }
+
     /// Whether it only exists while its node runs.
     pub(super) fn is_inside_node(&self) -> bool {
         matches!(self.resource, Resource::Component(_) | Resource::File(_))

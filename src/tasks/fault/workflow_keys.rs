@@ -51,6 +51,12 @@ impl Fault {
         targets.iter().all(Target::is_kubeadm)
     }
 
+    /// Whether it affects Cluster API's manager, and so nothing in the tested cluster. Such a fault excuses nothing there.
+    pub fn is_in_management_cluster(&self) -> bool {
+        let targets = self.action.implementation().targets();
+        targets.iter().any(Target::is_in_management_cluster)
+    }
+
     pub(crate) fn may_outlast_step(&self) -> bool {
         self.until == Until::RunEnd
     }

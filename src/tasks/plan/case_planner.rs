@@ -263,15 +263,22 @@ fn warn_of_lost_upgrade(workflow: &Workflow, planned: &ClusterSpec, findings: &m
         |target| target == planned_minor || (written_minor < target && target < planned_minor);
 
     for (index, task) in workflow.tasks.iter().enumerate() {
-        if let Step::Upgrade(upgrade) = &task.step
-            && is_reached(kubernetes_minor(&upgrade.to))
+        let target = match &task.step {
+            Step::Upgrade(upgrade) => Some(&upgrade.to),
+            Step::Capi(capi) => capi.kubernetes.as_ref(),
+            _ => None,
+        };
+        if let Some(target) = target
+            && is_reached(kubernetes_minor(target))
         {
             let message = format!(
-                "this upgrades from {planned} to {}, not from {written}: the version on the command line is the one that the cluster starts with",
-                upgrade.to
+                "this upgrades from {planned} to {target}, not from {written}: the version on the command line is the one that the cluster starts with"
             );
             findings.warn(
-                &KeyPath::default().key("tasks").index(index).key("upgrade"),
+                &KeyPath::default()
+                    .key("tasks")
+                    .index(index)
+                    .key(task.step.key()),
                 message,
             );
         }

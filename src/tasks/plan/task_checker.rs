@@ -60,10 +60,11 @@ impl TaskChecker<'_> {
             self.check_watched_command(task, path, findings);
         }
         let nodes_before = self.cluster.topology.nodes.clone();
+        let had_management_cluster = self.cluster.is_managed_by_cluster_api();
         self.check_step(task, &step_path, findings);
         external_etcd::check_task(task, &self.cluster.topology, path, findings);
         self.track_unhealed_faults(&task.step, &step_path, findings);
-        self.check_faults(task, nodes_before, path, findings);
+        self.check_faults(task, nodes_before, had_management_cluster, path, findings);
         faults::warn_of_unknown_phases(task, &self.cluster.topology, path, findings);
         self.check_expectations(task, &path.key("expect"), findings);
     }
@@ -168,7 +169,8 @@ impl TaskChecker<'_> {
         step.check(step_path, &mut self.cluster, findings);
 
         // If this task may not succeed, later tasks cannot count on its joins, so the newly joined nodes are forgotten.
-        if task.may_fail_or_be_skipped() {
+        // Cluster API keeps the number of its Machines even then.
+        if task.may_fail_or_be_skipped() && !matches!(step, Step::Capi(_)) {
             self.cluster
                 .joined
                 .retain(|node| joined_before.contains(node));
@@ -229,6 +231,7 @@ impl TaskChecker<'_> {
         &self,
         task: &Task,
         nodes_before: Vec<PlannedNode>,
+        has_management_cluster: bool,
         task_path: &KeyPath,
         findings: &mut Findings<'_>,
     ) {
@@ -242,6 +245,7 @@ impl TaskChecker<'_> {
         let checker = FaultChecker {
             topology: &topology,
             active_faults: &self.unhealed_faults,
+            has_management_cluster,
         };
 
         // The step `fault` injects one that lasts until it is healed.

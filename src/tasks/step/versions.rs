@@ -11,6 +11,14 @@ pub fn kubernetes_minor(version: &str) -> Option<u64> {
     after_major.split('.').next()?.parse().ok()
 }
 
+/// Whether `version` is older than `other`. False if one of them cannot be parsed.
+pub(crate) fn is_older(version: &str, other: &str) -> bool {
+    match (Version::parse(version), Version::parse(other)) {
+        (Ok(version), Ok(other)) => version < other,
+        _ => false,
+    }
+}
+
 /// Returns the minor version of a version of Kubernetes from a workflow. If the text is not such a version, reports that and returns `None`.
 pub(super) fn parse_kubernetes_minor_or_report(
     text: &str,

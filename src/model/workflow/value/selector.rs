@@ -15,7 +15,7 @@ use super::ErrorWithHelp;
 const NODE_NAME_INFIXES: [&str; 3] = ["-control-plane-", "-worker-", "-etcd-"];
 
 /// A selection of nodes. A list selects all nodes that match any entry, each once, in the order of their numbers.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selector(pub Vec<SelectorTerm>);
 
 /// One word of a selector.

@@ -52,7 +52,8 @@ pub struct Kill {
     /// What to kill.
     #[serde(rename = "what")]
     pub component: Component,
-    /// The target nodes.
+    /// The target nodes. Required, except for `capi-control-plane-manager`.
+    #[serde(default)]
     pub nodes: Selector,
 }
 
@@ -71,7 +72,7 @@ impl FaultAction for Kill {
     }
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        let nodes = context.select_nodes(&self.nodes).await?;
+        let nodes = context.select_nodes_of(self.component, &self.nodes).await?;
         if self.component == Component::Node {
             return kill_nodes(nodes, context).await;
         }

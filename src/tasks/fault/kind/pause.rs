@@ -12,7 +12,7 @@ use crate::fault::fault_context::node_names;
 use crate::fault::processes::ProcessList;
 use crate::fault::{
     CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage,
-    Signal, SignalledProcesses, Target, Until, heal_after_failure, join_results,
+    Signal, SignalledProcesses, StepDriver, Target, Until, heal_after_failure, join_results,
 };
 use joinder_cluster::LoadBalancer;
 use joinder_cluster::node::{ContainerProblem, Node};
@@ -42,8 +42,8 @@ fn describe_pause(signalled_pids: &[String], running: &ProcessList) -> Option<St
 ///   - {id: still, on: {event: learner-announced}, do: {pause: {what: etcd, nodes: first}}, until: 3s}
 /// ```
 ///
-/// A process gets SIGSTOP, and SIGCONT at the end. Nodes are paused by the container engine. If kubeadm is paused, `until` must be a
-/// duration, because the step waits for kubeadm.
+/// A process gets SIGSTOP, and SIGCONT at the end. Nodes are paused by the container engine. If kubeadm or Cluster API's manager is paused,
+/// `until` must be a duration, because the step waits for them.
 ///
 /// Proof: the kernel, or the engine, reports the pause.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
@@ -52,11 +52,21 @@ pub struct Pause {
     /// What to pause.
     #[serde(rename = "what")]
     pub component: Component,
-    /// The target nodes; with `what: node`, also `load-balancer`.
+    /// The target nodes; with `what: node`, also `load-balancer`. Required, except for `capi-control-plane-manager`.
+    #[serde(default)]
     pub nodes: Selector,
 }
 
 impl Pause {
+    /// The process that the step waits for, if it is certain that this fault pauses it.
+    fn paused_process_of_step(&self, context: &CheckContext<'_>) -> Option<&'static str> {
+        if self.component.is_in_management_cluster() {
+            let is_awaited = context.activity.driver == StepDriver::ClusterApi;
+            return is_awaited.then_some("Cluster API");
+        }
+        self.pauses_kubeadm(context).then_some("kubeadm")
+    }
+
     /// Whether it is certain that this fault pauses the step's kubeadm: the process itself, or a node on which it runs.
     fn pauses_kubeadm(&self, context: &CheckContext<'_>) -> bool {
         match self.component {
@@ -90,8 +100,12 @@ impl FaultAction for Pause {
 
     fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         let ends_by_itself = matches!(context.fault.until, Until::After(_));
-        if self.pauses_kubeadm(context) && !ends_by_itself {
-            let message = "the step would never end: it waits for kubeadm, which is paused until the fault ends";
+        if let Some(awaited) = self.paused_process_of_step(context)
+            && !ends_by_itself
+        {
+            let message = format!(
+                "the step would never end: it waits for {awaited}, which is paused until the fault ends"
+            );
             findings.report_with_help(&context.path, message, "add a time, such as `until: 5s`");
         }
     }
@@ -103,7 +117,7 @@ impl FaultAction for Pause {
     /// Sends SIGSTOP to the process on each selected node, or lets the engine pause the whole nodes. If a node cannot be paused, the others
     /// are resumed.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        let nodes = context.select_nodes(&self.nodes).await?;
+        let nodes = context.select_nodes_of(self.component, &self.nodes).await?;
         if self.component != Component::Node {
             let guard = SignalledProcesses::send(PAUSE, self.component, &nodes).await?;
             return Ok(Box::new(guard));

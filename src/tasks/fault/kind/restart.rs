@@ -54,7 +54,8 @@ pub struct Restart {
     /// What to restart.
     #[serde(rename = "what")]
     pub component: Component,
-    /// The target nodes.
+    /// The target nodes. Required, except for `capi-control-plane-manager`.
+    #[serde(default)]
     pub nodes: Selector,
 }
 
@@ -84,7 +85,7 @@ impl FaultAction for Restart {
 
     /// Restarts the process, or the whole node, on each selected node.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        let nodes = context.select_nodes(&self.nodes).await?;
+        let nodes = context.select_nodes_of(self.component, &self.nodes).await?;
         if self.component == Component::Node {
             context.shared.mark_stopped_by_fault(&nodes);
             let reports =

@@ -1,5 +1,6 @@
 //! The step: what is asked of Cluster API, and when that is reached.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -7,12 +8,13 @@ use semver::Version;
 use serde::Deserialize;
 use tokio::time::Instant;
 
+use super::machine_deletion::{check_deleted_nodes, delete_machines_of};
 use super::management::{ManagementCluster, ObjectKind};
 use super::new_version::{check_new_version, switch_to_version};
 use super::objects::{ControlPlaneSettings, cluster_objects, provisioned_status};
 use super::provider::{Progress, Provider};
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
-use crate::fault::StepActivity;
+use crate::fault::{StepActivity, StepDriver};
 use crate::step::planned_cluster::Stage;
 use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Result, RunStep, StepError, TaskContext, UpgradeTarget,
@@ -21,7 +23,7 @@ use crate::step::{
 use joinder_cluster::node::Role;
 use joinder_cluster::{Cluster, NumberedNode, Topology, TopologyError};
 use joinder_containers::image::default_versions;
-use joinder_model::workflow::{DurationSpec, Findings, KeyPath};
+use joinder_model::workflow::{DurationSpec, Findings, KeyPath, Selector};
 use joinder_system::stop::Stop;
 use joinder_system::wait::{WaitOptions, sample_until};
 
@@ -59,6 +61,8 @@ pub struct Capi {
     /// Replace all Machines with ones that run this version of Kubernetes, `v1.37.3`, or `v1.37` for any patch version. They get the node image
     /// of that version, and its etcd. The binaries of `--kubeadm`, `--kubelet` and `--etcd` stay in use. Default: unchanged.
     pub kubernetes: Option<String>,
+    /// Delete the Machines of these nodes at the same time, as a user can with kubectl. Cluster API replaces them.
+    pub delete_machines: Option<Selector>,
     /// How many Machines a rollout may create before it deletes others: 0 or 1. Default: 1.
     pub max_surge: Option<u8>,
     /// From now on, replace Machines whose Node has not been Ready for this time. Default: unchanged, at first never.
@@ -98,6 +102,9 @@ impl RunStep for Capi {
                 self.max_surge()
             ));
         }
+        if let Some(nodes) = &self.delete_machines {
+            actions.push(format!("delete the Machines of {nodes}"));
+        }
         if let Some(timeout) = self.remediate_after {
             actions.push(format!("replace Machines that are not Ready for {timeout}"));
         }
@@ -116,6 +123,7 @@ impl RunStep for Capi {
         Some(StepActivity {
             etcd_calls: &[MemberAdd, MemberList, MemberPromote, Status],
             reports_phases: true,
+            driver: StepDriver::ClusterApi,
             ..StepActivity::default()
         })
     }
@@ -136,10 +144,11 @@ impl RunStep for Capi {
         }
         check_network_is_supported(path, &cluster.topology, findings);
         self.check_settings(path, cluster, findings);
+        self.check_deletion_is_alone(path, findings);
         self.check_version(&path.key("version"), cluster, findings);
 
         if self.delete {
-            self.check_delete(path, cluster, findings);
+            check_cluster_can_be_deleted(&path.key("delete"), cluster, findings);
             cluster.record_deletion();
             return;
         }
@@ -157,7 +166,14 @@ impl RunStep for Capi {
         }
         let replicas = self.planned_replicas(cluster);
         self.check_replicas(replicas, path, findings);
-        if let Err(error) = self.plan_machines(replicas, cluster) {
+
+        let leaving = match &self.delete_machines {
+            Some(nodes) => {
+                check_deleted_nodes(nodes, &path.key("deleteMachines"), cluster, findings)
+            }
+            None => self.nodes_that_cluster_api_removes(replicas, cluster),
+        };
+        if let Err(error) = plan_machines(replicas, &leaving, cluster) {
             findings.report(&path.key("replicas"), error.to_string());
         }
     }
@@ -297,26 +313,27 @@ impl Capi {
         }
     }
 
-    /// For a step with `delete`: reports that there is no Cluster object to delete, and keys that contradict `delete`.
-    fn check_delete(&self, path: &KeyPath, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
-        if !cluster.is_managed_by_cluster_api() {
-            findings.report_with_help(
-                &path.key("delete"),
-                "there is no Cluster object at this point",
-                "remove this task",
-            );
-        }
+    /// Reports keys that ask for other Machines in a step that deletes the Cluster, or some of its Machines.
+    fn check_deletion_is_alone(&self, path: &KeyPath, findings: &mut Findings<'_>) {
+        let deletion_key = if self.delete {
+            "delete"
+        } else if self.delete_machines.is_some() {
+            "deleteMachines"
+        } else {
+            return;
+        };
 
         for (key, is_set) in [
             ("replicas", self.replicas.is_some()),
             ("rollout", self.rollout),
             ("kubernetes", self.kubernetes.is_some()),
             ("parallel", self.parallel),
+            ("deleteMachines", self.delete_machines.is_some()),
         ] {
-            if is_set {
+            if is_set && key != deletion_key {
                 findings.report(
                     &path.key(key),
-                    format!("`{key}` cannot be combined with `delete`"),
+                    format!("`{key}` cannot be combined with `{deletion_key}`"),
                 );
             }
         }
@@ -355,27 +372,23 @@ impl Capi {
         }
     }
 
-    /// Updates the planned `cluster` to what it is after this step: the oldest control planes leave, and new ones join until
-    /// there are `replicas`. In a rollout all old ones leave.
-    fn plan_machines(
+    /// All nodes in a rollout, and otherwise the oldest ones until only `replicas` are left.
+    fn nodes_that_cluster_api_removes(
         &self,
         replicas: u8,
-        cluster: &mut PlannedCluster,
-    ) -> Result<(), TopologyError> {
-        let existing_count = joined_count(cluster);
-        let staying_count = if self.replaces_all_machines() {
-            0
-        } else {
-            existing_count.min(replicas)
-        };
-        let joining_count = replicas - staying_count;
-        let leaving_count = existing_count - staying_count;
-
-        // The new control planes get nodes of their own, and do not take over those that leave.
-        let needed_count = existing_count.saturating_add(joining_count);
-        grow_control_planes(&mut cluster.topology, needed_count)?;
-        exchange_control_planes(cluster, leaving_count, joining_count);
-        Ok(())
+        cluster: &PlannedCluster,
+    ) -> BTreeSet<NumberedNode> {
+        if self.replaces_all_machines() {
+            return cluster.joined.clone();
+        }
+        let surplus = joined_count(cluster).saturating_sub(replicas);
+        // Under Cluster API only control planes join. `joined` is sorted by number, so the oldest come first.
+        cluster
+            .joined
+            .iter()
+            .take(surplus.into())
+            .copied()
+            .collect()
     }
 
     /// Tells Cluster API what the step asks for, by writing or deleting objects in the `management` cluster, in which
@@ -407,7 +420,10 @@ impl Capi {
             remediate_after: self.remediate_after.map(DurationSpec::duration),
         };
         let objects = cluster_objects(context, cluster, &settings, stop)?;
-        management.apply(&objects).await?;
+        management.apply_when_admitted(&objects, stop).await?;
+        if let Some(nodes) = &self.delete_machines {
+            delete_machines_of(nodes, cluster, management).await?;
+        }
 
         // Cluster API waits until the `JoinderCluster`, which stands for the network and the load balancer, is marked
         // as provisioned. Both exist already.
@@ -424,6 +440,20 @@ impl Capi {
         }
         let current_replicas = management.replicas().await;
         current_replicas.unwrap_or(context.topology.count_nodes(Role::ControlPlane))
+    }
+}
+
+fn check_cluster_can_be_deleted(
+    path: &KeyPath,
+    cluster: &PlannedCluster,
+    findings: &mut Findings<'_>,
+) {
+    if !cluster.is_managed_by_cluster_api() {
+        findings.report_with_help(
+            path,
+            "there is no Cluster object at this point",
+            "remove this task",
+        );
     }
 }
 
@@ -462,21 +492,24 @@ fn joined_count(cluster: &PlannedCluster) -> u8 {
     u8::try_from(cluster.joined.len()).unwrap_or(u8::MAX)
 }
 
-/// Updates the planned `cluster`: its oldest `leaving_count` nodes are removed, and `joining_count` control planes that had not joined
-/// yet now join.
-fn exchange_control_planes(cluster: &mut PlannedCluster, leaving_count: u8, joining_count: u8) {
+/// Updates the planned `cluster` to what it is after a step: the `leaving` nodes are removed, and new ones join until there are
+/// `replicas`.
+fn plan_machines(
+    replicas: u8,
+    leaving: &BTreeSet<NumberedNode>,
+    cluster: &mut PlannedCluster,
+) -> Result<(), TopologyError> {
+    let staying_count = cluster.joined.difference(leaving).count();
+    let joining_count = replicas.saturating_sub(u8::try_from(staying_count).unwrap_or(u8::MAX));
+    // The new control planes get nodes of their own, and do not take over those that leave.
+    let needed_count = joined_count(cluster).saturating_add(joining_count);
+    grow_control_planes(&mut cluster.topology, needed_count)?;
+
     let all_nodes = cluster.topology.numbered_nodes();
     let joining: Vec<NumberedNode> = all_nodes
         .difference(&cluster.joined)
         .filter(|node| node.role == Role::ControlPlane)
         .take(joining_count.into())
-        .copied()
-        .collect();
-    // Under Cluster API only control planes join. `joined` is sorted by number, so the oldest come first.
-    let leaving: Vec<NumberedNode> = cluster
-        .joined
-        .iter()
-        .take(leaving_count.into())
         .copied()
         .collect();
 
@@ -488,6 +521,7 @@ fn exchange_control_planes(cluster: &mut PlannedCluster, leaving_count: u8, join
     cluster.joined.extend(joining);
     // `tried_to_join` includes all nodes that have joined.
     cluster.tried_to_join.extend(&cluster.joined);
+    Ok(())
 }
 
 /// Lets the provider reconcile Cluster API's objects again and again, until nothing is left to do, a pass fails, `limit` has passed or

@@ -24,10 +24,11 @@ use joinder_model::state::Bus;
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::file::write_atomic;
 use joinder_system::stop::Stop;
-use joinder_system::wait::patience_factor;
+use joinder_system::wait::{WaitOptions, patience_factor, sample_until};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const MANAGERS_READY_TIMEOUT: Duration = Duration::from_mins(3);
+const WEBHOOK_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Nobody reads what kubeadm prints in the management node, unless it fails.
 const KUBEADM_LOG_LEVEL: u8 = 1;
 /// The role in the container's label, and the end of its name.
@@ -36,6 +37,7 @@ const MANAGEMENT_ROLE_LABEL: &str = "management";
 /// `$1`: the objects; `$2`: the kubeconfig.
 const APPLY: &str =
     r#"printf %s "$1" | kubectl --kubeconfig "$2" apply --server-side --force-conflicts -f -"#;
+const START_MANAGERS: &str = include_str!("shell/start_managers.bash");
 const CHECK_MANAGERS: &str = include_str!("shell/check_managers.sh");
 
 /// The kinds of objects that joinder reads.
@@ -161,12 +163,20 @@ impl ManagementCluster {
         };
 
         management.run_kubeadm_init(discarded_events, stop).await?;
-        let start_script = format!("{CLUSTER_API_HOME}/start");
-        management
-            .node()
-            .run(&["bash", &start_script], MANAGERS_READY_TIMEOUT)
-            .await?;
+        management.start_managers().await?;
         Ok(management)
+    }
+
+    async fn start_managers(&self) -> Result<()> {
+        // The word after the script becomes its `$0`.
+        let mut argv = vec!["bash", "-c", START_MANAGERS, "joinder", CLUSTER_API_HOME];
+        argv.extend(CLUSTER_API_MANAGERS.map(|manager| manager.name));
+
+        let error_prefix = "cannot start the managers of Cluster API: ";
+        self.node()
+            .run_with_error_prefix(&argv, error_prefix, MANAGERS_READY_TIMEOUT)
+            .await?;
+        Ok(())
     }
 
     /// Runs `kubeadm init` on the management node, without the add-ons CoreDNS and kube-proxy.
@@ -254,6 +264,28 @@ impl ManagementCluster {
         self.node()
             .run_script(APPLY, &[&json, path::ADMIN_CONF], COMMAND_TIMEOUT)
             .await?;
+        Ok(())
+    }
+
+    /// Applies objects that a manager's webhook has to admit. A fault may have killed or paused that manager, so this waits for it.
+    pub(super) async fn apply_when_admitted(&self, objects: &Value, stop: &Stop) -> Result<()> {
+        let wait_options = WaitOptions {
+            limit: MANAGERS_READY_TIMEOUT,
+            interval: WEBHOOK_RETRY_INTERVAL,
+            stop: stop.soft.clone(),
+        };
+        sample_until(
+            &wait_options,
+            async || self.apply(objects).await,
+            |result| !result.as_ref().is_err_and(is_webhook_unavailable),
+        )
+        .await
+    }
+
+    /// Deletes these Machines with one command, and does not wait until they are gone.
+    pub(super) async fn delete_machines(&self, names: &[&str]) -> Result<()> {
+        let args = [&["delete", "machines", "--wait=false"], names].concat();
+        self.kubectl(&args).await?;
         Ok(())
     }
 
@@ -364,6 +396,10 @@ fn decode_secret_value(secret: &str, encoded: &str) -> Result<String> {
         .decode(encoded.trim())
         .map_err(|error| StepError::Failed(format!("the secret {secret}: {error}")))?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+fn is_webhook_unavailable(error: &StepError) -> bool {
+    error.to_string().contains("failed calling webhook")
 }
 
 fn no_machine_error() -> StepError {

@@ -6,6 +6,7 @@
 
 mod capi_step;
 mod cloud_init;
+mod machine_deletion;
 mod management;
 mod new_version;
 mod objects;

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use semver::Version;
+
 use crate::step::upgrade::{Release, import_images_of_release};
-use crate::step::versions::parse_kubernetes_minor_or_report;
+use crate::step::versions::{is_older, parse_kubernetes_minor_or_report};
 use crate::step::{CaseContext, PlannedCluster, Result, StepError, UpgradeTarget};
 use joinder_cluster::node::Node;
 use joinder_model::workflow::{Findings, KeyPath};
@@ -36,6 +38,16 @@ pub(super) fn check_new_version(
         );
     }
 
+    // Without its patch number, a version is only known once the images are.
+    let is_exact = Version::parse(target.kubernetes.trim_start_matches('v')).is_ok();
+    let is_running = cluster
+        .control_plane_versions
+        .values()
+        .any(|running| running == target.kubernetes);
+    if is_exact && is_running {
+        findings.report(path, describe_same_version(target.kubernetes));
+    }
+
     let mut running_versions = cluster.control_plane_versions.values();
     if let Some(gap) =
         running_versions.find_map(|running| target.check_reachable_from(running).err())
@@ -56,10 +68,18 @@ pub(super) fn switch_to_version(
     let cluster = context.cluster()?;
     let release = Release::find(target, &context.images)?;
     if release.kubernetes == cluster.kubernetes {
-        return Err(StepError::Failed(format!(
-            "the cluster has {} already; to replace its Machines anyway, use `rollout`",
-            release.kubernetes
+        return Err(StepError::Failed(describe_same_version(
+            &release.kubernetes,
         )));
+    }
+    if let Some(new) = &release.etcd
+        && let Some(running) = &context.images.etcd
+        && is_older(new, running)
+    {
+        context.events.warn(format!(
+            "{} has etcd {new}, so the new Machines get an older etcd than {running}",
+            release.node_image
+        ));
     }
 
     let upgraded = cluster.after_upgrade(&[], &release.kubernetes, release.etcd.as_deref());
@@ -71,6 +91,10 @@ pub(super) fn switch_to_version(
         .insert(cluster.kubernetes.clone(), images.node.clone());
     release.record_in(images);
     Ok(())
+}
+
+fn describe_same_version(version: &str) -> String {
+    format!("the cluster has {version} already; to replace its Machines anyway, use `rollout`")
 }
 
 /// Gives a new node the images of the replaced releases, which it may be unable to pull. Cluster API does not upgrade CoreDNS, and

@@ -106,6 +106,15 @@ impl Objects {
             return Some("there is no KubeadmControlPlane".into());
         };
 
+        // A Machine counts as available for a moment after its deletion.
+        if let Some(machine) = self
+            .machines
+            .iter()
+            .find(|machine| is_being_deleted(machine))
+        {
+            return Some(format!("Machine {} is being deleted", object_name(machine)));
+        }
+
         let replicas = Replicas::of_control_plane(control_plane);
         // The counts can only be trusted once Cluster API has seen the latest change of the request.
         if is_status_current(control_plane)
@@ -461,7 +470,7 @@ impl<'a> Provider<'a> {
     }
 }
 
-fn object_name(object: &Value) -> &str {
+pub(super) fn object_name(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
@@ -478,9 +487,9 @@ fn needs_node(joinder_machine: &Value) -> bool {
     !is_being_deleted(joinder_machine) && assigned_node_name(joinder_machine).is_none()
 }
 
-/// The name of the node in a `JoinderMachine`'s `providerID`; `None` until it has got a node.
-fn assigned_node_name(joinder_machine: &Value) -> Option<&str> {
-    let provider_id = joinder_machine["spec"]["providerID"].as_str()?;
+/// The name of the node in the `providerID` of a Machine or `JoinderMachine`; `None` until it has got a node.
+pub(super) fn assigned_node_name(machine: &Value) -> Option<&str> {
+    let provider_id = machine["spec"]["providerID"].as_str()?;
     provider_id.strip_prefix(PROVIDER_ID_PREFIX)
 }
 
@@ -572,6 +581,14 @@ mod tests {
         upgraded.control_planes[0]["spec"]["version"] = json!("v1.37.0");
         upgraded.machines[0] = json!({"spec": {"version": "v1.37.0"}});
         assert!(upgraded.remaining_work().is_some());
+
+        let mut shrinking = objects(3, [3, 3, 3], 3);
+        shrinking.machines[1] =
+            json!({"metadata": {"name": "one-b", "deletionTimestamp": "2026-12-23T00:00:00Z"}});
+        assert_eq!(
+            shrinking.remaining_work().as_deref(),
+            Some("Machine one-b is being deleted")
+        );
 
         let mut outdated = objects(3, [3, 3, 3], 3);
         outdated.control_planes[0]["metadata"]["generation"] = json!(3);

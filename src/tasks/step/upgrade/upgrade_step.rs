@@ -15,7 +15,7 @@ use crate::fault::{EtcdMethod, StepActivity};
 use crate::step::describe::describe_expected_failure;
 use crate::step::etcd_image_tag::set_etcd_image_tag;
 use crate::step::versions::{
-    kubernetes_minor, parse_etcd_version_or_report, parse_kubernetes_minor_or_report,
+    is_older, kubernetes_minor, parse_etcd_version_or_report, parse_kubernetes_minor_or_report,
 };
 use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
@@ -551,12 +551,4 @@ async fn running_etcd_version(node: &Node, stop: &Stop) -> Result<String> {
         }
     });
     Ok(version.await?)
-}
-
-/// Whether `version` is older than `other`. False if one of them cannot be parsed.
-fn is_older(version: &str, other: &str) -> bool {
-    match (Version::parse(version), Version::parse(other)) {
-        (Ok(version), Ok(other)) => version < other,
-        _ => false,
-    }
 }

@@ -1,10 +1,11 @@
-#!/bin/bash
+# shellcheck shell=bash
 # Runs in the only node of a management cluster: registers what Cluster API's managers need, and starts them.
+# `$1`: the managers' folder; their names follow.
 set -euo pipefail
-cd "$(dirname "$0")"
+cd "$1"
+managers=("${@:2}")
 export KUBECONFIG=/etc/kubernetes/admin.conf
 pki=/etc/kubernetes/pki
-managers=(core bootstrap control-plane)
 
 # All objects have the newest version, so the conversion webhooks are not needed.
 for manager in "${managers[@]}"; do
@@ -27,9 +28,12 @@ ready() {
 # resync, whose default period is ten minutes.
 sync_period=1m
 
+# A manager that a fault kills or terminates starts again, as its pod would. One that crashes does not, so that the step reports it.
+restart=(--property='RestartForceExitStatus=SIGKILL SIGTERM 0' --property=RestartSec=1)
+
 port=9440
 for manager in "${managers[@]}"; do
-  systemd-run --quiet --unit="$manager" --property=StandardOutput="append:$PWD/log/$manager.log" \
+  systemd-run --quiet --unit="$manager" "${restart[@]}" --property=StandardOutput="append:$PWD/log/$manager.log" \
     --property=StandardError="append:$PWD/log/$manager.log" "$PWD/bin/$manager" --kubeconfig $KUBECONFIG \
     --webhook-cert-dir "$PWD/certs" --webhook-port $port --sync-period $sync_period \
     --health-addr 127.0.0.1:$((port + 1)) --diagnostics-address 127.0.0.1:$((port + 2)) --insecure-diagnostics
