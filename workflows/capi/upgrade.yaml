@@ -20,7 +20,7 @@ tasks:
   timeout: 10m
   capi: {replicas: 3, parallel: true}
 - name: upgrade
-  timeout: 20m
+  timeout: 12m
   capi: {kubernetes: "{{ .vars.to }}", maxSurge: "{{ .vars.maxSurge }}"}
   expect:
     members: {voters: 3, learners: 0, started: 3}

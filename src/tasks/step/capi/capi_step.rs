@@ -200,7 +200,7 @@ impl RunStep for Capi {
         let progress = reconcile_until_finished(&mut provider, limit, task.stop).await;
         management.save_logs(context).await;
 
-        check_finished(progress?, task.stop)?;
+        check_finished(progress?, &management, task.stop).await?;
         // Cluster API also has nothing left to do if somebody has deleted the cluster, which is no success.
         if !self.delete {
             check_cluster_object_exists(&management, &cluster.name).await?;
@@ -545,15 +545,21 @@ async fn reconcile_until_finished(
 }
 
 /// Fails if Cluster API still had work to do when the step was stopped or its time was up.
-fn check_finished(progress: Progress, stop: &Stop) -> Result<()> {
+async fn check_finished(
+    progress: Progress,
+    management: &ManagementCluster,
+    stop: &Stop,
+) -> Result<()> {
     let Progress::Pending { reason } = progress else {
         return Ok(());
     };
     if stop.soft.is_cancelled() {
         return Err(StepError::Stopped);
     }
+    let last_error = management.last_reconcile_error().await;
+    let last_error = prefixed_or_empty("; its manager has last logged: ", last_error.as_ref());
     Err(StepError::TimedOut(format!(
-        "Cluster API did not finish in time; last seen: {reason}"
+        "Cluster API did not finish in time; last seen: {reason}{last_error}"
     )))
 }
 

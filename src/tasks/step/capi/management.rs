@@ -19,7 +19,7 @@ use joinder_cluster::kubeadm::version_rules::VersionRules;
 use joinder_cluster::kubeadm::{FailureInspector, Kubeadm};
 use joinder_cluster::node::{FileOverrides, Node, NodeError, path};
 use joinder_cluster::{ApiError, Cluster, ClusterImages, CreateOptions, KubeadmSettings};
-use joinder_containers::image::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS};
+use joinder_containers::image::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS, CONTROL_PLANE_MANAGER};
 use joinder_model::state::Bus;
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::file::write_atomic;
@@ -38,6 +38,7 @@ const MANAGEMENT_ROLE_LABEL: &str = "management";
 const APPLY: &str =
     r#"printf %s "$1" | kubectl --kubeconfig "$2" apply --server-side --force-conflicts -f -"#;
 const START_MANAGERS: &str = include_str!("shell/start_managers.bash");
+const LAST_RECONCILE_ERROR: &str = include_str!("shell/last_reconcile_error.sh");
 const CHECK_MANAGERS: &str = include_str!("shell/check_managers.sh");
 
 /// The kinds of objects that joinder reads.
@@ -339,6 +340,19 @@ impl ManagementCluster {
             .run_script(CHECK_MANAGERS, &args, COMMAND_TIMEOUT)
             .await?;
         Ok(())
+    }
+
+    /// The error with which the control plane manager has last failed to reconcile, if that is among the last lines of its log.
+    pub(super) async fn last_reconcile_error(&self) -> Option<String> {
+        let log = format!("{CLUSTER_API_HOME}/log/{CONTROL_PLANE_MANAGER}.log");
+        let output = self
+            .node()
+            .run_script(LAST_RECONCILE_ERROR, &[&log], COMMAND_TIMEOUT)
+            .await
+            .ok()?;
+
+        let error = output.trim();
+        (!error.is_empty()).then(|| self.cluster.redactor().redact(error))
     }
 
     pub(super) async fn list(&self, kind: ObjectKind) -> Result<Vec<Value>, ListError> {
