@@ -1,8 +1,12 @@
 //! Cluster API's `KubeadmControlPlane`, and the network of its `Cluster`, as kubeadm's documents.
 
+use std::net::IpAddr;
+
 use serde_json::json;
 
-use super::document::{Document, ENDPOINT, KUBERNETES_VERSION, NODE_NAME_POINTER};
+use super::document::{
+    Document, ENDPOINT, JOIN_ADDRESS_POINTER, KUBERNETES_VERSION, NODE_NAME_POINTER,
+};
 use super::hidden_mistakes::is_dns_name;
 use super::kubeadm_shapes;
 use super::shape::Shape;
@@ -99,7 +103,7 @@ pub(super) fn read_cluster_api(
         documents.push(cluster_setting(KUBERNETES_VERSION, version, source));
     }
 
-    warn_of_shared_node_name(&documents, reader);
+    warn_of_shared_identity(&documents, reader);
 
     let cluster = ClusterSpec {
         control_planes: read_replicas(spec, reader).or_else(|| read_replicas(sized_part?, reader)),
@@ -124,7 +128,7 @@ fn warn_of_class_patches(roots: &[YamlNode], reader: &mut Reader) {
     }
 }
 
-fn warn_of_shared_node_name(documents: &[Document], reader: &mut Reader) {
+fn warn_of_shared_identity(documents: &[Document], reader: &mut Reader) {
     for join in documents
         .iter()
         .filter(|document| document.kind == JOIN_CONFIGURATION)
@@ -137,6 +141,16 @@ fn warn_of_shared_node_name(documents: &[Document], reader: &mut Reader) {
                 "all joining nodes have the name {name}, so kubeadm refuses the second one; use a template of cloud-init, or remove it"
             );
             reader.warn_of_refusal(join.position(NODE_NAME_POINTER), message);
+        }
+
+        let address = join
+            .text(JOIN_ADDRESS_POINTER)
+            .and_then(|text| text.parse::<IpAddr>().ok());
+        if let Some(address) = address.filter(|address| !address.is_unspecified()) {
+            let message = format!(
+                "all joining nodes advertise {address}, so etcd refuses the second one; use a template of cloud-init, or remove it"
+            );
+            reader.warn_of_refusal(join.position(JOIN_ADDRESS_POINTER), message);
         }
     }
 }

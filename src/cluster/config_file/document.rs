@@ -33,6 +33,7 @@ pub(super) const JOIN_TOKENS: [&str; 2] = [
 ];
 pub(super) const ADMISSION_PLUGINS_FLAG: &str = "enable-admission-plugins";
 pub(super) const KUBELET_FLAGS: &str = "/nodeRegistration/kubeletExtraArgs";
+pub(super) const JOIN_ADDRESS_POINTER: &str = "/controlPlane/localAPIEndpoint/advertiseAddress";
 pub(super) const NODE_NAME_POINTER: &str = "/nodeRegistration/name";
 pub(super) const NODE_NAME_FLAG: &str = "hostname-override";
 pub(super) const NODE_ADDRESS_FLAG: &str = "node-ip";
@@ -134,7 +135,7 @@ impl Document {
     /// Where an `InitConfiguration` or a `JoinConfiguration` has the address of the node's API server.
     pub(super) fn advertise_address_pointer(&self) -> &'static str {
         if self.kind == JOIN_CONFIGURATION {
-            "/controlPlane/localAPIEndpoint/advertiseAddress"
+            JOIN_ADDRESS_POINTER
         } else {
             "/localAPIEndpoint/advertiseAddress"
         }

@@ -144,10 +144,13 @@ fn belongs_to_map(line: &str, key_indentation: usize) -> bool {
 }
 
 fn begins_with_key(text: &str) -> bool {
-    let Some((key, _value)) = text.split_once(':') else {
+    let Some((key, value)) = text.split_once(':') else {
         return false;
     };
-    !OUTPUT_HEADINGS.contains(&key)
+    // As in the prompts `cp1:~# ` and `cp1:/etc $ `.
+    let is_host_in_prompt = value.starts_with(['~', '/']);
+    !is_host_in_prompt
+        && !OUTPUT_HEADINGS.contains(&key)
         && key.starts_with(char::is_alphabetic)
         && key.chars().all(|c| c.is_ascii_alphanumeric())
 }

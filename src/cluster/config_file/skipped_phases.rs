@@ -7,6 +7,7 @@ use super::value_rule::is_placeholder;
 use super::yaml_to_json::Reader;
 use crate::kubeadm::overrides::{INIT_CONFIGURATION, JOIN_CONFIGURATION};
 use joinder_model::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
+use joinder_model::workflow::closest_name;
 
 /// Each phase that a known version has, with its subphases.
 type Phases = &'static [(&'static str, &'static str)];
@@ -81,13 +82,30 @@ pub(super) fn warn_of_unknown_phases(documents: &[Document], reader: &mut Reader
                 && let Some(subject) = name_kubeadm_without(name, phases, minor)
             {
                 let position = document.position(&format!("/skipPhases/{index}"));
+                let suggestion = suggest_phase(name, phases).unwrap_or_default();
                 reader.warn_of_refusal(
                     position,
-                    format!("{subject} has no phase `{name}`, and refuses to skip it"),
+                    format!("{subject} has no phase `{name}`, and refuses to skip it{suggestion}"),
                 );
             }
         }
     }
+}
+
+/// The end of a sentence that names the most similar phase. A phase that only other versions have is not misspelt.
+fn suggest_phase(name: &str, phases: Phases) -> Option<String> {
+    let mut known = Vec::new();
+    for (parent, children) in phases {
+        known.push((*parent).to_owned());
+        known.extend(
+            children
+                .split_whitespace()
+                .map(|child| format!("{parent}/{child}")),
+        );
+    }
+
+    let closest = closest_name(name, known.iter().map(String::as_str))?;
+    (closest != name).then(|| format!("; did you mean `{closest}`?"))
 }
 
 /// `None` if the kubeadm of this minor version may have the phase.

@@ -38,6 +38,21 @@ fn all_faults_mut(tasks: &mut [Task]) -> Vec<&mut Fault> {
     faults
 }
 
+/// `--patience` can still make the task's time long enough, so this is no error.
+pub(super) fn warn_of_late_triggers(task: &Task, path: &KeyPath, findings: &mut Findings<'_>) {
+    for (index, fault) in task.faults.iter().enumerate() {
+        if let Some(TriggerCause::After(delay)) = fault.on.cause
+            && delay >= task.timeout
+        {
+            let message = format!(
+                "fault {:?} is triggered after {delay}, but the task's timeout ends it after {}; give the task a longer `timeout`",
+                fault.id, task.timeout
+            );
+            findings.warn(&path.key("faults").index(index).key("on"), message);
+        }
+    }
+}
+
 pub(super) fn warn_of_unknown_phases(
     task: &Task,
     topology: &Topology,

@@ -65,6 +65,7 @@ impl TaskChecker<'_> {
         external_etcd::check_task(task, &self.cluster.topology, path, findings);
         self.track_unhealed_faults(&task.step, &step_path, findings);
         self.check_faults(task, nodes_before, had_management_cluster, path, findings);
+        faults::warn_of_late_triggers(task, path, findings);
         faults::warn_of_unknown_phases(task, &self.cluster.topology, path, findings);
         self.check_expectations(task, &path.key("expect"), findings);
     }
