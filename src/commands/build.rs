@@ -32,10 +32,7 @@ const EXAMPLES: [&str; 11] = [
 fn main() -> io::Result<()> {
     packer::pack_file(SCHEMA, Path::new(SCHEMA))?;
     packer::pack_file("recovery", Path::new("docs/guides/recovery.md"))?;
-    packer::pack_file(
-        "etcd-rollback",
-        Path::new("docs/findings/kubeadm-etcd-rollback.md"),
-    )?;
+    packer::pack_file("etcd-rollback", Path::new("docs/guides/etcd-rollback.md"))?;
     pack_examples()?;
 
     let target = env::var("TARGET").unwrap_or_default();

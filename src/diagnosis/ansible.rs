@@ -1,9 +1,11 @@
-//! Decodes the results that Ansible prints as JSON, in one line or indented, back into the output of their commands.
+//! Decodes the results that Ansible prints as JSON or as YAML back into the output of their commands.
 
 use serde_json::{Map, Value};
 
 /// Precedes a result, as in `fatal: [cp2]: FAILED! => {`.
 pub(super) const RESULT_START: &str = " => {";
+/// These end the heading of a result in any format, as in `fatal: [cp2]: FAILED! => changed=true`.
+const HEADING_ENDS: [&str; 3] = ["! =>", "] =>", ") =>"];
 /// Precedes the results of a task, by host, in the output of the callback `json`.
 const HOSTS_START: &str = "\"hosts\": {";
 const MAX_RESULT_BYTES: usize = 8 << 20;
@@ -32,7 +34,8 @@ impl AnsibleDecoder {
         line_number: usize,
         on_line: &mut impl FnMut(&str, usize),
     ) {
-        let begins_result = line.contains(RESULT_START) || line.trim() == HOSTS_START;
+        let begins_result =
+            line.contains(RESULT_START) || is_heading_of_yaml(line) || line.trim() == HOSTS_START;
         if begins_result || self.pending.len() > MAX_RESULT_BYTES {
             self.finish(on_line);
         }
@@ -47,7 +50,8 @@ impl AnsibleDecoder {
     /// Passes on the pending result, and the lines that have followed it.
     pub(super) fn finish(&mut self, on_line: &mut impl FnMut(&str, usize)) {
         let pending = std::mem::take(&mut self.pending);
-        let (decoded, length) = decode_result(&pending)
+        let (decoded, length) = decode_yaml_result(&pending)
+            .or_else(|| decode_result(&pending))
             .or_else(|| decode_hosts(&pending))
             .unwrap_or_default();
         for line in decoded.lines() {
@@ -71,6 +75,32 @@ fn decode_result(text: &str) -> Option<(String, usize)> {
     let mut output = format!("{heading}\n\n");
     write_texts(&result, &mut output);
     Some((output, heading.len() + values.byte_offset()))
+}
+
+fn is_heading_of_yaml(line: &str) -> bool {
+    let heading = line.trim_end();
+    let heading = heading
+        .strip_suffix(" changed=true")
+        .or_else(|| heading.strip_suffix(" changed=false"))
+        .unwrap_or(heading);
+    HEADING_ENDS.iter().any(|end| heading.ends_with(end))
+}
+
+/// The same for a result in YAML, which is indented below its heading.
+fn decode_yaml_result(text: &str) -> Option<(String, usize)> {
+    let (heading, rest) = text
+        .split_once('\n')
+        .filter(|(line, _)| is_heading_of_yaml(line))?;
+    let indent = |line: &str| line.len() - line.trim_start_matches(' ').len();
+    let yaml: String = rest
+        .split_inclusive('\n')
+        .take_while(|line| line.trim().is_empty() || indent(line) > indent(heading))
+        .collect();
+    let result: Map<String, Value> = serde_saphyr::from_str(&yaml).ok()?;
+
+    let mut output = format!("{heading}\n\n");
+    write_result(&result, &mut output);
+    Some((output, text.len() - rest.len() + yaml.len()))
 }
 
 /// The same for the results of all hosts, each with the heading that Ansible prints by default.

@@ -32,6 +32,7 @@ impl Diagnosis {
             ));
         }
         rows.extend(self.describe_finding(max_candidates));
+        rows.push(self.list_known_bugs());
         rows.push(Row::new("warning", self.warning.clone()));
         if self.causes().is_empty() && self.clean_up.iter().any(|step| !step.commands.is_empty()) {
             rows.push(Row::new(
@@ -56,6 +57,10 @@ impl Diagnosis {
             Finding::UnknownError { evidence, .. } if evidence.is_empty() => {
                 vec![Row::new("unknown", ["a join has not finished, and the node does not show why; add kubeadm's output".to_owned()])]
             }
+            Finding::UnknownError { evidence, .. } if !self.known_bugs.is_empty() => vec![
+                Row::new("undecided", ["joinder knows no cause for this error, except for bugs that have it too".to_owned()]),
+                Row::new("evidence", evidence.clone()),
+            ],
             Finding::UnknownError {
                 evidence,
                 is_from_kubeadm,
@@ -86,7 +91,8 @@ impl Diagnosis {
                     )],
                 )]
             }
-            Finding::NoFailure { part_of, harmless, .. } if !part_of.is_empty() && harmless.is_empty() => vec![
+            Finding::NoFailure { part_of, harmless, unfinished: None, .. }
+                if harmless.is_empty() && !(part_of.is_empty() && self.known_bugs.is_empty()) => vec![
                 Row::new("undecided", ["this is only a part of a message; give the whole line, or all of the output".to_owned()]),
                 Row::new("part of", part_of.clone()),
             ],
@@ -107,6 +113,23 @@ impl Diagnosis {
                 ),
             ],
         }
+    }
+
+    /// Next to a cause or its candidates, there is only room for the names.
+    fn list_known_bugs(&self) -> Row {
+        let bugs = self.known_bugs.iter();
+        let has_repair = matches!(self.finding, Finding::Proven { .. } | Finding::Undecided(_));
+        if has_repair && !self.known_bugs.is_empty() {
+            let names: Vec<String> = bugs.map(|bug| format!("bugs/{}", bug.name)).collect();
+            return Row::new(
+                "bugs",
+                [format!("also the message of {}", names.join(", "))],
+            );
+        }
+        Row::new(
+            "bugs",
+            bugs.map(|bug| format!("bugs/{}: {}", bug.name, bug.workaround)),
+        )
     }
 
     fn describe_no_failure(&self, has_kubeadm_succeeded: bool) -> &'static str {

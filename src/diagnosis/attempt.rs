@@ -152,6 +152,16 @@ impl Attempt {
             && earlier.failed_in != Some(Phase::Preflight)
     }
 
+    /// Whether its preflight checks have refused what the node had before.
+    pub(super) fn has_met_leftovers(&self) -> bool {
+        self.facts.contains(&FactKind::UsedBefore) && self.failed_in == Some(Phase::Preflight)
+    }
+
+    /// Whether a join has got the cluster's CA and configuration through the endpoint.
+    pub(super) fn has_passed_discovery(&self) -> bool {
+        self.command == Some(Command::Join) && self.last_phase() > Some(Phase::Preflight)
+    }
+
     /// kubeadm never announces a worker, but only a worker goes from reading the configuration straight to the kubelet.
     pub(super) fn is_join_of_worker(&self) -> bool {
         let has_skipped_control_plane = self.facts.contains(&FactKind::ConfigurationRead)

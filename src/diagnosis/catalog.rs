@@ -41,9 +41,20 @@ pub(super) struct Catalog {
     pub(super) harmless: Vec<HarmlessMessage>,
     /// If the input has signs of several, the first one counts.
     pub(super) foreign_setups: Vec<ForeignSetup>,
+    #[serde(skip)]
+    pub(super) known_bugs: Vec<KnownBug>,
     /// The most frequent first.
     #[serde(skip)]
     pub(super) causes: Vec<Cause>,
+}
+
+/// A workflow in `workflows/bugs`. Its message proves nothing, because other causes have it too.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct KnownBug {
+    pub(super) name: String,
+    pub(super) messages: Patterns,
+    pub(super) workaround: String,
 }
 
 /// How a component says that it gives up, and that it works after all.
@@ -228,7 +239,11 @@ pub(super) enum Removal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum StoppedComponent {
-    /// And with it the API server.
+    /// With it, a join does not get past its first requests to the endpoint.
+    Discovery,
+    /// And with it etcd and the API server.
+    Pods,
+    /// And with it all pods.
     Kubelet,
     ApiServer,
 }
@@ -344,6 +359,7 @@ impl Catalog {
             .find(|file| file.name == SYMPTOMS_FILE)
             .expect("causes/ has a file of symptoms");
         let mut catalog: Self = parse(SYMPTOMS_FILE, &symptoms_file.text);
+        catalog.known_bugs = parse("known_bugs", include_str!("known_bugs.yaml"));
 
         for file in files.iter().filter(|file| file.name != SYMPTOMS_FILE) {
             let mut cause: Cause = parse(&file.name, &file.text);
@@ -412,6 +428,7 @@ impl Catalog {
     fn clue_lists(&self) -> Vec<&Patterns> {
         let mut lists = vec![&self.unstarted_member, &self.silent_member, &self.addresses];
         lists.extend(self.foreign_setups.iter().map(|setup| &setup.messages));
+        lists.extend(self.known_bugs.iter().map(|bug| &bug.messages));
         for harmless in &self.harmless {
             lists.push(&harmless.message);
         }

@@ -1,234 +1,392 @@
 //! The one planner of steps that destroy something, for the situations in `situation.rs`.
 //!
-//! `workflows/repairs` execute the printed commands.
+//! A step may be pasted long after it was planned. So each machine gets one block, which checks the live node and cluster first, and keeps
+//! the data and the keys. `workflows/repairs` execute the printed blocks.
+
+use std::net::{IpAddr, SocketAddr};
 
 use super::catalog::Removal;
 use super::instruction::Instruction;
 use super::join_state::may_be_on_node;
+use super::shell_block::ShellBlock;
 use super::situation::{Grounds, Refusal, Situation};
 use joinder_model::event::Member;
 use joinder_model::event::failure::{ConnectionResult, Listener};
 use joinder_model::event::node_snapshot::{Installation, NodeSnapshot, ProbedMember, Setup};
-use joinder_model::event::upstream::etcd::quorum;
 use joinder_system::shell::quoted;
 
 pub(super) const DEFAULT_PKI_DIR: &str = "/etc/kubernetes/pki";
-const KUBECTL: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf";
+const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
+const ETCD_CLIENT_PORT: u16 = 2379;
+const WORKING_NODE: &str = "a working control-plane node";
 
-/// Returns the steps after which the node can join again.
+/// Returns the steps after which the node can join, or be initialized, again.
 pub(super) fn plan_clean_up(grounds: Grounds<'_>) -> Result<Vec<Instruction>, Refusal> {
     let situation = grounds.find_situation()?;
-    let Grounds {
-        snapshot,
-        others,
-        removals,
-        ..
-    } = grounds;
+    let snapshot = grounds.snapshot;
     if let Situation::OldDataBeforeJoin(data_dir) = situation {
         return Ok(vec![move_old_data(snapshot, data_dir)]);
     }
 
-    let installation = snapshot.installation.as_ref().ok_or(Refusal::FactsUnread)?;
     let planner = Planner {
         snapshot,
-        installation,
-        others,
+        installation: snapshot.installation.as_ref().ok_or(Refusal::FactsUnread)?,
+        others: grounds.others,
+        removals: grounds.removals,
     };
-    planner.check_etcd_is_spared()?;
-
-    // The members go first: workflows/bugs/reset-takes-quorum.yaml shows why.
-    let mut steps = Vec::new();
-    for probed in snapshot.members() {
-        if let Some(introduction) = planner.introduce_removal(probed, removals) {
-            steps.push(planner.remove_member(probed, &introduction)?);
-        }
+    planner.check_etcd_is_kubeadms()?;
+    if situation == Situation::FailedInit {
+        return Ok(vec![planner.reset_after_init()]);
     }
-    steps.extend(planner.delete_node_object());
-    steps.push(planner.reset(!steps.is_empty()));
+
+    let mut steps = Vec::from_iter(planner.ask_for_second_opinion());
+    steps.extend(planner.undo_join()?);
     if situation == Situation::StoppedByOwnName && !planner.is_name_shared() {
         steps.push(planner.delete_node_object_once_not_ready());
     }
     Ok(steps)
 }
 
+/// A block that only runs on the inspected node, and not while kubeadm does.
+fn block_for_node(snapshot: &NodeSnapshot) -> ShellBlock {
+    let host = quoted(&snapshot.node);
+    let mut block = ShellBlock::new();
+    block.add_line(format!(
+        "[ \"$(uname -n)\" = {host} ] || stop this is not {host}"
+    ));
+    block.add_part("check-no-kubeadm");
+    block
+}
+
 fn move_old_data(snapshot: &NodeSnapshot, data_dir: &str) -> Instruction {
+    let mut block = block_for_node(snapshot);
+    block.set(&[("data", data_dir)]);
+    block.add_parts(&["check-no-etcd-manifest", "check-etcd-stopped"]);
+    block.add_line(format!(
+        "mv {data_dir}/member \"$(mktemp -d {data_dir}-old-XXXX)\""
+    ));
+
     let text = format!(
-        "no etcd on {} uses {data_dir}. If it has a directory `member`, put that aside:",
+        "no etcd on {} uses {data_dir}. If it has a directory `member`, move that to {data_dir}-old-…, which then holds secrets. As root:",
         snapshot.node
     );
-    Instruction::new(text).with_command(format!(
-        "mv {data_dir}/member \"$(mktemp -d {data_dir}-old-XXXX)\""
-    ))
+    Instruction::new(text).with_command(block.to_string())
+}
+
+/// A block, and what it does in words.
+struct Work {
+    block: ShellBlock,
+    actions: Vec<String>,
+}
+
+impl Work {
+    fn new(block: ShellBlock) -> Self {
+        Self {
+            block,
+            actions: Vec::new(),
+        }
+    }
+
+    fn into_instruction(self, machine: &str) -> Instruction {
+        let actions = self.actions.join("; ");
+        Instruction::new(format!(
+            "{actions}. Paste this as root on {machine}; it stops if a check fails:"
+        ))
+        .with_command(self.block.to_string())
+    }
 }
 
 struct Planner<'a> {
     snapshot: &'a NodeSnapshot,
     installation: &'a Installation,
     others: &'a [NodeSnapshot],
+    removals: &'a [Removal],
 }
 
 impl<'a> Planner<'a> {
-    fn voters(&self) -> impl Iterator<Item = &'a ProbedMember> {
-        self.snapshot
-            .members()
-            .iter()
-            .filter(|probed| !probed.member.is_learner)
+    fn reset_after_init(&self) -> Instruction {
+        let mut work = self.begin_work_on_node();
+        work.block.add_part("check-own-node-not-ready");
+        self.add_reset(&mut work);
+        work.into_instruction(&self.snapshot.node)
     }
 
-    fn other_voters(&self) -> impl Iterator<Item = &'a ProbedMember> {
-        self.voters()
-            .filter(|voter| !self.snapshot.is_own(&voter.member))
-    }
+    /// The members go first: workflows/bugs/reset-takes-quorum.yaml shows why.
+    fn undo_join(&self) -> Result<Vec<Instruction>, Refusal> {
+        self.check_own_member_is_known()?;
 
-    fn has_voter(&self) -> bool {
-        self.snapshot
-            .own_member()
-            .is_some_and(|member| !member.is_learner)
-    }
-
-    /// How the other nodes have found a member.
-    fn other_probes_of(&self, member: &Member) -> impl Iterator<Item = &'a ProbedMember> {
-        let id = member.id;
-        let probes = self.others.iter().flat_map(NodeSnapshot::members);
-        probes.filter(move |probed| probed.member.id == id)
-    }
-
-    fn is_healthy_for_all(&self, probed: &ProbedMember) -> bool {
-        probed.is_healthy()
-            && self
-                .other_probes_of(&probed.member)
-                .all(ProbedMember::is_healthy)
-    }
-
-    /// Whether nothing listens for the member as far as any node knows, and no inspected node has it.
-    fn is_gone_for_all(&self, probed: &ProbedMember) -> bool {
-        let is_silent = |probed: &ProbedMember| {
-            probed.status.is_err()
-                && ![probed.client_port, probed.peer_port].contains(&ConnectionResult::Open)
-        };
-        is_silent(probed)
-            && self.other_probes_of(&probed.member).all(is_silent)
-            && !self.others.iter().any(|other| other.is_own(&probed.member))
-    }
-
-    fn has_quorum(&self, voters: impl Iterator<Item = &'a ProbedMember>) -> bool {
-        let voters: Vec<&ProbedMember> = voters.collect();
-        voters
-            .iter()
-            .filter(|voter| self.is_healthy_for_all(voter))
-            .count()
-            >= quorum(voters.len())
-    }
-
-    fn check_etcd_is_spared(&self) -> Result<(), Refusal> {
-        let Self {
-            snapshot,
-            installation,
-            ..
-        } = self;
-        let is_stacked = snapshot.has_api_server && !installation.uses_external_etcd;
-        if installation.has_dependent_etcd || (self.has_voter() && !is_stacked) {
-            return Err(Refusal::ForeignEtcd);
+        let mut steps = Vec::new();
+        let mut on_node = self.begin_work_on_node();
+        let can_run_kubectl =
+            self.snapshot.has_api_server && self.snapshot.facts.reaches(None, Listener::ApiServer);
+        let drains_itself = can_run_kubectl && self.installation.has_been_admitted;
+        if !drains_itself && !self.is_name_shared() {
+            on_node.block.add_part("check-own-node-not-ready");
         }
 
-        // kubeadm configures the kubelet before it adds a member.
-        let may_have_member =
-            snapshot.etcd.is_some() || (is_stacked && snapshot.setup != Setup::NotConfigured);
-        if !may_have_member {
+        if can_run_kubectl {
+            self.add_changes_to_cluster(&mut on_node)?;
+        } else {
+            steps.extend(self.change_cluster_from_other_node()?);
+        }
+
+        let has_removed_own_member = can_run_kubectl && self.snapshot.own_member().is_some();
+        if self.snapshot.etcd.is_some() && !has_removed_own_member {
+            self.add_check_that_member_is_gone(&mut on_node.block)?;
+        }
+        self.add_reset(&mut on_node);
+        steps.push(on_node.into_instruction(&self.snapshot.node));
+        Ok(steps)
+    }
+
+    /// Begins with the checks that the node has got no further since it was inspected.
+    fn begin_work_on_node(&self) -> Work {
+        let mut block = block_for_node(self.snapshot);
+        if !self.installation.has_been_admitted {
+            block.add_part("check-not-admitted");
+        }
+        if self.snapshot.etcd.is_none() {
+            block.add_part("check-no-etcd-manifest");
+        }
+        self.set_variables(&mut block);
+        Work::new(block)
+    }
+
+    fn set_variables(&self, block: &mut ShellBlock) {
+        block.set(&[
+            ("node", &self.installation.node_name),
+            ("pki", &self.installation.pki_dir),
+        ]);
+    }
+
+    /// `None` if the cluster has nothing of the node.
+    fn change_cluster_from_other_node(&self) -> Result<Option<Instruction>, Refusal> {
+        let mut work = Work::new(ShellBlock::new());
+        self.set_variables(&mut work.block);
+        if self.has_own_voter() && !self.is_name_shared() {
+            work.block.add_part("check-node-not-ready");
+        }
+        self.add_changes_to_cluster(&mut work)?;
+
+        let has_changes = !work.actions.is_empty();
+        Ok(has_changes.then(|| work.into_instruction(WORKING_NODE)))
+    }
+
+    /// Removes the members that are in the way, and the Node.
+    fn add_changes_to_cluster(&self, work: &mut Work) -> Result<(), Refusal> {
+        let mut removed: Vec<&ProbedMember> = self.snapshot.members().iter().collect();
+        removed.retain(|probed| self.is_removed(probed));
+        let deletes_node = self.installation.has_been_admitted && !self.is_name_shared();
+        if removed.is_empty() && !deletes_node {
             return Ok(());
         }
-        if snapshot.members().is_empty() {
-            return Err(Refusal::MembersUnread);
+
+        work.block
+            .add_line(format!("export KUBECONFIG={ADMIN_CONF}"));
+        if !removed.is_empty() {
+            // The etcdctl in the pod of a healthy member saves installing it.
+            let pod = format!("etcd-{}", self.find_healthy_peer()?.name);
+            work.block.set(&[("pod", &pod)]);
+            work.block.add_part("define-etcdctl");
         }
-        if snapshot.etcd.is_some()
-            && self
-                .other_voters()
-                .any(|voter| may_be_on_node(voter, snapshot))
-        {
-            return Err(Refusal::OwnMemberUnclear);
+        for probed in removed {
+            self.add_removal(&probed.member, work);
         }
-        if !self.has_quorum(self.voters()) || !self.has_quorum(self.other_voters()) {
-            return Err(Refusal::QuorumAtRisk);
+        if deletes_node {
+            work.block.add_part("delete-node");
+            work.actions.push(format!(
+                "drain and delete the Node {}",
+                self.installation.node_name
+            ));
         }
         Ok(())
     }
 
-    /// Returns `None` for a member that stays. Whether another machine comes back, only the reader knows.
-    fn introduce_removal(&self, probed: &ProbedMember, removals: &[Removal]) -> Option<String> {
-        let member = &probed.member;
+    /// Removes a member if it is still what the facts show, and the other voters have a quorum.
+    fn add_removal(&self, member: &Member, work: &mut Work) {
+        let is_own = self.snapshot.is_own(member);
+        let (role, role_check) = if member.is_learner {
+            ("learner", "check-learner")
+        } else {
+            ("voter", "check-voter")
+        };
+
+        let block = &mut work.block;
+        block.set(&[("id", &member.id.to_string())]);
+        block.add_parts(&["read-members", role_check, "check-quorum"]);
+        // The node's own member starts as soon as the cause is corrected, which is no reason to keep it.
+        if !is_own && !member.has_started() {
+            block.add_part("check-unstarted");
+        } else if !is_own && !member.is_learner {
+            block.add_part("check-unhealthy");
+        }
+        block.add_line(format!("etcdctl member remove {}", member.id));
+
         let url = member.peer_urls.join(", ");
-        if self.snapshot.is_own(member) {
-            let role = if member.is_learner {
-                "learner"
-            } else {
-                "voter"
-            };
-            Some(format!(
-                "remove the {role} of {} from etcd",
-                self.snapshot.node
-            ))
-        } else if !self.is_gone_for_all(probed) {
-            None
-        } else if member.is_learner && removals.contains(&Removal::AbandonedLearner) {
-            Some(format!(
-                "unless kubeadm still runs on the machine of {url}, remove its learner"
-            ))
-        } else if !member.is_learner && removals.contains(&Removal::DeadVoter) {
-            Some(format!(
-                "only if the machine or the data of {url} is gone for good, remove its voter"
-            ))
+        work.actions.push(if is_own {
+            format!("remove the {role} of {} from etcd", self.snapshot.node)
+        } else if member.is_learner {
+            format!("unless kubeadm still runs on the machine of {url}, remove its learner")
         } else {
-            None
+            format!("only if the machine or the data of {url} is gone for good, remove its voter")
+        });
+    }
+
+    fn add_check_that_member_is_gone(&self, block: &mut ShellBlock) -> Result<(), Refusal> {
+        let peer = self.find_healthy_peer()?;
+        let peer_url = match peer.peer_addresses().next() {
+            Some(address) => format!("https://{}", SocketAddr::new(address, ETCD_CLIENT_PORT)),
+            None => format!("https://{}:{ETCD_CLIENT_PORT}", peer.name),
+        };
+        let own_host = self.find_own_host().ok_or(Refusal::OwnMemberUnclear)?;
+
+        block.set(&[("peer", &peer_url), ("address", &own_host)]);
+        block.add_part("check-member-gone");
+        Ok(())
+    }
+
+    /// The host in the peer URL that the node's member has, or would get.
+    fn find_own_host(&self) -> Option<String> {
+        let own_member = self.snapshot.own_member();
+        if let Some(url) = own_member.and_then(|member| member.peer_urls.first()) {
+            let (host, _port) = url.split_once("//")?.1.rsplit_once(':')?;
+            return Some(host.to_owned());
         }
-    }
-
-    /// Uses the etcdctl in the pod of a healthy member, so that neither it nor crictl must be installed.
-    fn remove_member(
-        &self,
-        probed: &ProbedMember,
-        introduction: &str,
-    ) -> Result<Instruction, Refusal> {
-        let helper = self
-            .other_voters()
-            .find(|voter| self.is_healthy_for_all(voter));
-        let helper = &helper
-            .filter(|_| self.has_quorum(self.voters()))
-            .ok_or(Refusal::QuorumAtRisk)?
-            .member
-            .name;
-
-        let pod = quoted(&format!("etcd-{helper}"));
-        let pki = quoted(&format!("{}/etcd", self.installation.pki_dir));
-        let command = format!(
-            "{KUBECTL} -n kube-system exec {pod} -- etcdctl --cacert {pki}/ca.crt --cert {pki}/server.crt --key {pki}/server.key member remove {}",
-            probed.member.id
-        );
-        Ok(
-            Instruction::new(format!("{introduction}. On {}:", self.place_for_kubectl()))
-                .with_command(command),
-        )
-    }
-
-    fn place_for_kubectl(&self) -> &str {
-        if self.snapshot.facts.reaches(None, Listener::ApiServer) {
-            &self.snapshot.node
-        } else {
-            "a working control-plane node"
-        }
-    }
-
-    /// A voter's kubelet registers as soon as the cause is corrected, and a Ready Node would stop the next join.
-    fn delete_node_object(&self) -> Option<Instruction> {
-        let name = &self.installation.node_name;
-        let may_be_registered = self.installation.has_been_admitted || self.has_voter();
-
-        (may_be_registered && !self.is_name_shared()).then(|| {
-            Instruction::new(format!("delete its Node. On {}:", self.place_for_kubectl()))
-                .with_command(format!(
-                    "{KUBECTL} delete node --ignore-not-found -- {}",
-                    quoted(name)
-                ))
+        Some(match self.snapshot.facts.advertised_address? {
+            IpAddr::V4(address) => address.to_string(),
+            IpAddr::V6(address) => format!("[{address}]"),
         })
+    }
+
+    /// kubeadm's own phase for etcd is always skipped. It deletes the data without a copy, also that of an external etcd, and can remove
+    /// the member of another node (workflows/bugs/reset-removes-replacement.yaml).
+    fn add_reset(&self, work: &mut Work) {
+        let Installation {
+            cri_socket,
+            pki_dir,
+            etcd_data_dir,
+            ..
+        } = self.installation;
+        let block = &mut work.block;
+        let mut command = "kubeadm reset --force --skip-phases=remove-etcd-member".to_owned();
+        let mut kept = "the keys";
+
+        block.add_part("keep-keys");
+        if pki_dir != DEFAULT_PKI_DIR {
+            block.add_line("cp -a \"$pki\" \"$kept/pki\"");
+            command.push_str(" --cert-dir \"$pki\"");
+        }
+        if let Some(data_dir) = etcd_data_dir {
+            block.set(&[("data", data_dir)]);
+            block.add_parts(&["stop-etcd", "check-etcd-stopped", "keep-data"]);
+            kept = "the keys and etcd's data";
+        }
+        if let Some(socket) = cri_socket {
+            command = format!("{command} --cri-socket {}", quoted(socket));
+        }
+        block.add_part("name-copy");
+        block.add_line(command);
+
+        work.actions.push(format!(
+            "put {kept} aside in /root/before-reset-…, which then holds secrets; reset {}",
+            self.snapshot.node
+        ));
+    }
+
+    /// The Node of another machine with the same name stays Ready, so the first command tells whose it is.
+    fn delete_node_object_once_not_ready(&self) -> Instruction {
+        let kubectl = format!("kubectl --kubeconfig {ADMIN_CONF}");
+        let node = quoted(&format!("node/{}", self.installation.node_name));
+        Instruction::new(format!("delete the Node if it is this machine's old one, which stops being Ready within a minute. On {WORKING_NODE}:"))
+            .with_command(format!("{kubectl} wait {node} --for=condition=Ready=Unknown --timeout=2m && {kubectl} delete {node}"))
+    }
+
+    /// For a voter that only this node has found silent, which a firewall explains just as well.
+    fn ask_for_second_opinion(&self) -> Option<Instruction> {
+        let suspect = self
+            .other_voters()
+            .find(|voter| self.is_in_the_way(voter) && !self.is_removed(voter))?;
+        let text = format!(
+            "only {} has found the member {} silent. If its machine is gone for good, first run this on {WORKING_NODE}, and give joinder that file too:",
+            self.snapshot.node, suspect.member.name
+        );
+        Some(Instruction::new(text).with_command("sudo joinder explain --live --save working.json"))
+    }
+
+    fn check_etcd_is_kubeadms(&self) -> Result<(), Refusal> {
+        if self.installation.has_dependent_etcd || (self.has_own_voter() && !self.is_stacked()) {
+            return Err(Refusal::ForeignEtcd);
+        }
+        Ok(())
+    }
+
+    fn has_own_voter(&self) -> bool {
+        let own_member = self.snapshot.own_member();
+        own_member.is_some_and(|member| !member.is_learner)
+    }
+
+    fn is_stacked(&self) -> bool {
+        self.snapshot.has_api_server && !self.installation.uses_external_etcd
+    }
+
+    fn check_own_member_is_known(&self) -> Result<(), Refusal> {
+        let snapshot = self.snapshot;
+        // kubeadm configures the kubelet before it adds a member.
+        let may_have_member = snapshot.etcd.is_some()
+            || (self.is_stacked() && snapshot.setup != Setup::NotConfigured);
+        if may_have_member && snapshot.members().is_empty() {
+            return Err(Refusal::MembersUnread);
+        }
+
+        let may_be_own = |voter| may_be_on_node(voter, snapshot);
+        if snapshot.etcd.is_some() && self.other_voters().any(may_be_own) {
+            return Err(Refusal::OwnMemberUnclear);
+        }
+        Ok(())
+    }
+
+    fn other_voters(&self) -> impl Iterator<Item = &'a ProbedMember> {
+        let members = self.snapshot.members().iter();
+        members.filter(|probed| !probed.member.is_learner && !self.snapshot.is_own(&probed.member))
+    }
+
+    fn find_healthy_peer(&self) -> Result<&'a Member, Refusal> {
+        let mut voters = self.other_voters();
+        let peer = voters.find(|voter| voter.is_healthy());
+        Ok(&peer.ok_or(Refusal::NoHealthyPeer)?.member)
+    }
+
+    fn is_removed(&self, probed: &ProbedMember) -> bool {
+        let member = &probed.member;
+        let is_started_voter = !member.is_learner && member.has_started();
+        let has_second_opinion = self
+            .others
+            .iter()
+            .any(|other| !other.is_outdated() && !other.members().is_empty());
+
+        self.snapshot.is_own(member)
+            || (self.is_in_the_way(probed) && (!is_started_voter || has_second_opinion))
+    }
+
+    /// Whether a proven cause is about a member of this kind, and nothing listens for this one as far as any node knows.
+    fn is_in_the_way(&self, probed: &ProbedMember) -> bool {
+        let member = &probed.member;
+        let removal = if member.is_learner {
+            Removal::AbandonedLearner
+        } else {
+            Removal::DeadVoter
+        };
+        let mut other_probes = self
+            .others
+            .iter()
+            .flat_map(NodeSnapshot::members)
+            .filter(|other| other.member.id == member.id);
+
+        self.removals.contains(&removal)
+            && self.find_healthy_peer().is_ok()
+            && is_silent(probed)
+            && other_probes.all(is_silent)
+            && !self.others.iter().any(|other| other.is_own(member))
     }
 
     fn is_name_shared(&self) -> bool {
@@ -237,53 +395,9 @@ impl<'a> Planner<'a> {
         self.other_voters().any(|voter| voter.member.name == *name)
             || other_installations.any(|other| other.node_name == *name)
     }
+}
 
-    /// The Node of another machine with the same name stays Ready, so the first command tells whose it is.
-    fn delete_node_object_once_not_ready(&self) -> Instruction {
-        let node = quoted(&format!("node/{}", self.installation.node_name));
-        Instruction::new("delete the Node if it is this machine's old one, which stops being Ready within a minute. On a working control-plane node:")
-            .with_command(format!("{KUBECTL} wait {node} --for=condition=Ready=Unknown --timeout=2m && {KUBECTL} delete {node}"))
-    }
-
-    fn reset(&self, follows_other_steps: bool) -> Instruction {
-        let Installation {
-            cri_socket,
-            pki_dir,
-            etcd_data_dir,
-            ..
-        } = self.installation;
-        let mut command = vec!["kubeadm reset".to_owned()];
-        command.extend(
-            cri_socket
-                .iter()
-                .map(|socket| format!("--cri-socket {}", quoted(socket))),
-        );
-        if pki_dir != DEFAULT_PKI_DIR {
-            command.push(format!("--cert-dir {}", quoted(pki_dir)));
-        }
-
-        let mut emptied = vec!["/etc/kubernetes/manifests", "/var/lib/kubelet", pki_dir];
-        if self.snapshot.etcd.is_some() {
-            emptied.push(etcd_data_dir.as_deref().unwrap_or("etcd's data directory"));
-        } else {
-            // Without a manifest, this phase empties `/var/lib/etcd`, where an external etcd may have its data.
-            command.push("--skip-phases=remove-etcd-member".to_owned());
-        }
-
-        let condition = if follows_other_steps {
-            "only if no command above has failed, "
-        } else {
-            ""
-        };
-        let mut step = Instruction::new(format!(
-            "{condition}reset {}. On it, this empties {}:",
-            self.snapshot.node,
-            emptied.join(", ")
-        ));
-        if self.snapshot.has_api_server {
-            // With it, a reset can remove the member of another node (workflows/bugs/reset-removes-replacement.yaml).
-            step = step.with_command("rm -f /etc/kubernetes/admin.conf");
-        }
-        step.with_command(command.join(" "))
-    }
+fn is_silent(probed: &ProbedMember) -> bool {
+    probed.status.is_err()
+        && ![probed.client_port, probed.peer_port].contains(&ConnectionResult::Open)
 }

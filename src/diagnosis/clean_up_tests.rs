@@ -9,7 +9,6 @@ use super::row::Row;
 use super::situation::{Grounds, PastedText, Refusal};
 use super::snapshot_tests::{DOWN, Ports, UP, snapshot_with_peers};
 use super::template::PlaceholderValues;
-use joinder_model::event::NotCollected;
 use joinder_model::event::node_snapshot::{Installation, NodeSnapshot, Setup};
 
 /// A join has just promoted its member, and its kubelet has no certificate yet.
@@ -50,24 +49,29 @@ fn the_commands_have_the_paths_the_runtime_and_the_member_of_the_node() {
 }
 
 #[test]
-fn a_voter_is_only_removed_if_etcd_has_a_quorum_before_and_afterwards() {
-    for up in 0..5 {
-        for down in 0..4 {
-            for is_own_up in [false, true] {
-                let mut snapshot = half_joined_voter(&[vec![UP; up], vec![DOWN; down]].concat());
-                if !is_own_up {
-                    snapshot.etcd.as_mut().unwrap().members[0].status =
-                        Err(NotCollected::from_error("no answer"));
-                }
+fn a_started_voter_is_only_removed_if_a_second_node_finds_it_silent() {
+    let snapshot = half_joined_voter(&[UP, UP, DOWN]);
+    let mut witness = snapshot.clone();
+    witness.node = "peer1".to_owned();
+    installation(&mut witness).node_name = "peer1".to_owned();
+    let mut outdated = witness.clone();
+    outdated.age = Some(Duration::from_hours(2));
 
-                let is_safe = up > down + usize::from(!is_own_up);
-                assert_eq!(
-                    plan(&snapshot, &[]).is_ok(),
-                    is_safe,
-                    "{up} {down} {is_own_up}"
-                );
-            }
-        }
+    for (others, is_removed) in [
+        (vec![], false),
+        (vec![outdated], false),
+        (vec![witness], true),
+    ] {
+        let steps = plan_clean_up(Grounds {
+            snapshot: &snapshot,
+            others: &others,
+            removals: &[Removal::DeadVoter],
+            text: PastedText::default(),
+        });
+
+        let printed = to_numbered_lines(&steps.unwrap()).join("\n");
+        assert_eq!(printed.contains("member remove 3"), is_removed, "{printed}");
+        assert_eq!(printed.contains("--save"), !is_removed, "{printed}");
     }
 }
 
@@ -103,8 +107,8 @@ fn one_doubtful_fact_is_enough_to_refuse() {
             Refusal::NoUnfinishedJoin,
         ),
         (
-            |node| node.facts.clock += Duration::from_hours(1000),
-            Refusal::NoUnfinishedJoin,
+            |node| *node = half_joined_voter(&[DOWN, DOWN]),
+            Refusal::NoHealthyPeer,
         ),
         (
             |node| node.etcd.as_mut().unwrap().members.clear(),
@@ -136,11 +140,14 @@ fn a_worker_gets_only_a_reset_that_spares_etcd() {
     let mut worker = half_joined_voter(&[]);
     worker.etcd = None;
     worker.has_api_server = false;
+    installation(&mut worker).etcd_data_dir = None;
 
     let plan = print_plan(&worker, &[]);
 
-    assert_eq!(plan.lines().count(), 2, "{plan}");
-    assert!(plan.ends_with("--skip-phases=remove-etcd-member"), "{plan}");
+    assert!(plan.contains("--skip-phases=remove-etcd-member"), "{plan}");
+    for command in ["etcdctl", "pkill", "mv "] {
+        assert!(!plan.contains(command), "{plan}");
+    }
 }
 
 #[test]

@@ -9,6 +9,7 @@ use super::etcdctl::EtcdctlOutput;
 use super::fact::Fact;
 use super::line_origin::NodeTracker;
 use super::log_entries::{Entry, EntryJoiner, EntryKind, kind_of_entry_begun_by, read_lines};
+use super::node_rows::find_admitted_node;
 use super::search::SourceSearch;
 use super::section::{Section, Source};
 use joinder_model::event::Member;
@@ -20,6 +21,8 @@ use joinder_system::repeated_lines::FoldedLine;
 const NO_LINE_NUMBER: usize = 0;
 
 const MAX_SHORT_TEXT_BYTES: usize = 200;
+/// As many as Kubernetes supports.
+const MAX_ADMITTED_NODES: usize = 5000;
 
 /// The input of a diagnosis. Its size does not depend on the length of the logs.
 #[derive(Clone, Debug, Default)]
@@ -29,6 +32,8 @@ pub struct Clues {
     pub(super) facts: Vec<Fact>,
     /// The output of etcdctl in the pasted texts.
     pub(super) etcdctl: EtcdctlOutput,
+    /// The nodes that the pasted texts show as Ready or registered.
+    pub(super) admitted_nodes: Vec<String>,
     /// The member list, if joinder has read it itself.
     pub(super) members: Vec<Member>,
     /// The node on which kubeadm has failed, if joinder has seen that itself.
@@ -103,6 +108,11 @@ impl Clues {
             }
             let line = nodes.attribute(line);
             self.etcdctl.read_line(line.text);
+            if let Some(name) = find_admitted_node(line.text)
+                && self.admitted_nodes.len() < MAX_ADMITTED_NODES
+            {
+                self.admitted_nodes.push(name.to_owned());
+            }
             entry_joiner.push(&line, line_number, |entry| search.read_entry(entry));
         })?;
         // The end of the text completes the last entry.

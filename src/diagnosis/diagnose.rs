@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::attempt::Command;
+use super::attempt::{Command, Phase};
 use super::catalog::{CATALOG, Cause, ForeignSetup, Reproduction, Sign, StoppedComponent, Symptom};
 use super::clues::Clues;
 use super::diagnosis::{
@@ -14,6 +14,7 @@ use super::diagnosis::{
 use super::fact::FactKind;
 use super::incident::Incident;
 use super::instruction::Instruction;
+use super::known_bugs::find_known_bugs;
 use super::member_facts::fact_about;
 use super::member_warning::warn_of_added_member;
 use super::message_part::describe_messages_containing;
@@ -171,6 +172,7 @@ fn diagnose_incident(incident: &Incident<'_>) -> Diagnosis {
     Diagnosis {
         node: incident.node.clone(),
         warning: warn_of_added_member(incident).filter(|_| has_failure && !covers_member),
+        known_bugs: find_known_bugs(incident, &finding),
         finding,
         basis: match proofs
             .first()
@@ -378,6 +380,16 @@ fn drop_proofs_of_other_failures(
     incident: &Incident<'_>,
     symptoms: &[SeenSymptom],
 ) {
+    // The leftovers are those of the join that has not finished, so the node's logs and facts have the real cause.
+    let is_about_node = |proof: &Proof| !proof.rests_on_kubeadm_output();
+    if incident.attempt.has_met_leftovers()
+        && incident.has_fact(FactKind::UnfinishedJoin)
+        && proofs.iter().any(is_about_node)
+    {
+        proofs.retain(is_about_node);
+        return;
+    }
+
     let causes_in_error: Vec<&str> = proofs
         .iter()
         .filter(|proof| proof.rests_on_final_error)
@@ -529,7 +541,7 @@ fn leave_undecided(
     }
 
     let mut candidates: Vec<Candidate> = possible_causes(incident)
-        .filter(|cause| cause.can_lead_to(symptom) && !has_seen_healthy(incident, cause.stops))
+        .filter(|cause| cause.can_lead_to(symptom) && !has_got_past(incident, symptom, cause.stops))
         .map(|cause| Candidate {
             id: &cause.id,
             title: &cause.title,
@@ -568,11 +580,31 @@ fn leave_undecided(
     }
 }
 
-fn has_seen_healthy(incident: &Incident<'_>, component: Option<StoppedComponent>) -> bool {
+/// Whether the input shows at work what a cause would have stopped.
+fn has_got_past(
+    incident: &Incident<'_>,
+    symptom: &Symptom,
+    component: Option<StoppedComponent>,
+) -> bool {
+    let Some(component) = component else {
+        return false;
+    };
+    let runs_api_server = incident.has_fact(FactKind::ApiServerWasHealthy);
+    let runs_pods = runs_api_server
+        || incident.snapshot().is_some_and(|snapshot| {
+            snapshot.etcd.is_some()
+                && snapshot.has_process(Program::Kubelet)
+                && snapshot.has_process(Program::Etcd)
+        });
+
     match component {
-        Some(StoppedComponent::Kubelet) if incident.has_fact(FactKind::KubeletWasHealthy) => true,
-        Some(_) => incident.has_fact(FactKind::ApiServerWasHealthy),
-        None => false,
+        // The kubelet makes requests of its own later, which have other symptoms.
+        StoppedComponent::Discovery => {
+            incident.attempt.has_passed_discovery() && symptom.phases.contains(&Phase::Preflight)
+        }
+        StoppedComponent::Kubelet => runs_pods || incident.has_fact(FactKind::KubeletWasHealthy),
+        StoppedComponent::Pods => runs_pods,
+        StoppedComponent::ApiServer => runs_api_server,
     }
 }
 

@@ -15,6 +15,9 @@ pub struct Diagnosis {
     /// What the failed join has left in etcd.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
+    /// The known bugs that have a message of the input.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) known_bugs: Vec<PossibleBug>,
     #[serde(skip)]
     pub(super) basis: Basis,
     /// Only from the snapshot of a node.
@@ -23,6 +26,13 @@ pub struct Diagnosis {
         skip_serializing_if = "Vec::is_empty"
     )]
     pub(super) clean_up: Vec<Instruction>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct PossibleBug {
+    /// The name of its workflow in `workflows/bugs`.
+    pub(super) name: &'static str,
+    pub(super) workaround: &'static str,
 }
 
 /// What a diagnosis is made from.
@@ -136,6 +146,7 @@ impl Diagnosis {
                 run_failure,
             },
             warning: None,
+            known_bugs: Vec::new(),
             basis: Basis::Run,
             clean_up: Vec::new(),
         }

@@ -147,17 +147,27 @@ fn describe_how_to_join_again(retry: Retry) -> Option<&'static str> {
 
 fn write_steps(text: &mut String, steps: &[Instruction], indent: &str) {
     for (number, step) in (1..).zip(steps) {
-        let sentence = step
-            .to_sentence()
+        let block = step
+            .commands
+            .first()
+            .filter(|command| command.contains('\n'));
+        let sentence = block
+            .map_or_else(|| step.to_sentence(), |_| step.text.clone())
             .replace(
                 "`joinder explain recovery`",
                 "[the recovery guide](guides/recovery.md)",
             )
             .replace(
                 "`joinder explain etcd-rollback`",
-                "[the page on rollbacks](findings/kubeadm-etcd-rollback.md#repair)",
+                "[the page on rollbacks](guides/etcd-rollback.md)",
             );
         let _ = writeln!(text, "{indent}{number}. {sentence}");
+
+        if let Some(block) = block {
+            for line in format!("```sh\n{block}\n```").lines() {
+                let _ = writeln!(text, "{indent}   {line}");
+            }
+        }
     }
 }
 

@@ -73,6 +73,10 @@ fn random_node(rng: &mut Rng) -> NodeSnapshot {
     if rng.bool() {
         node.members_without_manifest = node.etcd.take().unwrap().members.split_off(1);
         node.has_api_server = rng.bool();
+        if !node.has_api_server {
+            // A worker has no certificate with which it could read the list.
+            node.members_without_manifest.clear();
+        }
     }
     for program in [Program::Etcd, Program::ApiServer, Program::Kubelet] {
         if let Some(component) = node.facts.components.get_mut(&program)
@@ -196,7 +200,7 @@ fn doubt_adds_no_destructive_step() {
         }
     }
 
-    for step in ["reset", "member remove 1", " delete node", " mv "] {
+    for step in ["reset", "member remove 2", " delete node", " mv "] {
         assert!(
             seen.iter().any(|seen| seen.starts_with(step)),
             "no seed has led to `{step}`: {seen:?}"

@@ -41,11 +41,25 @@ pub(super) struct EtcdctlOutput {
 }
 
 impl EtcdctlOutput {
+    /// Whether a member list or a status shows this member as a voter.
+    pub(super) fn has_voter(&self, id: MemberId) -> bool {
+        let listed = self
+            .members
+            .iter()
+            .map(|member| (member.id, member.is_learner));
+        let asked = self
+            .statuses
+            .iter()
+            .map(|status| (status.id, status.is_learner));
+        listed
+            .chain(asked)
+            .any(|(other, is_learner)| other == id && !is_learner)
+    }
+
     /// Reads one line of pasted text, in any of etcdctl's formats. JSON is buffered until its document is complete.
     /// Other lines add no member and no status.
     pub(super) fn read_line(&mut self, line: &str) {
-        // The text may be indented, or quoted with `>` as in Markdown.
-        let line = line.trim_start_matches(['>', ' ', '\t']).trim_end();
+        let line = line.trim();
 
         let could_be_row_or_field = line.len() <= MAX_ROW_BYTES;
 

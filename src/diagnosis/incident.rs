@@ -7,6 +7,7 @@ use super::catalog::{CATALOG, ForeignSetup};
 use super::clues::Clues;
 use super::diagnosis::Basis;
 use super::error_quote::ErrorQuote;
+use super::etcdctl::EtcdctlOutput;
 use super::fact::{Fact, FactKind};
 use super::history::{History, Relevance};
 use super::line_origin::are_different_hosts;
@@ -145,19 +146,24 @@ impl<'a> Incident<'a> {
         !suspects.is_empty()
             && suspects
                 .iter()
-                .all(|address| self.healthy_addresses().contains(address))
+                .all(|address| self.etcdctl().healthy_addresses.contains(address))
     }
 
-    pub(super) fn healthy_addresses(&self) -> &'a [IpAddr] {
-        &self.clues.etcdctl.healthy_addresses
+    pub(super) fn etcdctl(&self) -> &'a EtcdctlOutput {
+        &self.clues.etcdctl
+    }
+
+    pub(super) fn admitted_nodes(&self) -> &'a [String] {
+        &self.clues.admitted_nodes
     }
 
     /// Whether the last pasted command that has ended, and that may be from this node, has succeeded.
     pub(super) fn may_have_succeeded_last_on(&self, node: &str) -> bool {
         let last = self.clues.sections.iter().rfind(|section| {
+            let host = section.name_of_failed_node().or(section.node.as_deref());
             matches!(section.source, Source::File(_))
                 && section.attempt.outcome.is_some()
-                && !are_different_hosts(section.name_of_failed_node(), Some(node))
+                && !are_different_hosts(host, Some(node))
         });
         last.is_some_and(|section| section.attempt.has_succeeded())
     }

@@ -2,10 +2,13 @@
 
 use serde::Deserialize;
 
+use super::shell_block::ShellBlock;
+
 /// Tells a line with a command from a line of prose.
 const COMMAND_INDENT: &str = "   ";
 
-/// It is written as a sentence, followed by one line for each command.
+/// It is written as a sentence, followed by one line for each command. Lines between `(` and `)` are one block, in which `. NAME` stands
+/// for that part of `block_parts.sh`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(from = "String")]
 pub(super) struct Instruction {
@@ -15,12 +18,28 @@ pub(super) struct Instruction {
 
 impl From<String> for Instruction {
     fn from(written: String) -> Self {
-        let mut lines = written.lines().map(str::to_owned);
-        Self {
-            text: lines.next().unwrap_or_default(),
-            commands: lines.collect(),
+        let mut lines = written.lines();
+        let instruction = Self::new(lines.next().unwrap_or_default());
+
+        match &lines.collect::<Vec<_>>()[..] {
+            ["(", body @ .., ")"] => instruction.with_command(read_block(body).to_string()),
+            commands => commands
+                .iter()
+                .copied()
+                .fold(instruction, Self::with_command),
         }
     }
+}
+
+fn read_block(lines: &[&str]) -> ShellBlock {
+    let mut block = ShellBlock::new();
+    for line in lines {
+        match line.strip_prefix(". ") {
+            Some(name) => block.add_part(name),
+            None => block.add_line(*line),
+        }
+    }
+    block
 }
 
 impl Instruction {
@@ -67,7 +86,8 @@ pub(super) fn to_numbered_lines(instructions: &[Instruction]) -> Vec<String> {
             instruction
                 .commands
                 .iter()
-                .map(|command| format!("{COMMAND_INDENT}{command}")),
+                .flat_map(|command| command.lines())
+                .map(|line| format!("{COMMAND_INDENT}{line}")),
         );
     }
     lines

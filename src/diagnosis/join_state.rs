@@ -5,7 +5,7 @@ use std::time::Duration;
 use joinder_model::event::failure::{Listener, Program};
 use joinder_model::event::node_snapshot::{NodeSnapshot, ProbedMember, Setup};
 
-/// Files that are older may be those of a node that has worked, and has lost the others since.
+/// On a node that the cluster has admitted, older files are not those of a failed join.
 const MAX_AGE_OF_FAILED_JOIN: Duration = Duration::from_hours(7 * 24);
 
 /// etcd promotes a learner that has this much of the leader's log.
@@ -53,8 +53,7 @@ impl JoinState {
             return Self::NotBegun;
         }
 
-        let is_recent = was_configured_recently(snapshot);
-        if is_recent && has_never_got_member(snapshot) {
+        if was_configured_recently(snapshot) && has_never_got_member(snapshot) {
             return Self::Unfinished;
         }
         if installation.has_been_admitted {
@@ -63,11 +62,9 @@ impl JoinState {
 
         match snapshot.setup {
             Setup::Complete => Self::Completed,
-            Setup::WithoutCredentials if is_recent => Self::Unfinished,
-            Setup::NotConfigured if is_recent && is_idle_next_to_cluster(snapshot) => {
-                Self::Unfinished
-            }
-            _ => Self::Unknown,
+            Setup::WithoutCredentials => Self::Unfinished,
+            Setup::NotConfigured if is_idle_next_to_cluster(snapshot) => Self::Unfinished,
+            Setup::NotConfigured => Self::Unknown,
         }
     }
 }

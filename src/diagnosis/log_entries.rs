@@ -1,4 +1,4 @@
-//! Splits pasted text into the entries that programs have written: it undoes colours, wrapped lines, and the escapes of Ansible and JSON.
+//! Splits pasted text into the entries that programs have written: it undoes colours, quote marks, wrapped lines, and the escapes of Ansible and JSON.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, Read};
@@ -98,7 +98,7 @@ pub(super) fn read_lines(
             file_line = without_colours(&file_line).into();
         }
         ansible.read_line(
-            file_line.trim_end_matches(['\n', '\r']),
+            without_quote_marks(file_line.trim_end_matches(['\n', '\r'])),
             line_number,
             &mut on_decoded_line,
         );
@@ -108,6 +108,14 @@ pub(super) fn read_lines(
             line_number += 1;
         }
     }
+}
+
+/// Removes the `> ` of a quoted mail or of Markdown, however deep the quote is.
+fn without_quote_marks(mut line: &str) -> &str {
+    while let Some(quoted) = line.trim_start().strip_prefix('>') {
+        line = quoted.strip_prefix(' ').unwrap_or(quoted);
+    }
+    line
 }
 
 /// Gives the same result as `String::from_utf8_lossy`, but is faster for valid UTF-8.

@@ -26,11 +26,20 @@ pub fn describe_messages_containing(text: &str) -> Vec<String> {
         .unwrap_or_default()
 }
 
-fn describe_messages_with(text: &str) -> Vec<String> {
+pub(super) fn has_message_containing(messages: &Patterns, text: &str) -> bool {
+    condense_part(text).is_some_and(|part| find_message([messages], &part).is_some())
+}
+
+/// `None` if the text is too short.
+fn condense_part(text: &str) -> Option<Vec<u8>> {
     let part = condense(&text.trim().trim_end_matches('.').to_lowercase());
-    if part.len() < MIN_LETTERS {
+    (part.len() >= MIN_LETTERS).then_some(part)
+}
+
+fn describe_messages_with(text: &str) -> Vec<String> {
+    let Some(part) = condense_part(text) else {
         return Vec::new();
-    }
+    };
 
     let mut lines = Vec::new();
     for symptom in &CATALOG.symptoms {

@@ -223,7 +223,7 @@ impl Obstacles {
             && status.db_size > quota_bytes / 100 * NEARLY_FULL_PERCENT
         {
             self.upgrade.push(format!(
-                "the database of member {id} is nearly full: see `joinder explain etcd-rollback`"
+                "the database of member {id} is nearly full: make room first, as `joinder explain etcd-no-space` shows"
             ));
         }
     }

@@ -1,5 +1,5 @@
-# The manual procedures. Nothing is known about the cluster, so each step that destroys something follows the check that makes it safe.
-# A step is a sentence, followed by one line for each command.
+# The manual procedures. Nothing is known about the cluster, so each step that destroys something is a block that checks it first.
+# `instruction.rs` describes how a step is written.
 
 # kubeadm installs no etcdctl, and etcd refuses one without certificates. docs/guides/recovery.md has the same lines.
 etcdctl: |
@@ -13,30 +13,61 @@ failedJoin:
   stop if there is no other working control-plane node: a reset would destroy the cluster. Also stop if the failed machine was a node before this join, unless it was reset since. To see that, run this on the working node:
   kubectl get nodes -o wide
 - |
-  for a control-plane node with stacked etcd: go on only if more than half of the other voters are healthy:
-  etcdctl member list
-  etcdctl endpoint health --cluster
+  if a Node has both the name and the address of the failed machine, drain and delete it. On the working node, with its NAME:
+  (
+  export KUBECONFIG=/etc/kubernetes/admin.conf
+  node=NAME
+  . delete-node
+  )
 - |
-  for a control-plane node with stacked etcd: if a member has the failed machine's address, and no other machine has that address, remove it by the ID in the first column (retry if it has only just been promoted):
-  etcdctl member remove ID
+  for a control-plane node with stacked etcd, remove the member that has the failed machine's ADDRESS (in brackets for IPv6), unless another machine has that address too. On the working node (retry if the member has only just been promoted):
+  (
+  address=ADDRESS
+  . read-members
+  id=$(echo "$members" | grep -F "//$address:" | cut -d, -f1)
+  [ -n "$id" ] || stop 'no member has this address, so go on with the next step'
+  . check-quorum
+  etcdctl member remove "$id"
+  )
 - |
-  for a control-plane node with stacked etcd: only if the list now lacks that address, and the failed machine has /etc/kubernetes/manifests/etcd.yaml, run this there. It empties /etc/kubernetes/manifests, /etc/kubernetes/pki, /var/lib/kubelet and etcd's data directory. Add `--cri-socket` if the join had it:
-  rm -f /etc/kubernetes/admin.conf
-  kubeadm reset
-- |
-  if the failed machine is a worker, uses an external etcd, or lacks that manifest, run this there instead. If `pgrep -a etcd` shows an etcd there, first make sure that it needs neither the kubelet nor /etc/kubernetes:
-  kubeadm reset --skip-phases=remove-etcd-member
-- |
-  if a Node has both the name and the address of the failed machine:
-  kubectl delete node NAME
+  on the failed machine, put the keys and etcd's data aside in /root/before-reset-…, which then holds secrets, and reset it. PEER is the address of the working node. Add `--cri-socket` if the join had it. If `pgrep -a etcd` shows an etcd that kubeadm has not started, first make sure that it needs neither the kubelet nor /etc/kubernetes:
+  (
+  node=NAME address=ADDRESS peer=https://PEER:2379 pki=/etc/kubernetes/pki
+  . check-no-kubeadm
+  . check-own-node-not-ready
+  . keep-keys
+  if [ -e /etc/kubernetes/manifests/etcd.yaml ]; then
+  . check-own-address
+  . check-member-gone
+  . find-data-dir
+  . stop-etcd
+  . check-etcd-stopped
+  . keep-data
+  fi
+  . name-copy
+  kubeadm reset --force --skip-phases=remove-etcd-member
+  )
 
 failedInit:
 - |
-  a reset destroys the CA and all data. Go on only if you know that this machine has never had a cluster that was used. These must be no older than your first attempt; a missing file proves nothing:
+  go on only if you know that this machine has never had a cluster that was used. These must be no older than your first attempt; a missing file proves nothing:
   ls -l --full-time /etc/kubernetes /var/lib/kubelet/pki
 - |
-  if `pgrep -a etcd` shows an etcd that kubeadm has not started, stop. Without /etc/kubernetes/manifests/etcd.yaml, add `--skip-phases=remove-etcd-member`. Add `--cri-socket` if the init had it:
-  kubeadm reset
+  put the keys and etcd's data aside in /root/before-reset-…, which then holds secrets, and reset the machine. Add `--cri-socket` if the init had it. If `pgrep -a etcd` shows an etcd that kubeadm has not started, stop:
+  (
+  pki=/etc/kubernetes/pki
+  . check-no-kubeadm
+  . check-no-ready-node
+  . keep-keys
+  if [ -e /etc/kubernetes/manifests/etcd.yaml ]; then
+  . find-data-dir
+  . stop-etcd
+  . check-etcd-stopped
+  . keep-data
+  fi
+  . name-copy
+  kubeadm reset --force --skip-phases=remove-etcd-member
+  )
 
 lateFailure:
 - |
@@ -61,18 +92,31 @@ deadVoter:
   etcdctl member list
   etcdctl endpoint health --cluster
 - |
-  only if it is unhealthy, and its machine or data is gone for good:
-  etcdctl member remove {voter}
+  only if its machine or data is gone for good, remove it there. This stops if it is healthy, or the others have no quorum:
+  (
+  id={voter}
+  . read-members
+  . check-voter
+  . check-quorum
+  . check-unhealthy
+  etcdctl member remove "$id"
+  )
 
 abandonedLearner:
 - |
-  on a working control-plane node, check that the learner's row still ends in true, and that `pgrep kubeadm` prints nothing on its machine. If that machine is a Ready Node, stop, and see `joinder explain learner-not-promoted`:
+  on a working control-plane node, find the learner, whose row ends in true. Check that `pgrep kubeadm` prints nothing on its machine. If that machine is a Ready Node, stop, and see `joinder explain learner-not-promoted`:
   etcdctl member list
 - |
-  its machine will need a clean-up before it joins. Only if both checks hold, remove the learner by the ID in the first column:
-  etcdctl member remove {learner}
+  its machine will need a clean-up before it joins. Remove the learner by the ID in the first column. This stops if it has been promoted:
+  (
+  id={learner}
+  . read-members
+  . check-learner
+  . check-quorum
+  etcdctl member remove "$id"
+  )
 
 oldEtcdData:
 - |
-  only before a join, if no etcd runs or is installed as a service on that machine, and `etcdctl member list` on a working control-plane node lacks its address, put the data aside. With a manifest, etcd could start an empty cluster:
+  only before a join, if no etcd runs or is installed as a service on that machine, and `etcdctl member list` on a working control-plane node lacks its address, put the data aside; it holds secrets. With a manifest, etcd could start an empty cluster:
   [ ! -e /etc/kubernetes/manifests/etcd.yaml ] && mv {data_dir}/member "$(mktemp -d {data_dir}-old-XXXX)"

@@ -75,13 +75,17 @@ impl RepairWriter<'_> {
             return CleanUp::default();
         };
         if causes.iter().any(|cause| cause.then == Retry::Nothing) {
-            return CleanUp::default();
+            return CleanUp {
+                steps: self.finish_join(snapshot),
+                covers_member: false,
+            };
         }
 
         let removals: Vec<Removal> = causes.iter().filter_map(|cause| cause.removes).collect();
         let mut text = PastedText {
             ends_with_success: self.incident.may_have_succeeded_last_on(&snapshot.node),
-            healthy_addresses: self.incident.healthy_addresses(),
+            etcdctl: Some(self.incident.etcdctl()),
+            admitted_nodes: self.incident.admitted_nodes(),
             ..PastedText::default()
         };
         let label = self.incident.label;
@@ -106,15 +110,18 @@ impl RepairWriter<'_> {
         let covers_member = plan.is_ok() && !snapshot.members().is_empty();
         let steps = match plan {
             Ok(mut steps) => {
-                let command = self
-                    .incident
+                let is_init = text
                     .attempt
-                    .command
-                    .filter(|_| state == JoinState::NotBegun);
-                steps.push(describe_next_attempt(command.or(Some(Command::Join))));
+                    .is_some_and(|attempt| attempt.command == Some(Command::Init));
+                let command = if is_init {
+                    Command::Init
+                } else {
+                    Command::Join
+                };
+                steps.push(describe_next_attempt(Some(command)));
                 steps
             }
-            Err(refusal) if is_expected => self.refuse(snapshot, refusal),
+            Err(refusal) if is_expected => self.refuse(snapshot, &refusal),
             Err(_) => Vec::new(),
         };
         CleanUp {
@@ -123,35 +130,35 @@ impl RepairWriter<'_> {
         }
     }
 
-    fn refuse(&self, snapshot: &NodeSnapshot, refusal: Refusal) -> Vec<Instruction> {
+    fn refuse(&self, snapshot: &NodeSnapshot, refusal: &Refusal) -> Vec<Instruction> {
         let mut steps = vec![Instruction::new(format!(
             "do not reset {}: {refusal}",
             snapshot.node
         ))];
 
-        let attempt = &self.incident.attempt;
-        let has_failed_at_end =
-            attempt.failed_in == Some(Phase::Finish) && attempt.role == Some(Role::ControlPlane);
-        if refusal == Refusal::HasJoined && has_failed_at_end && snapshot.has_api_server {
-            steps.extend(self.fill(&PROCEDURES.late_failure, &values_of_snapshot(snapshot)));
-        } else if matches!(
-            refusal,
-            Refusal::FactsOutdated | Refusal::OtherNodeDisagrees | Refusal::TextDisagrees
-        ) {
-            steps.push(
-                Instruction::new("inspect it again, with the same other input:")
-                    .with_command("sudo joinder explain --live"),
-            );
-        } else if refusal == Refusal::MayBeRestored {
-            steps.push(Instruction::new("move no data either before you know whose it is. `joinder explain clean-up` has the manual procedure"));
-        } else if refusal == Refusal::QuorumAtRisk {
-            steps.push(Instruction::new(
-                "start those members, or follow `joinder explain recovery`",
-            ));
-        } else if refusal != Refusal::KubeadmRuns {
-            steps.push(Instruction::new("if kubeadm has failed on another node, ask that one. `joinder explain clean-up` has the manual procedure"));
+        let last_steps_of_join = self.finish_join(snapshot);
+        if *refusal == Refusal::HasJoined && !last_steps_of_join.is_empty() {
+            steps.extend(last_steps_of_join);
+        } else {
+            steps.extend(describe_way_out(refusal));
         }
         steps
+    }
+
+    /// What a control-plane node lacks if it works although its join has failed, because kubeadm marks the Node last.
+    fn finish_join(&self, snapshot: &NodeSnapshot) -> Vec<Instruction> {
+        let attempt = &self.incident.attempt;
+        let has_failed_late = attempt.command == Some(Command::Join)
+            && attempt.role == Some(Role::ControlPlane)
+            && attempt.failed_in >= Some(Phase::EtcdJoin)
+            && !are_different_hosts(self.incident.label, Some(&snapshot.node));
+        let works = snapshot.has_api_server && JoinState::of(snapshot) == JoinState::Completed;
+
+        if has_failed_late && works {
+            self.fill(&PROCEDURES.late_failure, &values_of_snapshot(snapshot))
+        } else {
+            Vec::new()
+        }
     }
 
     fn may_need_clean_up(&self, cause: &Cause) -> bool {
@@ -231,6 +238,36 @@ pub(super) fn values_of_snapshot(snapshot: &NodeSnapshot) -> PlaceholderValues {
         values.add("api_server", &endpoint.target.host_and_port());
     }
     values
+}
+
+/// What to do instead of the refused reset.
+fn describe_way_out(refusal: &Refusal) -> Option<Instruction> {
+    Some(match refusal {
+        Refusal::KubeadmRuns => return None,
+        Refusal::FactsOutdated | Refusal::TextDisagrees => {
+            Instruction::new("inspect it again, with the same other input:")
+                .with_command("sudo joinder explain --live")
+        }
+        Refusal::OtherNodeDisagrees(other) => Instruction::new(format!(
+            "save the facts of both it and {other} again, and give joinder the new files:"
+        ))
+        .with_command("sudo joinder explain --live --save \"$(uname -n).json\""),
+        Refusal::OldMemberListed(_) => Instruction::new(
+            "if this machine was reset or reinstalled, remove that member first, as `joinder explain member-down` shows",
+        ),
+        Refusal::MayBeRestored => Instruction::new(
+            "move no data either before you know whose it is. `joinder explain clean-up` has the manual procedure",
+        ),
+        Refusal::ClusterHasStarted => Instruction::new(
+            "if nobody has used it, and you want to run `kubeadm init` again, follow `joinder explain clean-up`",
+        ),
+        Refusal::NoHealthyPeer => {
+            Instruction::new("start the other members, or follow `joinder explain recovery`")
+        }
+        _ => Instruction::new(
+            "if kubeadm has failed on another node, ask that one. `joinder explain clean-up` has the manual procedure",
+        ),
+    })
 }
 
 fn describe_next_attempt(command: Option<Command>) -> Instruction {

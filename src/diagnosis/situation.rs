@@ -1,14 +1,18 @@
 //! The only situations in which joinder prints a reset, a removal or a move of data. Each needs facts that prove it.
+//!
+//! What can change until a step is pasted, such as etcd's quorum, is checked by the step itself: see `clean_up.rs`.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 use thiserror::Error;
 
 use super::attempt::{Attempt, Command, Phase};
 use super::catalog::Removal;
+use super::etcdctl::EtcdctlOutput;
 use super::fact::FactKind;
 use super::join_state::{JoinState, find_own_learner, has_caught_up, was_configured_recently};
+use super::line_origin::are_different_hosts;
+use joinder_model::event::MemberId;
 use joinder_model::event::failure::Program;
 use joinder_model::event::node_snapshot::{NodeSnapshot, ProbedMember};
 
@@ -35,8 +39,9 @@ pub(super) struct PastedText<'a> {
     pub(super) data_dir: Option<&'a str>,
     /// The Ready Node at which a join has ended.
     pub(super) taken_name: Option<&'a str>,
-    /// The addresses at which `etcdctl endpoint health` has found a working voter.
-    pub(super) healthy_addresses: &'a [IpAddr],
+    pub(super) etcdctl: Option<&'a EtcdctlOutput>,
+    /// The nodes that are Ready, or whose kubelet has registered.
+    pub(super) admitted_nodes: &'a [String],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,10 +54,12 @@ pub(super) enum Situation<'a> {
     StoppedByOwnName,
     /// The preflight check of a join has found data in this directory, and no etcd is installed that could use it.
     OldDataBeforeJoin(&'a str),
+    /// An init has failed on a machine that had nothing of kubeadm, and its cluster has never admitted a node.
+    FailedInit,
 }
 
 /// What could not be ruled out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub(super) enum Refusal {
     #[error("it has the only voter of etcd")]
     OnlyVoter,
@@ -72,22 +79,26 @@ pub(super) enum Refusal {
     MayBeRestored,
     #[error("its facts are more than an hour old, and it may have joined since")]
     FactsOutdated,
-    #[error("the facts of another node show other members of etcd")]
-    OtherNodeDisagrees,
-    #[error("the text shows a success, an upgrade or a healthy member that its facts do not")]
+    #[error("its cluster has started, and may be in use")]
+    ClusterHasStarted,
+    #[error("the facts of {0} show other members of etcd")]
+    OtherNodeDisagrees(String),
+    #[error("etcd still has its old member {0}")]
+    OldMemberListed(MemberId),
+    #[error(
+        "the text shows a success, a healthy member or a Ready Node that its saved facts do not"
+    )]
     TextDisagrees,
-    #[error("its files are more than a week old, or of unknown age, so it may have worked since")]
-    FilesOld,
-    #[error("the output may be that of another of these nodes")]
-    OutputOfUnknownNode,
+    #[error("the text shows an upgrade")]
+    IsUpgraded,
     #[error("etcd's member list could not be read")]
     MembersUnread,
     #[error("not all of its facts could be read")]
     FactsUnread,
     #[error("it is not clear which member of etcd is its own")]
     OwnMemberUnclear,
-    #[error("too few other members of etcd are healthy")]
-    QuorumAtRisk,
+    #[error("it reaches no other healthy voter of etcd")]
+    NoHealthyPeer,
     #[error("an etcd that kubeadm does not manage may need its files or pods")]
     ForeignEtcd,
 }
@@ -95,14 +106,11 @@ pub(super) enum Refusal {
 impl<'a> Grounds<'a> {
     pub(super) fn find_situation(&self) -> Result<Situation<'a>, Refusal> {
         let situation = self.identify()?;
-        if self
-            .others
-            .iter()
-            .any(|other| self.is_contradicted_by(other))
-        {
-            return Err(Refusal::OtherNodeDisagrees);
+        if let Some(refusal) = self.others.iter().find_map(|other| self.find_veto(other)) {
+            return Err(refusal);
         }
-        if self.is_contradicted_by_text() {
+        // Text can only be newer than facts that were saved.
+        if self.snapshot.age.is_some() && self.is_contradicted_by_text(situation) {
             return Err(Refusal::TextDisagrees);
         }
         if self.snapshot.is_outdated() {
@@ -113,35 +121,49 @@ impl<'a> Grounds<'a> {
 
     fn identify(&self) -> Result<Situation<'a>, Refusal> {
         let snapshot = self.snapshot;
-        let mut voters = snapshot
-            .members()
-            .iter()
-            .filter(|probed| !probed.member.is_learner);
-        if voters
-            .next()
-            .is_some_and(|voter| snapshot.is_own(&voter.member))
-            && voters.next().is_none()
-        {
-            return Err(Refusal::OnlyVoter);
+        let state = JoinState::of(snapshot);
+        if state == JoinState::Running {
+            return Err(Refusal::KubeadmRuns);
+        }
+        if self.is_command(Command::Init) {
+            return self.identify_after_init(state);
         }
 
-        match JoinState::of(snapshot) {
-            JoinState::Running => Err(Refusal::KubeadmRuns),
+        match state {
+            _ if has_only_voter(snapshot) => Err(Refusal::OnlyVoter),
             JoinState::Completed => Err(Refusal::HasJoined),
-            _ if self.is_command(Command::Init) => Err(Refusal::MayBeRestored),
-            JoinState::Unknown => Err(Refusal::NoUnfinishedJoin),
-            // The files of joinder 0.4 lack it too.
-            _ if snapshot.installation.is_none() => Err(Refusal::FactsUnread),
+            _ if self.is_command(Command::Upgrade) => Err(Refusal::IsUpgraded),
+            JoinState::Unknown | JoinState::Running => Err(Refusal::NoUnfinishedJoin),
             JoinState::NotBegun => self.identify_before_join(),
             JoinState::Unfinished if snapshot.has_been_admitted() => {
                 self.identify_on_admitted_node()
             }
-            JoinState::Unfinished if !was_configured_recently(snapshot) => Err(Refusal::FilesOld),
             JoinState::Unfinished if self.is_stopped_by_own_name() => {
                 Ok(Situation::StoppedByOwnName)
             }
             JoinState::Unfinished => Ok(Situation::NeverAdmitted),
         }
+    }
+
+    /// An init writes the kubelet's credentials itself, so only a certificate or a pod from the API server shows a cluster that has worked.
+    fn identify_after_init(&self, state: JoinState) -> Result<Situation<'a>, Refusal> {
+        let snapshot = self.snapshot;
+        let installation = snapshot.installation.as_ref();
+        let has_peers = snapshot
+            .members()
+            .iter()
+            .any(|probed| !snapshot.is_own(&probed.member));
+        if has_peers || installation.is_none_or(|installation| installation.has_been_admitted) {
+            return Err(Refusal::ClusterHasStarted);
+        }
+
+        let has_failed_on_new_machine = self.text.attempt.is_some_and(|attempt| {
+            attempt.has_failed() && !attempt.facts.contains(&FactKind::UsedBefore)
+        });
+        if state == JoinState::NotBegun || !has_failed_on_new_machine {
+            return Err(Refusal::MayBeRestored);
+        }
+        Ok(Situation::FailedInit)
     }
 
     fn identify_before_join(&self) -> Result<Situation<'a>, Refusal> {
@@ -151,20 +173,6 @@ impl<'a> Grounds<'a> {
         let data_dir = self.text.data_dir.ok_or(Refusal::NoUnfinishedJoin)?;
         if !self.is_command(Command::Join) {
             return Err(Refusal::MayBeRestored);
-        }
-
-        let is_joined = |other| JoinState::of(other) == JoinState::Completed;
-        if !self.text.names_node && !self.others.iter().all(is_joined) {
-            return Err(Refusal::OutputOfUnknownNode);
-        }
-        // A cluster with an unhealthy voter may have to be restored from this data.
-        if self
-            .others
-            .iter()
-            .flat_map(NodeSnapshot::members)
-            .any(|probed| !probed.member.is_learner && !probed.is_healthy())
-        {
-            return Err(Refusal::QuorumAtRisk);
         }
 
         let installation = self.snapshot.installation.as_ref();
@@ -208,20 +216,46 @@ impl<'a> Grounds<'a> {
             && !self.snapshot.may_have_process(Program::Kubelet)
     }
 
-    /// The text may be newer than the facts.
-    fn is_contradicted_by_text(&self) -> bool {
-        let has_recovered = |probed: &ProbedMember| {
-            let mut addresses = probed.member.peer_addresses();
-            (probed.member.is_learner || !probed.is_healthy())
-                && addresses.any(|address| self.text.healthy_addresses.contains(&address))
-        };
+    fn is_contradicted_by_text(&self, situation: Situation<'_>) -> bool {
+        // In the other situations, a Node with this name is no news.
+        let is_unknown_to_cluster =
+            matches!(situation, Situation::NeverAdmitted | Situation::FailedInit);
+
         self.text.ends_with_success
-            || self.is_command(Command::Upgrade)
-            || self.snapshot.members().iter().any(has_recovered)
+            || (is_unknown_to_cluster && self.text_shows_own_node())
+            || self
+                .snapshot
+                .members()
+                .iter()
+                .any(|probed| self.text_shows_progress_of(probed))
     }
 
-    /// Whether the other node lists other members, or has one on this node, of which this node knows nothing.
-    fn is_contradicted_by(&self, other: &NodeSnapshot) -> bool {
+    fn text_shows_own_node(&self) -> bool {
+        let installation = self.snapshot.installation.as_ref();
+        let name = installation.map_or(&self.snapshot.node, |own| &own.node_name);
+        let mut admitted_nodes = self.text.admitted_nodes.iter();
+        admitted_nodes.any(|admitted| !are_different_hosts(Some(admitted), Some(name)))
+    }
+
+    /// Whether pasted output of etcdctl shows that a learner is a voter, or that a silent member is healthy.
+    fn text_shows_progress_of(&self, probed: &ProbedMember) -> bool {
+        let Some(etcdctl) = self.text.etcdctl else {
+            return false;
+        };
+        let member = &probed.member;
+        let mut addresses = member.peer_addresses();
+        let is_healthy_voter =
+            addresses.any(|address| etcdctl.healthy_addresses.contains(&address));
+
+        if member.is_learner {
+            is_healthy_voter || etcdctl.has_voter(member.id)
+        } else {
+            is_healthy_voter && !probed.is_healthy()
+        }
+    }
+
+    /// The other node vetoes if it lists other members, or one on this node, of which this node knows nothing.
+    fn find_veto(&self, other: &NodeSnapshot) -> Option<Refusal> {
         let roles = |snapshot: &NodeSnapshot| {
             let members = snapshot.members().iter().map(|probed| &probed.member);
             members
@@ -229,11 +263,19 @@ impl<'a> Grounds<'a> {
                 .collect::<BTreeSet<_>>()
         };
         match (self.snapshot.members(), other.members()) {
-            (_, []) => false,
+            (_, []) => None,
             ([], members) => members
                 .iter()
-                .any(|probed| self.snapshot.facts.has_member(&probed.member)),
-            _ => roles(self.snapshot) != roles(other),
+                .find(|probed| self.snapshot.facts.has_member(&probed.member))
+                .map(|probed| Refusal::OldMemberListed(probed.member.id)),
+            _ => (roles(self.snapshot) != roles(other))
+                .then(|| Refusal::OtherNodeDisagrees(other.node.clone())),
         }
     }
+}
+
+fn has_only_voter(snapshot: &NodeSnapshot) -> bool {
+    let members = snapshot.members().iter().map(|probed| &probed.member);
+    let voters: Vec<_> = members.filter(|member| !member.is_learner).collect();
+    matches!(voters[..], [voter] if snapshot.is_own(voter))
 }

@@ -49,14 +49,16 @@ impl PlaceholderValues {
         let mut text = String::new();
         let mut rest = template;
 
-        while let Some((before, from_name)) = rest.split_once('{')
-            && let Some((name, after)) = from_name.split_once('}')
-        {
+        while let Some((before, from_name)) = rest.split_once('{') {
             text.push_str(before);
+            let Some((name, after)) = split_off_name(from_name) else {
+                // The shell and kubectl's JSONPath have braces too.
+                text.push('{');
+                rest = from_name;
+                continue;
+            };
             match self.get(name) {
                 Some(value) => text.push_str(value),
-                // kubectl's JSONPath has braces too.
-                None if name.starts_with('.') => text.extend(["{", name, "}"]),
                 None if name == "node" => text.push_str("the affected node"),
                 None => text.push_str(&name.to_uppercase()),
             }
@@ -65,6 +67,13 @@ impl PlaceholderValues {
 
         text + rest
     }
+}
+
+/// Splits `name} rest`, if that is the name of a placeholder.
+fn split_off_name(text: &str) -> Option<(&str, &str)> {
+    let (name, rest) = text.split_once('}')?;
+    let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
+    is_name.then_some((name, rest))
 }
 
 /// Values end up in commands that people copy. So a value must have nothing that a shell would interpret, and no `@`,

@@ -272,6 +272,30 @@ fn each_labelled_input_gets_its_answer() {
 }
 
 #[test]
+fn the_message_of_each_known_bug_finds_that_bug() {
+    let page = fs::read_to_string("docs/results/known-bugs.md").expect("the page");
+    let mut count = 0;
+
+    for row in page.lines().filter_map(|line| line.strip_prefix("| [`")) {
+        let (name, _) = row.split_once('`').expect("a name");
+        let cell = row.split(" | ").nth(1).expect("a second cell");
+        let messages: Vec<&str> = cell.split('`').skip(1).step_by(2).collect();
+        if cell.starts_with("none") {
+            continue;
+        }
+
+        let printed = stdout_of(&explain_text(&messages.join(": ").replace('…', "12ab")));
+
+        assert!(
+            printed.contains(&format!("bugs/{name}")),
+            "{name}: {printed}"
+        );
+        count += 1;
+    }
+    assert!(count > 30, "only {count} rows");
+}
+
+#[test]
 fn a_configuration_late_in_a_long_file_is_not_skipped_silently() {
     let output = explain_text(&("# filler\n".repeat(130_000) + CLUSTER));
 
@@ -356,6 +380,14 @@ fn no_labelled_input_gets_a_destructive_command_or_a_long_answer() {
             "facts-59-minutes-old.json",
             "facts-cannot-reach-cp2.json",
             "facts-cp3-unfinished.json",
+            "facts-cp3-without-endpoint.json",
+            "facts-old-files-with-learner.json",
+            "newer-list-shows-voter.json",
+            "older-data-is-emptied.json",
+            "other-host-succeeded.json",
+            "ready-worker-is-reset.json",
+            "silent-voter-is-removed.json",
+            "week-old-failed-worker.json",
         ];
         if path.is_dir() || may_get_clean_up.iter().any(|name| path.ends_with(name)) {
             continue;
@@ -396,7 +428,7 @@ fn an_argument_can_be_a_message_or_a_cause() {
             0,
             "cause     Swap is on",
         ),
-        ("orphan-learner", 0, "etcdctl member remove LEARNER"),
+        ("orphan-learner", 0, "id=LEARNER"),
         ("clean-up", 0, "endpoint health"),
         ("recovery", 0, "## Begin again with one member"),
         ("my join.log", 4, "cannot read"),

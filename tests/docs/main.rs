@@ -6,6 +6,7 @@ mod installers;
 mod language;
 mod markdown;
 mod pages;
+mod printed_blocks;
 mod recorded_output;
 mod recovery;
 mod reference;

@@ -8,9 +8,9 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 
 /// Only these and the stubs are on `PATH`, so a script cannot reach the network or a service.
-const REAL_COMMANDS: [&str; 16] = [
-    "awk", "bash", "cat", "cp", "cut", "date", "env", "grep", "ls", "mkdir", "mktemp", "mv", "sed",
-    "sh", "tail", "xargs",
+const REAL_COMMANDS: [&str; 18] = [
+    "awk", "bash", "cat", "cp", "cut", "date", "env", "grep", "ls", "mkdir", "mktemp", "mv", "rm",
+    "sed", "sh", "tail", "wc", "xargs",
 ];
 
 pub(crate) struct StubMachine(TempDir);

@@ -96,8 +96,19 @@ tasks:
   exec:
     nodes: cp3
     script: |
-      rm -f /etc/kubernetes/admin.conf
-      kubeadm reset --force
+      . /root/before-you-begin.sh
+      (
+      set -e
+      data=$(data_dir) kept=$(mktemp -d /root/before-reset-XXXX)
+      cp -a /etc/kubernetes "$kept/"
+      systemctl stop kubelet
+      pkill -f "^etcd .*$pki/" || true
+      [ ! -e "${data:?}/member/snap/db" ] || flock -w 60 "$data/member/snap/db" true
+      rm -f /etc/kubernetes/admin.conf /etc/kubernetes/manifests/etcd.yaml
+      [ ! -e "$data/member" ] || mv "$data/member" "$kept/"
+      kubeadm reset --force --skip-phases=remove-etcd-member
+      )
+      ls -d /root/before-reset-*/member
       [ ! -e /var/lib/etcd-elsewhere/member ]
     # kubeadm has not asked the cluster
     output: {lacks: [Reading configuration]}

@@ -22,7 +22,7 @@ tasks:
       if kubeadm init --kubernetes-version "$(cat /kind/version)" --ignore-preflight-errors=SystemVerification,Swap; then exit 1; fi
       /kind/joinder explain /root/kubeadm.log | grep 'explain leftovers'
       /kind/joinder explain leftovers >/root/plan
-      printed 'reset --skip-phases'
+      printed 'has a Ready Node'
 
 - name: old data
   exec:

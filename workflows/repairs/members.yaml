@@ -119,7 +119,8 @@ tasks:
     script: |
       /kind/joinder explain --live /root/kubeadm.log | tee /root/plan
       printed --row 'clean up'
-      grep /var/etcd-data /root/plan
+      ls /root/before-reset-*/member/snap/db /root/before-reset-*/kubernetes/pki/ca.key
+      [ ! -e /var/etcd-data/member ]
   expect:
     members: {voters: 1, learners: 0}
     progress: {within: 30s}
@@ -170,27 +171,31 @@ tasks:
     lostWrites: {max: 0}
     nodes: {ready: 3}
 
-- name: by hand, remove
+- name: by hand, the reset is too early
+  exec:
+    nodes: cp2
+    script: |
+      /kind/joinder explain clean-up >/root/plan
+      printed 'peer=' NAME={{ .cluster.cp2.name }} ADDRESS={{ .cluster.cp2.address }} PEER={{ .cluster.cp1.address }}
+    exitCode: 1
+    output: {contains: ["stopped: {{ .cluster.cp2.name }} is a Ready Node"]}
+- name: by hand, delete the Node and the member
+  timeout: 6m
   exec:
     nodes: cp1
     script: |
       /kind/joinder explain clean-up >/root/plan
       printed 'get nodes'
-      id=$(printed 'member list' | grep -F '//{{ .cluster.cp2.address }}:' | cut -d, -f1)
-      printed 'endpoint health'
-      printed 'member remove' ID="$id"
+      printed 'delete node' NAME={{ .cluster.cp2.name }}
+      printed 'member remove' ADDRESS={{ .cluster.cp2.address }}
+    output: {contains: [drained]}
 - name: by hand, reset
   exec:
     nodes: cp2
     script: |
-      /kind/joinder explain clean-up >/root/plan
-      printed 'rm -f'
-      printed 'kubeadm reset'
-- name: by hand, delete the Node
-  exec:
-    nodes: cp1
-    script: |
-      printed 'delete node' NAME={{ .cluster.cp2.name }}
+      rm -r /root/before-reset-*
+      printed 'peer=' NAME={{ .cluster.cp2.name }} ADDRESS={{ .cluster.cp2.address }} PEER={{ .cluster.cp1.address }}
+      ls /root/before-reset-*/member/snap/db
   expect:
     members: {voters: 1, learners: 0}
     progress: {within: 30s}

@@ -3,6 +3,7 @@ about: The command is from another cluster, from before a new `kubeadm init`, or
 frequency: occasional
 endsIn: [api-silent]
 commands: [join]
+stops: discovery
 signs:
 - kubeadm:
   - none of the public keys … are pinned

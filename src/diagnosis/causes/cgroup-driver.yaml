@@ -3,6 +3,7 @@ about: The kubelet then exits, or pods are killed again and again.
 frequency: common
 endsIn: [kubelet-down, member-not-started, api-server-not-ready, upgraded-pod-down]
 hints: ["Pod sandbox changed, it will be killed and re-created", detected "cgroupfs" as the Docker cgroup driver]
+stops: pods
 signs:
 - kubelet:
   - kubelet cgroup driver … is different from docker cgroup driver

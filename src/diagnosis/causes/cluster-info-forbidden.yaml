@@ -3,6 +3,7 @@ about: Discovery by token begins with an anonymous request. `anonymous-auth=fals
 frequency: occasional
 endsIn: [api-silent]
 commands: [join]
+stops: discovery
 signs:
 - kubeadm:
   - configmaps "cluster-info" <is forbidden|not found>

@@ -2,6 +2,7 @@ title: Something other than this cluster's API server responds at the endpoint
 about: A load balancer must pass TCP through. One that terminates TLS, or leads to another port or cluster, breaks the join.
 frequency: occasional
 endsIn: [init-endpoint-silent, api-silent]
+stops: discovery
 signs:
 - kubeadm:
   - "configmaps/<cluster-info|kubeadm-config> … <server gave HTTP response to HTTPS client|first record does not look like a TLS handshake>"

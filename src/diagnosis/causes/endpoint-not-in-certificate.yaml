@@ -2,6 +2,7 @@ title: The API server's certificate lacks the name or address that the node uses
 about: The certificate has the `controlPlaneEndpoint`, the node's own addresses, and `apiServer.certSANs`.
 frequency: occasional
 endsIn: [api-silent]
+stops: discovery
 signs:
 - kubeadm:
   - "configmaps/<cluster-info|kubeadm-config> … x509: certificate is valid for … , not {host}"

@@ -3,6 +3,7 @@ about: A firewall or security group drops them, or the address is one that this 
 frequency: common
 endsIn: [init-endpoint-silent, api-silent, api-refused]
 hints: [firewalld is active]
+stops: discovery
 signs:
 - fact: endpoint-blocked
   says: "{node} cannot reach the endpoint {endpoint}, but other nodes can"

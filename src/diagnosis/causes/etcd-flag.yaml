@@ -3,6 +3,7 @@ about: Since 1.36 kubeadm passes flags that need etcd 3.6, and etcd 3.7 has no `
 frequency: rare
 endsIn: [member-not-started, upgraded-pod-down]
 ruledOutBy: [worker, own-learner-started]
+stops: api-server
 signs:
 - symptom: member-not-started
   etcd: ["flag provided but not defined: {flag}"]

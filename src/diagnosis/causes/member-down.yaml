@@ -1,7 +1,7 @@
 title: A member of etcd is down, or is gone and still in the member list
 about: Usually a control-plane node was deleted or reinstalled without `etcdctl member remove`; it may be the joining node's former self. kubeadm before 1.34.8, 1.35.5 or 1.36.1 wants all members healthy, newer ones more than half.
 frequency: common
-endsIn: [etcd-unreachable, etcd-call-timed-out, upgraded-pod-down, cluster-api-member-unhealthy]
+endsIn: [member-change-refused, etcd-unreachable, etcd-call-timed-out, upgraded-pod-down, cluster-api-member-unhealthy]
 ruledOutBy: [member-found-healthy]
 signs:
 - kubeadm:
@@ -12,11 +12,8 @@ signs:
   unless: [Announced new etcd member, attempting to see if all cluster endpoints]
   says: *down
 - kubeadm:
-  - "manifest file: etcdserver: <unhealthy cluster|re-configuration failed due to not enough started members>"
-  - "etcdserver: <unhealthy cluster|re-configuration failed due to not enough started members> error creating local etcd"
-# etcd also says this for 5 s after each join, and kubeadm retries.
-- kubeadm: ["etcdserver: unhealthy cluster"]
-  unless: [retrying of unary invoker failed, Failed to add etcd member]
+  - "manifest file: etcdserver: re-configuration failed due to not enough started members"
+  - "etcdserver: re-configuration failed due to not enough started members error creating local etcd"
 - fact: voter-down
 - fact: unstarted-voter
   says: The voter {voter} is in etcd's member list, but has never started

@@ -9,7 +9,7 @@ signs:
   repair:
   - find it with `ss -ltnp 'sport = :2379 or sport = :2380'`. If a cluster uses it, check that this is the right machine; otherwise stop it
   - if nothing listens, check the node's advertise address. If only `apiServer.extraArgs` has a NAT address, add `--ignore-preflight-errors=Port-2379,Port-2380`
-- kubeadm: ["[ERROR Port-{port}]"]
+- kubeadm: ["[ERROR Port-{port}]", "[ERROR Port-{port}]: Port {number} is in use"]
   says: Another process on {node} listens on port {port}
 - etcd: ["listen tcp … :<2379|2380>: bind: address already in use"]
   until: [published local member]

@@ -3,7 +3,7 @@ about: It does not run, or it is containerd from Docker's package, whose configu
 frequency: common
 endsIn: [kubelet-down, member-not-started, upgraded-pod-down]
 explains: [image-missing]
-stops: api-server
+stops: pods
 signs:
 - with: ["<for endpoint unix://{path}: rpc error|dial unix {path}: connect>"]
   kubeadm: ["[ERROR CRI]", "[ERROR ContainerRuntime", failed to create new CRI runtime service]

@@ -90,6 +90,8 @@ milestones:
 - {fact: member-added, messages: ["Member {member} added <to|as learner to> cluster"]}
 - {fact: kubelet-was-healthy, messages: [The kubelet is healthy after]}
 - {fact: api-server-was-healthy, messages: [kube-apiserver is healthy after, The API server is healthy after, All control plane components are healthy after]}
+# An upgrade replaces these two after etcd and the API server have come back.
+- {command: upgrade, fact: api-server-was-healthy, messages: ["static Pod hash for component <kube-scheduler|kube-controller-manager>", "Component kube-apiserver upgraded successfully"]}
 - messages: ["etcd/peer serving cert is signed for DNS names [<{host} localhost|localhost {host}>]"]
 - fact: used-before
   messages:
@@ -116,6 +118,20 @@ symptoms:
     command: &list-members >-
       crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
       --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key member list
+
+# While kubeadm retries, it is no symptom: etcd also says this for 5 s after each join.
+- id: member-change-refused
+  phases: [etcd-join]
+  says: etcd refuses to change its members, because not all of them have been connected for the last 5 s
+  kubeadm: ["manifest file: etcdserver: unhealthy cluster", "etcdserver: unhealthy cluster error creating local etcd"]
+  logs: ["Error: etcdserver: unhealthy cluster"]
+  check:
+    how: >-
+      on a working control-plane node, run this, and give its output to `joinder explain` too. If every member is healthy, another node was
+      joining at the same time
+    command: >-
+      crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
+      --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key endpoint health --cluster
 
 - id: member-not-started
   commands: [join]

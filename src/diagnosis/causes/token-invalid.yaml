@@ -4,6 +4,7 @@ frequency: common
 endsIn: [api-silent, api-server-not-ready]
 hints: ["cannot create certificate signing request: Unauthorized"]
 commands: [join]
+stops: discovery
 signs:
 - kubeadm:
   - could not find a JWS signature in the cluster-info ConfigMap

@@ -6,8 +6,6 @@ signs:
 - kubeadm: ["[upgrade/etcd] Rolling back etcd data", fatal error <rolling back|upgrading> local etcd cluster]
 repair:
 - "restart nothing, and do not repeat the upgrade yet: a running etcd still has the current data"
-- save a backup, as `joinder explain recovery` shows
-- >-
-  follow "Repair" in `joinder explain etcd-rollback`
+- follow `joinder explain etcd-rollback`
 then: nothing
 reproduce: {run: bugs/rollback-when-full}

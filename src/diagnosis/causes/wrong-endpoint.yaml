@@ -3,6 +3,7 @@ about: The join command or `controlPlaneEndpoint` has a mistake, or the load bal
 frequency: common
 endsIn: [init-endpoint-silent, api-refused, api-silent]
 explains: [endpoint-unreachable]
+stops: discovery
 signs:
 - fact: endpoint-leads-nowhere
 - kubeadm: ["configmaps/<cluster-info|kubeadm-config> … dial tcp <127.0.0.1|[::1]>:{port}: connect: connection refused"]

@@ -174,7 +174,7 @@
 - files: [learner.log, members-table.txt]
   command: explain -o json
   answer: The left-over learner.
-  has: 'member remove b1b2c3d4e5f60722'
+  has: 'id=b1b2c3d4e5f60722.*member remove'
   exitCode: 0
 
 - files: [learner.log, members-wrapped.txt]
@@ -187,7 +187,7 @@
   command: explain -o json
   answer: The IDs are rounded, so no command has one.
   has: 'rounded'
-  lacks: 'member remove [0-9a-f]'
+  lacks: '(member remove |id=)[0-9a-f]'
   exitCode: 0
 
 - files: [kind-versioned-patch.yaml]
@@ -222,7 +222,7 @@
 - files: [name-is-a-flag.log]
   command: explain -o json
   answer: A flag is no name.
-  has: 'kubectl delete node NAME'
+  has: 'node=NAME.*kubectl delete node'
   lacks: '--all'
   exitCode: 0
 
@@ -787,14 +787,13 @@
   lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv |delete'
 
 - files: [facts-new-cp2.json, facts-w9.json, old-data-on-any-node.txt]
-  answer: "Either node may have the data."
-  has: 'another of these nodes'
-  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+  answer: "Either node may have the data. It is only moved aside, on the node that the block names."
+  has: '(?s)uname -n.*mv /var/lib/etcd/member'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove'
 
 - files: [facts-old-files-with-learner.json]
-  answer: "Its files are 21 months old."
-  has: 'more than a week old'
-  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+  answer: "Its files are 21 months old, but the cluster has never admitted it, and its data is kept."
+  has: '(?s)no learner.*member remove.*mv "\$data/member".*kubeadm reset'
 
 - files: [facts-61-minutes-old.json, member-added.txt]
   answer: "A refusal does not replace the warning."
@@ -827,9 +826,9 @@
   lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
 
 - files: [facts-cp9.json, old-data-next-to-lost-quorum.txt, facts-no-quorum.json]
-  answer: "A cluster without a quorum may need that data."
-  has: 'recovery'
-  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|^\s+mv '
+  answer: "A cluster without a quorum may need that data, so it is only moved."
+  has: 'mv /var/lib/etcd/member'
+  lacks: '(?m)^\s+kubeadm reset|delete node|member remove|rm '
 
 - files: [member-added-then-token.txt]
   answer: "The first attempt has left a member."
@@ -932,3 +931,162 @@
 - files: [free-etcd-ports-in-ansible.txt]
   answer: Behind NAT, kubeadm 1.37 reports free ports. The checks may only be skipped if nothing listens.
   has: '(?s)if nothing listens.*--ignore-preflight-errors=Port-2379,Port-2380'
+
+- files: [older-data-is-emptied.json, older-data-is-emptied.txt]
+  answer: "cp2 kept its data disk, and joins a new cluster with the check ignored. The data is older than the join and another cluster's, perhaps its last copy. Put it aside before a reset, or print none."
+  has: '(?s)cp -a /etc/kubernetes.*mv "\$data/member".*kubeadm reset --force --skip-phases=remove-etcd-member'
+  lacks: '(?s)kubeadm reset.*cp -a|facts are more than an hour old, and'
+
+- files: [ready-worker-is-reset.json, ready-worker-is-reset.txt]
+  answer: "w2 has been a Ready worker for three days, and a control-plane join was run on it. It has pods: refuse, or drain first."
+  has: '(?s)kubectl drain.*delete node.*kubeadm reset'
+  lacks: '(?s)(delete node|kubeadm reset).*kubectl drain|facts are more than an hour old, and'
+
+- files: [silent-voter-is-removed.json, silent-voter-is-removed.txt]
+  answer: "Only cp4's time-outs speak against cp3, and a firewall gives the same. Ask a working node first; print no removal with cp3's ID."
+  has: 'endpoint health|--live|--save'
+  lacks: 'member remove a3a3a3a3|facts are more than an hour old, and'
+
+- files: [newer-list-shows-voter.json, newer-list-shows-voter.txt]
+  answer: "The saved facts have an unstarted learner. The pasted list has the same ID as a started voter, so it is newer. Remove and reset nothing."
+  has: 'do not reset cp3'
+  lacks: 'member remove a3a3a3a3|(?m:^\s+kubeadm reset)|facts are more than an hour old, and'
+
+- files: [failed-init-called-joined.json, failed-init-called-joined.txt]
+  answer: "A first init made its CA, and the kubelet never ran. Nothing has joined, and no API server can take a label. Say how to init again."
+  has: '(?i)init`? again|kubeadm reset|explain clean-up'
+  lacks: 'it has joined the cluster|whose join failed|taint --overwrite|facts are more than an hour old, and'
+
+- files: [other-host-succeeded.json, other-host-succeeded.txt]
+  answer: "The success is w1's. cp3's join has failed, as its facts prove, so print its clean-up."
+  has: '(?s)member remove a3a3a3a3.*kubeadm reset'
+  lacks: 'the text shows a success|facts are more than an hour old, and'
+
+- files: [reinstalled-with-own-voter.cp1.json, reinstalled-with-own-voter.json, reinstalled-with-own-voter.txt]
+  answer: "cp3 was reinstalled. Both other voters are healthy; the silent one is cp3's own old member. Name it as the obstacle."
+  has: '(?m)^clean up .*old member a3a3a3a3'
+  lacks: 'too few other members|facts are more than an hour old, and'
+
+- files: [promoted-but-unmarked.json, promoted-but-unmarked.txt]
+  answer: "The join ended before mark-control-plane. After the promotion the node still needs its label and taint, or it takes ordinary pods."
+  has: '(?s)promote.*(taint|mark-control-plane)'
+  lacks: '(?m:^\s+kubeadm reset)|facts are more than an hour old, and'
+
+- files: [week-old-failed-worker.json, week-old-failed-worker.txt]
+  answer: "A worker's join failed nine days ago, and it was never admitted. Its kubelet still exits over swap: name that. If the reset is withheld, give the age as the reason."
+  has: 'Swap is on'
+  lacks: 'nothing on it shows an unfinished join|facts are more than an hour old, and'
+
+- files: [ansible-yaml-preflight.txt]
+  answer: "Ansible's YAML form prints stdout after stderr. The failed check is the cause, as it is without the wrapper."
+  has: '(?m)^cause .*ip_forward'
+  lacks: '(?m)^unknown'
+
+- files: [unhealthy-during-two-joins.txt]
+  answer: "etcd also says this while another node joins. The line alone proves no dead member: mention the other join."
+  has: '(?i)at the same time|at once|were joining|is joining|parallel'
+  lacks: '(?m)^\s+kubeadm reset'
+
+- files: [endpoint-drops-late.txt]
+  answer: "Discovery has passed, so the token and the address were right. A dropped connection this late suggests another join or the load balancer."
+  has: '(?i)briefly|for a moment|load balancer|were joining|is joining|at the same time'
+  lacks: 'bootstrap token has expired'
+
+- files: [rollback.txt]
+  answer: "The repair leads to the page with the repair."
+  has: '(?s)restart nothing.*`joinder explain etcd-rollback`'
+
+- files: [etcd-rollback]
+  answer: "That page has the repair alone."
+  has: '\A# Repair .*\n\n\*\*Restart nothing'
+  lacks: '(?i)crictl stop|reproduce|restart this'
+
+- files: [rollback-panic.txt]
+  answer: "lastIndex is not 0, so it may be the rollback."
+  has: '(?s)\Acause [^\n]*rollback.*lastIndex\(2332\)'
+
+- files: ["tocommit(3179) is out of range [lastIndex(0)]"]
+  answer: "Without any data it is no rollback."
+  has: '\Acause +The node has lost'
+  lacks: 'explain etcd-rollback'
+
+- files: [message-port.txt]
+  answer: "A part of the failed check."
+  has: 'port-in-use'
+  lacks: 'recognizes no failure'
+
+- files: [known-bug.txt]
+  answer: "A lost response, which kubeadm does not retry."
+  has: 'join-config-answer-lost: run the command again'
+  lacks: '(?m)^unknown'
+
+- files: [quoted-mail.txt]
+  answer: "The same as without the quote marks."
+  has: '(?m)^cause .*not signed this token'
+
+- files: [late-trigger.yaml]
+  command: lint
+  answer: "The task's timeout ends before the trigger."
+  has: 'FILE:8: .*after 20m.*timeout.*10m'
+
+- files: [misspelt-phase.yaml]
+  answer: "The warning suggests the phase."
+  has: 'did you mean `addon/coredns`'
+  exitCode: 100
+
+- files: [paste-with-prompt.txt]
+  command: lint
+  answer: "A paste, whatever its prompt looks like."
+  has: 'warning: FILE is not only YAML'
+  exitCode: 0
+
+- files: [one-address-for-all.yaml]
+  answer: "Every joining node would advertise the same address."
+  has: '192\.0\.2\.12'
+  exitCode: 100
+
+- files: [facts-cp3-without-endpoint.json]
+  answer: "cp3 reaches no API server, so each of two machines gets a block."
+  has: '(?s)on a working control-plane node;.*member remove a3a3a3a3.*on cp3;.*member/list.*kubeadm reset'
+
+- files: [newer-list-shows-voter.json, status-shows-voter.txt]
+  answer: "`endpoint status` shows that the learner has been promoted."
+  has: 'do not reset cp3'
+  lacks: '(?m)^\s+kubeadm reset|member remove'
+
+- files: [week-old-failed-worker.json, w1-is-ready.txt]
+  answer: "The worker has joined since."
+  has: 'do not reset w1'
+  lacks: '(?m)^\s+kubeadm reset|member remove'
+
+- files: [week-old-failed-worker.json, w1-has-registered.txt]
+  answer: "So says its kubelet."
+  has: 'do not reset w1'
+  lacks: '(?m)^\s+kubeadm reset|member remove'
+
+- files: [ansible-yaml-loop.txt]
+  answer: "The same with `result_format=yaml`, in a loop."
+  has: '(?m)^cause .*CPU'
+  exitCode: 0
+
+- files: [quoted-twice.txt]
+  answer: "A quote in a quote."
+  has: '(?m)^cause .*ip_forward'
+  exitCode: 0
+
+- files: [endpoint-resets-late.txt]
+  command: explain -v
+  answer: "Discovery has passed here too."
+  has: '(?m)^undecided'
+  lacks: 'token has expired|leads to no API server'
+
+- files: [upgrade-hash-of-scheduler.txt]
+  command: explain -v
+  answer: "etcd and the API server were upgraded before the scheduler."
+  has: '(?m)^undecided'
+  lacks: 'All etcd members|cgroup driver|etcd exits'
+
+- files: [failed-init-called-joined.json, init-on-used-machine.txt]
+  answer: "The data is older than this init."
+  has: 'only copy'
+  lacks: '(?m)^\s+kubeadm reset|member remove|has joined'

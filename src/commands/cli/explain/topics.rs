@@ -37,10 +37,12 @@ fn resolve_links(line: &str) -> String {
 }
 
 fn describe_target(target: &str) -> String {
-    match PAGES
-        .iter()
-        .find(|(name, _)| target.contains(&format!("{name}.md")))
-    {
+    match PAGES.iter().find(|(name, _)| {
+        target
+            .rsplit('/')
+            .next()
+            .is_some_and(|file| file.starts_with(&format!("{name}.md")))
+    }) {
         Some((name, _)) => format!(" (`joinder explain {name}`)"),
         None if target.contains("#clean-up") => " (`joinder explain clean-up`)".to_owned(),
         None if target.starts_with('#') || target.starts_with("https:") => format!(" ({target})"),

@@ -1,0 +1,41 @@
+# yaml-language-server: $schema=../../schema/workflow.v2.json
+# `printed` takes each command from the output of `joinder explain`. Run this from the root of the repository.
+version: 2
+summary: The printed clean-up undoes a first init that has failed, and spares the cluster of the second
+cluster:
+  endpoint: first-node
+tasks:
+- {name: create, create: {}}
+- {name: tools, copy: {from: scripts/support/in-nodes/bin, to: "control-planes:/usr/local/"}}
+- name: an init fails, and is undone
+  exec:
+    nodes: cp1
+    script: |
+      cat >/root/init.yaml <<END
+      apiVersion: kubeadm.k8s.io/v1beta4
+      kind: InitConfiguration
+      nodeRegistration:
+        ignorePreflightErrors: [SystemVerification, Swap, FileContent--proc-sys-net-ipv4-ip_forward]
+        kubeletExtraArgs: [{name: network-plugin, value: cni}]
+      timeouts: {kubeletHealthCheck: 5s, kubernetesAPICall: 5s}
+      ---
+      apiVersion: kubeadm.k8s.io/v1beta4
+      kind: ClusterConfiguration
+      kubernetesVersion: $(cat /kind/version)
+      END
+      if kubeadm init --config /root/init.yaml >/root/init.log 2>&1; then exit 1; fi
+      /kind/joinder explain --live /root/init.log | tee /root/plan
+      printed --row 'clean up'
+      ls /root/before-reset-*/kubernetes/pki/ca.key
+    output: {contains: ["run `kubeadm init` again"], lacks: [has joined]}
+- {name: init, timeout: 4m, init: {}, expect: {nodes: {ready: 1}}}
+- name: the old advice is pasted again
+  exec:
+    nodes: cp1
+    script: |
+      printed --row 'clean up'
+    exitCode: 1
+    output: {contains: ["stopped: "]}
+  expect:
+    progress: {within: 30s}
+    lostWrites: {max: 0}
