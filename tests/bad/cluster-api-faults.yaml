@@ -15,3 +15,6 @@ tasks:
 - {name: uncertain, capi: {deleteMachines: leader}}
 - {name: with a rollout, capi: {deleteMachines: [cp1, cp2], rollout: true}}
 - {name: gone already, capi: {deleteMachines: cp1}}
+- {name: all, capi: {deleteMachines: control-planes}}
+- {name: paused, fault: {id: still, do: {pause: {what: capi-control-plane-manager}}}}
+- {name: never ends, capi: {rollout: true}}

@@ -21,6 +21,18 @@ tasks:
   expect: &three
     members: {voters: 3, learners: 0, started: 3}
     lostWrites: {max: 0}
+# A fault comes too late to end the manager between these two steps of its own, as in cluster-api#3978 and #4365.
+- name: a member is removed
+  exec:
+    nodes: cp2
+    script: |
+      export ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt
+      export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key
+      etcdctl member remove "$(etcdctl member list | grep -F control-plane-3, | cut -d, -f1)"
+- name: its Machine is deleted afterwards
+  timeout: 10m
+  capi: {deleteMachines: cp3}
+  expect: *three
 - name: rollout
   timeout: 20m
   capi: {rollout: true}

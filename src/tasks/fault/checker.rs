@@ -122,6 +122,26 @@ impl FaultChecker<'_> {
         }
     }
 
+    /// Reports a step that waits for Cluster API while an earlier task keeps its manager paused.
+    pub(crate) fn check_cluster_api_runs(&self, step_path: &KeyPath, findings: &mut Findings<'_>) {
+        let keeps_manager_paused = |fault: &&Fault| {
+            let mut targets = fault.action.implementation().targets().into_iter();
+            fault.until == Until::default()
+                && targets
+                    .any(|target| target.is_in_management_cluster() && target.lasts_until_healed)
+        };
+        if let Some(fault) = self.active_faults.iter().find(keeps_manager_paused) {
+            findings.report_with_help(
+                step_path,
+                format!(
+                    "the step would never end: the fault {:?} pauses Cluster API",
+                    fault.id
+                ),
+                "give that fault an `until`, or heal it before this task",
+            );
+        }
+    }
+
     /// Checks a `fault` task before the run. Such a fault belongs to no step, and lasts until a later task heals it.
     pub(crate) fn check_fault_task(
         &self,

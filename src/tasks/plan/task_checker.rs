@@ -254,6 +254,10 @@ impl TaskChecker<'_> {
             checker.check_fault_task(fault, &task_path.key(step_key), findings);
         }
 
+        if matches!(task.step, Step::Capi(_)) {
+            checker.check_cluster_api_runs(&task_path.key(step_key), findings);
+        }
+
         // Those under the key `faults` only last while the task's step runs.
         let possible_triggers = self.possible_triggers(task);
         checker.check_faults_of_step(

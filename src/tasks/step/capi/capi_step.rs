@@ -61,7 +61,7 @@ pub struct Capi {
     /// Replace all Machines with ones that run this version of Kubernetes, `v1.37.3`, or `v1.37` for any patch version. They get the node image
     /// of that version, and its etcd. The binaries of `--kubeadm`, `--kubelet` and `--etcd` stay in use. Default: unchanged.
     pub kubernetes: Option<String>,
-    /// Delete the Machines of these nodes at the same time, as a user can with kubectl. Cluster API replaces them.
+    /// Delete the Machines of these nodes at the same time, as a user can with kubectl. Cluster API replaces them. New nodes get new numbers.
     pub delete_machines: Option<Selector>,
     /// How many Machines a rollout may create before it deletes others: 0 or 1. Default: 1.
     pub max_surge: Option<u8>,
@@ -297,7 +297,7 @@ impl Capi {
             findings.report_with_help(
                 path,
                 format!("the managers of this run are {version_of_run}"),
-                "use another version in a run of its own",
+                "use another version of Cluster API in a run of its own; `kubernetes` changes that of Kubernetes",
             );
         }
 

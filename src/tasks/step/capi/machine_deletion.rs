@@ -37,6 +37,12 @@ pub(super) fn check_deleted_nodes(
             format!("{unused} has no Machine at this point"),
             "let an earlier task with `capi` create it",
         );
+    } else if !nodes.is_empty() && nodes == cluster.joined {
+        findings.report_with_help(
+            path,
+            "these are all Machines, so etcd would have no member left",
+            "to replace them all, use `rollout`",
+        );
     }
     nodes
 }
