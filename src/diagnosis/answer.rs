@@ -8,6 +8,8 @@ use super::row::Row;
 const MAX_HEIGHT: usize = 15;
 /// Further candidates are only counted.
 const MAX_LISTED_CANDIDATES: usize = 5;
+const ONLY_BUGS_ARE_KNOWN: &str =
+    "known bugs have this message, but the input does not show that it is one of them";
 
 impl Diagnosis {
     pub fn rows(&self) -> Vec<Row> {
@@ -58,7 +60,7 @@ impl Diagnosis {
                 vec![Row::new("unknown", ["a join has not finished, and the node does not show why; add kubeadm's output".to_owned()])]
             }
             Finding::UnknownError { evidence, .. } if !self.known_bugs.is_empty() => vec![
-                Row::new("undecided", ["joinder knows no cause for this error, except for bugs that have it too".to_owned()]),
+                Row::new("undecided", [ONLY_BUGS_ARE_KNOWN.to_owned()]),
                 Row::new("evidence", evidence.clone()),
             ],
             Finding::UnknownError {
@@ -92,7 +94,11 @@ impl Diagnosis {
                 )]
             }
             Finding::NoFailure { part_of, harmless, unfinished: None, .. }
-                if harmless.is_empty() && !(part_of.is_empty() && self.known_bugs.is_empty()) => vec![
+                if harmless.is_empty() && part_of.is_empty() && !self.known_bugs.is_empty() =>
+            {
+                vec![Row::new("undecided", [ONLY_BUGS_ARE_KNOWN.to_owned()])]
+            }
+            Finding::NoFailure { part_of, harmless, .. } if !part_of.is_empty() && harmless.is_empty() => vec![
                 Row::new("undecided", ["this is only a part of a message; give the whole line, or all of the output".to_owned()]),
                 Row::new("part of", part_of.clone()),
             ],

@@ -52,7 +52,7 @@ fn block_for_node(snapshot: &NodeSnapshot) -> ShellBlock {
     let host = quoted(&snapshot.node);
     let mut block = ShellBlock::new();
     block.add_line(format!(
-        "[ \"$(uname -n)\" = {host} ] || stop this is not {host}"
+        "[ \"$(uname -n)\" = {host} ] || give_up this is not {host}"
     ));
     block.add_part("check-no-kubeadm");
     block
@@ -61,7 +61,11 @@ fn block_for_node(snapshot: &NodeSnapshot) -> ShellBlock {
 fn move_old_data(snapshot: &NodeSnapshot, data_dir: &str) -> Instruction {
     let mut block = block_for_node(snapshot);
     block.set(&[("data", data_dir)]);
-    block.add_parts(&["check-no-etcd-manifest", "check-etcd-stopped"]);
+    block.add_parts(&[
+        "check-no-etcd-manifest",
+        "check-has-data",
+        "check-etcd-stopped",
+    ]);
     block.add_line(format!(
         "mv {data_dir}/member \"$(mktemp -d {data_dir}-old-XXXX)\""
     ));
@@ -77,6 +81,8 @@ fn move_old_data(snapshot: &NodeSnapshot, data_dir: &str) -> Instruction {
 struct Work {
     block: ShellBlock,
     actions: Vec<String>,
+    /// What only the reader can know.
+    conditions: Vec<String>,
 }
 
 impl Work {
@@ -84,13 +90,18 @@ impl Work {
         Self {
             block,
             actions: Vec::new(),
+            conditions: Vec::new(),
         }
     }
 
     fn into_instruction(self, machine: &str) -> Instruction {
         let actions = self.actions.join("; ");
+        let condition = match &self.conditions[..] {
+            [] => String::new(),
+            conditions => format!(", only if {}", conditions.join(", and ")),
+        };
         Instruction::new(format!(
-            "{actions}. Paste this as root on {machine}; it stops if a check fails:"
+            "{actions}. Paste this as root on {machine}{condition}. If it stops, correct the reason, and ask joinder again:"
         ))
         .with_command(self.block.to_string())
     }
@@ -106,7 +117,7 @@ struct Planner<'a> {
 impl<'a> Planner<'a> {
     fn reset_after_init(&self) -> Instruction {
         let mut work = self.begin_work_on_node();
-        work.block.add_part("check-own-node-not-ready");
+        work.block.add_part("check-first-member");
         self.add_reset(&mut work);
         work.into_instruction(&self.snapshot.node)
     }
@@ -119,15 +130,13 @@ impl<'a> Planner<'a> {
         let mut on_node = self.begin_work_on_node();
         let can_run_kubectl =
             self.snapshot.has_api_server && self.snapshot.facts.reaches(None, Listener::ApiServer);
-        let drains_itself = can_run_kubectl && self.installation.has_been_admitted;
-        if !drains_itself && !self.is_name_shared() {
-            on_node.block.add_part("check-own-node-not-ready");
-        }
-
         if can_run_kubectl {
             self.add_changes_to_cluster(&mut on_node)?;
         } else {
             steps.extend(self.change_cluster_from_other_node()?);
+            if self.deletes_node() {
+                on_node.block.add_part("check-own-node-not-ready");
+            }
         }
 
         let has_removed_own_member = can_run_kubectl && self.snapshot.own_member().is_some();
@@ -176,28 +185,45 @@ impl<'a> Planner<'a> {
     fn add_changes_to_cluster(&self, work: &mut Work) -> Result<(), Refusal> {
         let mut removed: Vec<&ProbedMember> = self.snapshot.members().iter().collect();
         removed.retain(|probed| self.is_removed(probed));
-        let deletes_node = self.installation.has_been_admitted && !self.is_name_shared();
-        if removed.is_empty() && !deletes_node {
+        if removed.is_empty() && !self.deletes_node() {
             return Ok(());
         }
 
+        // The etcdctl in the pod of a healthy member saves installing it.
+        let pod = format!("etcd-{}", self.find_healthy_peer()?.name);
         work.block
             .add_line(format!("export KUBECONFIG={ADMIN_CONF}"));
-        if !removed.is_empty() {
-            // The etcdctl in the pod of a healthy member saves installing it.
-            let pod = format!("etcd-{}", self.find_healthy_peer()?.name);
-            work.block.set(&[("pod", &pod)]);
-            work.block.add_part("define-etcdctl");
+        work.block.set(&[("pod", &pod)]);
+        work.block.add_part("use-etcdctl-of-pod");
+
+        let name = &self.installation.node_name;
+        if self.deletes_node() {
+            self.add_check_that_node_has_not_joined(&mut work.block)?;
+            work.block.add_part("drain-node");
+            work.actions.push(format!("drain the Node {name}"));
         }
         for probed in removed {
             self.add_removal(&probed.member, work);
         }
-        if deletes_node {
+        if self.deletes_node() {
             work.block.add_part("delete-node");
-            work.actions.push(format!(
-                "drain and delete the Node {}",
-                self.installation.node_name
-            ));
+            work.actions.push("delete the Node".to_owned());
+        }
+        Ok(())
+    }
+
+    fn deletes_node(&self) -> bool {
+        self.installation.has_been_admitted && !self.is_name_shared()
+    }
+
+    /// For a node that the cluster has admitted, whose member is at most a learner.
+    fn add_check_that_node_has_not_joined(&self, block: &mut ShellBlock) -> Result<(), Refusal> {
+        if let Some(learner) = self.snapshot.own_member() {
+            block.set(&[("id", &learner.id.to_string())]);
+            block.add_parts(&["read-members", "check-learner"]);
+        } else {
+            block.set(&[("address", &self.find_own_host()?)]);
+            block.add_parts(&["read-members", "check-address-unlisted"]);
         }
         Ok(())
     }
@@ -215,20 +241,29 @@ impl<'a> Planner<'a> {
         block.set(&[("id", &member.id.to_string())]);
         block.add_parts(&["read-members", role_check, "check-quorum"]);
         // The node's own member starts as soon as the cause is corrected, which is no reason to keep it.
-        if !is_own && !member.has_started() {
-            block.add_part("check-unstarted");
-        } else if !is_own && !member.is_learner {
-            block.add_part("check-unhealthy");
+        if !is_own {
+            let has_started = member.has_started();
+            block.add_part(if has_started {
+                "check-silent"
+            } else {
+                "check-unstarted"
+            });
         }
-        block.add_line(format!("etcdctl member remove {}", member.id));
+        block.add_line(format!("ask_etcd member remove {}", member.id));
 
+        if is_own {
+            let node = &self.snapshot.node;
+            work.actions
+                .push(format!("remove the {role} of {node} from etcd"));
+            return;
+        }
         let url = member.peer_urls.join(", ");
-        work.actions.push(if is_own {
-            format!("remove the {role} of {} from etcd", self.snapshot.node)
-        } else if member.is_learner {
-            format!("unless kubeadm still runs on the machine of {url}, remove its learner")
+        work.actions
+            .push(format!("remove the {role} at {url} from etcd"));
+        work.conditions.push(if member.is_learner {
+            format!("no kubeadm runs on the machine of {url}")
         } else {
-            format!("only if the machine or the data of {url} is gone for good, remove its voter")
+            format!("the machine or the data of {url} is gone for good")
         });
     }
 
@@ -238,24 +273,27 @@ impl<'a> Planner<'a> {
             Some(address) => format!("https://{}", SocketAddr::new(address, ETCD_CLIENT_PORT)),
             None => format!("https://{}:{ETCD_CLIENT_PORT}", peer.name),
         };
-        let own_host = self.find_own_host().ok_or(Refusal::OwnMemberUnclear)?;
+        let own_host = self.find_own_host()?;
 
         block.set(&[("peer", &peer_url), ("address", &own_host)]);
-        block.add_part("check-member-gone");
+        block.add_parts(&["read-members-of-peer", "check-address-unlisted"]);
         Ok(())
     }
 
     /// The host in the peer URL that the node's member has, or would get.
-    fn find_own_host(&self) -> Option<String> {
+    fn find_own_host(&self) -> Result<String, Refusal> {
         let own_member = self.snapshot.own_member();
-        if let Some(url) = own_member.and_then(|member| member.peer_urls.first()) {
-            let (host, _port) = url.split_once("//")?.1.rsplit_once(':')?;
-            return Some(host.to_owned());
-        }
-        Some(match self.snapshot.facts.advertised_address? {
-            IpAddr::V4(address) => address.to_string(),
-            IpAddr::V6(address) => format!("[{address}]"),
-        })
+        let own_url = own_member.and_then(|member| member.peer_urls.first());
+        let listed = own_url.and_then(|url| host_in_url(url)).map(str::to_owned);
+        let advertised = self
+            .snapshot
+            .facts
+            .advertised_address
+            .map(|address| match address {
+                IpAddr::V4(address) => address.to_string(),
+                IpAddr::V6(address) => format!("[{address}]"),
+            });
+        listed.or(advertised).ok_or(Refusal::OwnMemberUnclear)
     }
 
     /// kubeadm's own phase for etcd is always skipped. It deletes the data without a copy, also that of an external etcd, and can remove
@@ -273,7 +311,6 @@ impl<'a> Planner<'a> {
 
         block.add_part("keep-keys");
         if pki_dir != DEFAULT_PKI_DIR {
-            block.add_line("cp -a \"$pki\" \"$kept/pki\"");
             command.push_str(" --cert-dir \"$pki\"");
         }
         if let Some(data_dir) = etcd_data_dir {
@@ -307,7 +344,7 @@ impl<'a> Planner<'a> {
             .other_voters()
             .find(|voter| self.is_in_the_way(voter) && !self.is_removed(voter))?;
         let text = format!(
-            "only {} has found the member {} silent. If its machine is gone for good, first run this on {WORKING_NODE}, and give joinder that file too:",
+            "only {} has found the member {} silent. If its machine is gone for good, do not go on, but run this on {WORKING_NODE}, and give joinder that file too:",
             self.snapshot.node, suspect.member.name
         );
         Some(Instruction::new(text).with_command("sudo joinder explain --live --save working.json"))
@@ -335,7 +372,7 @@ impl<'a> Planner<'a> {
         let may_have_member = snapshot.etcd.is_some()
             || (self.is_stacked() && snapshot.setup != Setup::NotConfigured);
         if may_have_member && snapshot.members().is_empty() {
-            return Err(Refusal::MembersUnread);
+            return Err(Refusal::NoHealthyPeer);
         }
 
         let may_be_own = |voter| may_be_on_node(voter, snapshot);
@@ -362,7 +399,7 @@ impl<'a> Planner<'a> {
         let has_second_opinion = self
             .others
             .iter()
-            .any(|other| !other.is_outdated() && !other.members().is_empty());
+            .any(|other| !other.is_outdated() && has_healthy_member(other));
 
         self.snapshot.is_own(member)
             || (self.is_in_the_way(probed) && (!is_started_voter || has_second_opinion))
@@ -389,10 +426,12 @@ impl<'a> Planner<'a> {
             && !self.others.iter().any(|other| other.is_own(member))
     }
 
+    /// Whether the Node with its name is that of another machine. A silent member with the name may be its own former one.
     fn is_name_shared(&self) -> bool {
         let name = &self.installation.node_name;
         let mut other_installations = self.others.iter().flat_map(|other| &other.installation);
-        self.other_voters().any(|voter| voter.member.name == *name)
+        self.other_voters()
+            .any(|voter| voter.member.name == *name && !is_silent(voter))
             || other_installations.any(|other| other.node_name == *name)
     }
 }
@@ -400,4 +439,15 @@ impl<'a> Planner<'a> {
 fn is_silent(probed: &ProbedMember) -> bool {
     probed.status.is_err()
         && ![probed.client_port, probed.peer_port].contains(&ConnectionResult::Open)
+}
+
+fn host_in_url(url: &str) -> Option<&str> {
+    let (_scheme, host_and_port) = url.split_once("//")?;
+    let (host, _port) = host_and_port.rsplit_once(':')?;
+    Some(host)
+}
+
+fn has_healthy_member(node: &NodeSnapshot) -> bool {
+    let mut members = node.members().iter();
+    members.any(|probed| node.is_own(&probed.member) && probed.is_healthy())
 }

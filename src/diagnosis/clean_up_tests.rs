@@ -93,7 +93,7 @@ fn one_doubtful_fact_is_enough_to_refuse() {
         ),
         (
             |node| node.etcd.as_mut().unwrap().members.truncate(1),
-            Refusal::OnlyVoter,
+            Refusal::NoHealthyPeer,
         ),
         (|node| node.setup = Setup::Complete, Refusal::HasJoined),
         (
@@ -112,7 +112,7 @@ fn one_doubtful_fact_is_enough_to_refuse() {
         ),
         (
             |node| node.etcd.as_mut().unwrap().members.clear(),
-            Refusal::MembersUnread,
+            Refusal::NoHealthyPeer,
         ),
         (
             |node| node.facts.addresses.push([192, 0, 2, 1].into()),
@@ -145,7 +145,7 @@ fn a_worker_gets_only_a_reset_that_spares_etcd() {
     let plan = print_plan(&worker, &[]);
 
     assert!(plan.contains("--skip-phases=remove-etcd-member"), "{plan}");
-    for command in ["etcdctl", "pkill", "mv "] {
+    for command in ["ask_etcd", "pkill", "mv "] {
         assert!(!plan.contains(command), "{plan}");
     }
 }

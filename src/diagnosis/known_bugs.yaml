@@ -7,11 +7,11 @@
 - {name: list-answer-lost, messages: ["manifest file: context deadline exceeded"], workaround: *upgrade}
 - {name: reset-list-answer-lost, messages: [Failed to remove etcd member], workaround: &member-first "take the member out of etcd first, as `joinder explain recovery` shows"}
 - {name: never-starts, messages: [can only promote a learner member which is in sync with leader], workaround: read the log of the new etcd}
-- {name: learner-asked, messages: [rpc not supported for learner], workaround: none is needed}
+- {name: learner-asked, messages: [rpc not supported for learner], workaround: it does no harm}
 - {name: rollback-when-full, messages: &tocommit ["tocommit(…) is out of range"], workaround: &rollback "follow `joinder explain etcd-rollback`"}
 - {name: etcd-rollback, messages: *tocommit, workaround: *rollback}
 - {name: rollback-interrupted, messages: [failed to purge wal file], workaround: *rollback}
-- {name: backup-under-load, messages: ["cp: cannot stat"], workaround: &again run the command again}
+- {name: backup-under-load, messages: ["cp: cannot stat … /member/"], workaround: &again run the command again}
 - {name: upgrade-with-one-down, messages: [timeout waiting for etcd cluster to be available], workaround: upgrade only while all members are healthy}
 - {name: free-port-in-use, messages: [Port 2379 is in use], workaround: "see `joinder explain port-in-use`"}
 - {name: promotion-lost-on-upgrade, messages: &learners [too many learner members in cluster], workaround: "see `joinder explain promotion-lost-on-upgrade`"}
@@ -39,7 +39,7 @@
 - {name: patched-healthz-port, messages: ["127.0.0.1:10248/healthz"], workaround: "set `healthzPort` in the `KubeletConfiguration`, and not with a patch"}
 - {name: printed-manifest-invalid, messages: [invalid Yaml document separator], workaround: print the manifests without patches}
 - {name: upgrade-without-coredns, messages: ["start version '' not supported"], workaround: "add `--ignore-preflight-errors=CoreDNSUnsupportedPlugins,CoreDNSMigration`"}
-- {name: upgrade-panics, messages: ["index out of range [0] with length 0"], workaround: "restore etcd's manifest"}
+- {name: upgrade-panics, messages: ["index out of range [0] with length 0"], workaround: "if `kubeadm upgrade` has panicked, restore etcd's manifest"}
 
 - {name: orphan-learner, messages: *learners, workaround: "see `joinder explain orphan-learner`"}
 - {name: late-for-the-slot, messages: *learners, workaround: "raise `timeouts.etcdAPICall`"}

@@ -102,9 +102,11 @@ fn with_prerequisites(rows: Vec<Row>) -> Vec<Row> {
 /// Says which tools the commands in `rows` need that kubeadm's packages lack.
 pub(super) fn list_prerequisites(rows: &[Row]) -> Vec<Row> {
     let mut lines = rows.iter().flat_map(|row| &row.lines);
-    let uses_etcdctl = lines
-        .clone()
-        .any(|line| line.trim_start().starts_with("etcdctl ") || line.contains("`etcdctl "));
+    let uses_etcdctl = lines.clone().any(|line| {
+        line.trim_start().starts_with("etcdctl ")
+            || line.contains("`etcdctl ")
+            || line.contains("{ etcdctl ")
+    });
 
     let mut prerequisites = Vec::new();
     if uses_etcdctl || lines.any(|line| line.contains("crictl ")) {

@@ -17,28 +17,34 @@ failedJoin:
   (
   export KUBECONFIG=/etc/kubernetes/admin.conf
   node=NAME
+  . drain-node
   . delete-node
   )
 - |
-  for a control-plane node with stacked etcd, remove the member that has the failed machine's ADDRESS (in brackets for IPv6), unless another machine has that address too. On the working node (retry if the member has only just been promoted):
+  for a control-plane node with stacked etcd, remove the member that has the failed machine's ADDRESS (in brackets for IPv6), if there is one. If another machine has that address too, follow "Reset a control plane" in `joinder explain recovery` instead. On the working node (retry if the member has only just been promoted):
   (
   address=ADDRESS
+  . use-etcdctl-of-reader
   . read-members
   id=$(echo "$members" | grep -F "//$address:" | cut -d, -f1)
-  [ -n "$id" ] || stop 'no member has this address, so go on with the next step'
+  [ -n "$id" ] || give_up "no member has the address $address"
   . check-quorum
-  etcdctl member remove "$id"
+  ask_etcd member remove "$id"
   )
 - |
-  on the failed machine, put the keys and etcd's data aside in /root/before-reset-…, which then holds secrets, and reset it. PEER is the address of the working node. Add `--cri-socket` if the join had it. If `pgrep -a etcd` shows an etcd that kubeadm has not started, first make sure that it needs neither the kubelet nor /etc/kubernetes:
+  as root on the failed machine, put the keys and etcd's data aside in /root/before-reset-…, which then holds secrets, and reset it. ADDRESS is its own address, and PEER that of the working node. Change `node` if the join had `--node-name`, and add `--cri-socket` if the join had it. If `pgrep -a etcd` shows an etcd that kubeadm has not started, first make sure that it needs neither the kubelet nor /etc/kubernetes:
   (
-  node=NAME address=ADDRESS peer=https://PEER:2379 pki=/etc/kubernetes/pki
+  address=ADDRESS peer=https://PEER:2379
+  node=$(uname -n | tr A-Z a-z) pki=/etc/kubernetes/pki
   . check-no-kubeadm
+  if [ -e /var/lib/kubelet/pki/kubelet-client-current.pem ]; then
   . check-own-node-not-ready
+  fi
   . keep-keys
   if [ -e /etc/kubernetes/manifests/etcd.yaml ]; then
   . check-own-address
-  . check-member-gone
+  . read-members-of-peer
+  . check-address-unlisted
   . find-data-dir
   . stop-etcd
   . check-etcd-stopped
@@ -57,7 +63,10 @@ failedInit:
   (
   pki=/etc/kubernetes/pki
   . check-no-kubeadm
+  . check-first-member
+  if [ -e /var/lib/kubelet/pki/kubelet-client-current.pem ]; then
   . check-no-ready-node
+  fi
   . keep-keys
   if [ -e /etc/kubernetes/manifests/etcd.yaml ]; then
   . find-data-dir
@@ -92,14 +101,15 @@ deadVoter:
   etcdctl member list
   etcdctl endpoint health --cluster
 - |
-  only if its machine or data is gone for good, remove it there. This stops if it is healthy, or the others have no quorum:
+  only if its machine or data is gone for good, remove it there. This stops if it responds, or the others have no quorum:
   (
   id={voter}
+  . use-etcdctl-of-reader
   . read-members
   . check-voter
   . check-quorum
-  . check-unhealthy
-  etcdctl member remove "$id"
+  . check-silent
+  ask_etcd member remove "$id"
   )
 
 abandonedLearner:
@@ -110,10 +120,11 @@ abandonedLearner:
   its machine will need a clean-up before it joins. Remove the learner by the ID in the first column. This stops if it has been promoted:
   (
   id={learner}
+  . use-etcdctl-of-reader
   . read-members
   . check-learner
   . check-quorum
-  etcdctl member remove "$id"
+  ask_etcd member remove "$id"
   )
 
 oldEtcdData:

@@ -261,9 +261,9 @@ fn describe_way_out(refusal: &Refusal) -> Option<Instruction> {
         Refusal::ClusterHasStarted => Instruction::new(
             "if nobody has used it, and you want to run `kubeadm init` again, follow `joinder explain clean-up`",
         ),
-        Refusal::NoHealthyPeer => {
-            Instruction::new("start the other members, or follow `joinder explain recovery`")
-        }
+        Refusal::NoHealthyPeer => Instruction::new(
+            "start the other members, open the way to their port 2379, or follow `joinder explain recovery`",
+        ),
         _ => Instruction::new(
             "if kubeadm has failed on another node, ask that one. `joinder explain clean-up` has the manual procedure",
         ),

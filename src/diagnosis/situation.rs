@@ -61,8 +61,6 @@ pub(super) enum Situation<'a> {
 /// What could not be ruled out.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub(super) enum Refusal {
-    #[error("it has the only voter of etcd")]
-    OnlyVoter,
     #[error("it has joined the cluster")]
     HasJoined,
     #[error("kubeadm still runs on it")]
@@ -86,13 +84,9 @@ pub(super) enum Refusal {
     #[error("etcd still has its old member {0}")]
     OldMemberListed(MemberId),
     #[error(
-        "the text shows a success, a healthy member or a Ready Node that its saved facts do not"
+        "the text shows a success, an upgrade, a healthy member or a Ready Node that its saved facts do not"
     )]
     TextDisagrees,
-    #[error("the text shows an upgrade")]
-    IsUpgraded,
-    #[error("etcd's member list could not be read")]
-    MembersUnread,
     #[error("not all of its facts could be read")]
     FactsUnread,
     #[error("it is not clear which member of etcd is its own")]
@@ -122,18 +116,12 @@ impl<'a> Grounds<'a> {
     fn identify(&self) -> Result<Situation<'a>, Refusal> {
         let snapshot = self.snapshot;
         let state = JoinState::of(snapshot);
-        if state == JoinState::Running {
-            return Err(Refusal::KubeadmRuns);
-        }
-        if self.is_command(Command::Init) {
-            return self.identify_after_init(state);
-        }
 
         match state {
-            _ if has_only_voter(snapshot) => Err(Refusal::OnlyVoter),
+            JoinState::Running => Err(Refusal::KubeadmRuns),
+            _ if self.is_command(Command::Init) => self.identify_after_init(state),
             JoinState::Completed => Err(Refusal::HasJoined),
-            _ if self.is_command(Command::Upgrade) => Err(Refusal::IsUpgraded),
-            JoinState::Unknown | JoinState::Running => Err(Refusal::NoUnfinishedJoin),
+            JoinState::Unknown => Err(Refusal::NoUnfinishedJoin),
             JoinState::NotBegun => self.identify_before_join(),
             JoinState::Unfinished if snapshot.has_been_admitted() => {
                 self.identify_on_admitted_node()
@@ -148,20 +136,18 @@ impl<'a> Grounds<'a> {
     /// An init writes the kubelet's credentials itself, so only a certificate or a pod from the API server shows a cluster that has worked.
     fn identify_after_init(&self, state: JoinState) -> Result<Situation<'a>, Refusal> {
         let snapshot = self.snapshot;
-        let installation = snapshot.installation.as_ref();
-        let has_peers = snapshot
-            .members()
-            .iter()
-            .any(|probed| !snapshot.is_own(&probed.member));
-        if has_peers || installation.is_none_or(|installation| installation.has_been_admitted) {
-            return Err(Refusal::ClusterHasStarted);
-        }
-
+        let mut members = snapshot.members().iter();
+        let has_peers = members.any(|probed| !snapshot.is_own(&probed.member));
         let has_failed_on_new_machine = self.text.attempt.is_some_and(|attempt| {
             attempt.has_failed() && !attempt.facts.contains(&FactKind::UsedBefore)
         });
-        if state == JoinState::NotBegun || !has_failed_on_new_machine {
+        if has_peers || state != JoinState::Completed || !has_failed_on_new_machine {
             return Err(Refusal::MayBeRestored);
+        }
+
+        let installation = snapshot.installation.as_ref();
+        if installation.is_some_and(|installation| installation.has_been_admitted) {
+            return Err(Refusal::ClusterHasStarted);
         }
         Ok(Situation::FailedInit)
     }
@@ -222,6 +208,7 @@ impl<'a> Grounds<'a> {
             matches!(situation, Situation::NeverAdmitted | Situation::FailedInit);
 
         self.text.ends_with_success
+            || self.is_command(Command::Upgrade)
             || (is_unknown_to_cluster && self.text_shows_own_node())
             || self
                 .snapshot
@@ -272,10 +259,4 @@ impl<'a> Grounds<'a> {
                 .then(|| Refusal::OtherNodeDisagrees(other.node.clone())),
         }
     }
-}
-
-fn has_only_voter(snapshot: &NodeSnapshot) -> bool {
-    let members = snapshot.members().iter().map(|probed| &probed.member);
-    let voters: Vec<_> = members.filter(|member| !member.is_learner).collect();
-    matches!(voters[..], [voter] if snapshot.is_own(voter))
 }

@@ -24,6 +24,7 @@ const THIRD_IS_HEALTHY: &str = "https://192.0.2.13:2379 is healthy: took = 1ms\n
 const KUBECTL: &str = "case $* in
   *'member list') cat members ;;
   *'endpoint health'*) cat health ;;
+  *'endpoint status'*) grep 192.0.2.13 health ;;
   *'get node'*) [ ! -e nodes ] || cat nodes ;;
   delete*) rm nodes ;;
 esac";
@@ -133,11 +134,11 @@ fn advice_that_has_become_wrong_changes_nothing() {
     let one_is_down = [FIRST_IS_HEALTHY, THIRD_IS_HEALTHY].concat();
 
     for (file, contents, reason) in [
-        ("members", promoted.as_str(), "may have been promoted"),
+        ("members", promoted.as_str(), "was promoted or removed"),
         ("members", &joined_again, "no learner a3a3a3a3"),
         ("health", &one_is_down, "too few of the other voters"),
         ("health", "", "too few of the other voters"),
-        (KUBELET_CERTIFICATE, "", "admitted meanwhile"),
+        (KUBELET_CERTIFICATE, "", "admitted this node meanwhile"),
         ("proc/12/comm", "kubeadm\n", "kubeadm still runs"),
     ] {
         let node = half_joined_node();
@@ -153,6 +154,42 @@ fn a_block_for_the_failed_node_does_not_run_on_another() {
     node.stub("bin/uname", "echo cp1");
 
     assert_stops(&node, &clean_up_of_learner(), "this is not cp3");
+}
+
+#[test]
+fn common_aliases_do_not_turn_the_checks_off() {
+    let node = half_joined_node();
+    node.write("members", &[VOTERS, PROMOTED].concat());
+    let aliases =
+        "shopt -s expand_aliases\nalias etcdctl='etcdctl -w table' stop='echo' rm='rm -i'";
+
+    let block = format!("{aliases}\n{}", clean_up_of_learner());
+
+    assert_stops(&node, &block, "was promoted or removed");
+}
+
+#[test]
+fn a_manual_reset_needs_evidence_that_an_admitted_node_is_not_in_use() {
+    let blocks = printed_blocks(&["clean-up"]);
+    let [.., after_join, after_init] = &blocks[..] else {
+        panic!("{blocks:?}");
+    };
+
+    for (kubectl, join_reason, init_reason) in [
+        ("echo cp3 Ready", "is a Ready Node", "has a Ready Node"),
+        ("exit 1", "does not respond", "cannot be asked"),
+    ] {
+        let node = half_joined_node();
+        node.write(KUBELET_CERTIFICATE, "");
+        node.stub("bin/kubectl", kubectl);
+
+        assert_stops(&node, after_join, join_reason);
+        assert_stops(&node, after_init, init_reason);
+    }
+
+    let node = half_joined_node();
+    node.write(MANIFEST, "- --initial-cluster-state=existing\n");
+    assert_stops(&node, after_init, "has joined the etcd of other nodes");
 }
 
 #[test]
@@ -173,7 +210,7 @@ fn the_reset_waits_for_the_block_on_the_other_machine() {
 
     for reset in [planned, manual.replace("ADDRESS", "192.0.2.13")] {
         let node = half_joined_node();
-        assert_stops(&node, &reset, "still has the member of this node");
+        assert_stops(&node, &reset, "etcd has a member at 192.0.2.13");
 
         node.stub("bin/curl", "exit 7");
         assert_stops(&node, &reset, "cannot be read");
@@ -192,6 +229,7 @@ fn a_ready_node_is_drained_first_and_a_failed_drain_ends_the_block() {
     for drain_succeeds in [true, false] {
         let node = half_joined_node();
         node.stub("bin/uname", "echo w2");
+        node.write("members", VOTERS);
         node.write("nodes", "w2 Ready <none> 3d v1.36.3\n");
         paste(&node, &format!("rm /{MANIFEST}"));
         if !drain_succeeds {
@@ -219,7 +257,7 @@ fn a_voter_that_is_back_is_not_removed() {
     let others = [FIRST_IS_HEALTHY, SECOND_IS_HEALTHY].concat();
 
     node.write("health", &(others.clone() + THIRD_IS_HEALTHY));
-    assert_stops(&node, &block, "a3a3a3a3 is healthy");
+    assert_stops(&node, &block, "a3a3a3a3 responds");
 
     node.write("health", &others);
     paste(&node, &block);

@@ -8,9 +8,9 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 
 /// Only these and the stubs are on `PATH`, so a script cannot reach the network or a service.
-const REAL_COMMANDS: [&str; 18] = [
+const REAL_COMMANDS: [&str; 19] = [
     "awk", "bash", "cat", "cp", "cut", "date", "env", "grep", "ls", "mkdir", "mktemp", "mv", "rm",
-    "sed", "sh", "tail", "wc", "xargs",
+    "sed", "sh", "tail", "tr", "wc", "xargs",
 ];
 
 pub(crate) struct StubMachine(TempDir);

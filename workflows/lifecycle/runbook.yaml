@@ -99,11 +99,16 @@ tasks:
       . /root/before-you-begin.sh
       (
       set -e
-      data=$(data_dir) kept=$(mktemp -d /root/before-reset-XXXX)
-      cp -a /etc/kubernetes "$kept/"
+      crictl info >/dev/null
+      data=$(data_dir)
+      : "${data:?}" "${pki:?}"
+      if etcdctl member list 2>/dev/null; then echo "this member still works: remove it first"; exit 1; fi
+      kept=$(mktemp -d /root/before-reset-XXXX)
+      cp -a /etc/kubernetes/. "$kept/kubernetes"
+      cp -a /etc/kubernetes/pki/. "$kept/pki"
       systemctl stop kubelet
       pkill -f "^etcd .*$pki/" || true
-      [ ! -e "${data:?}/member/snap/db" ] || flock -w 60 "$data/member/snap/db" true
+      [ ! -e "$data/member/snap/db" ] || flock -w 60 "$data/member/snap/db" true
       rm -f /etc/kubernetes/admin.conf /etc/kubernetes/manifests/etcd.yaml
       [ ! -e "$data/member" ] || mv "$data/member" "$kept/"
       kubeadm reset --force --skip-phases=remove-etcd-member

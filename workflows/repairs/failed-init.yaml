@@ -22,6 +22,7 @@ tasks:
       apiVersion: kubeadm.k8s.io/v1beta4
       kind: ClusterConfiguration
       kubernetesVersion: $(cat /kind/version)
+      etcd: {local: {imageTag: $(ctr -n k8s.io images list -q | sed -n 's|.*/etcd:||p' | tail -n 1)}}
       END
       if kubeadm init --config /root/init.yaml >/root/init.log 2>&1; then exit 1; fi
       /kind/joinder explain --live /root/init.log | tee /root/plan

@@ -176,7 +176,7 @@ tasks:
     nodes: cp2
     script: |
       /kind/joinder explain clean-up >/root/plan
-      printed 'peer=' NAME={{ .cluster.cp2.name }} ADDRESS={{ .cluster.cp2.address }} PEER={{ .cluster.cp1.address }}
+      printed 'peer=' ADDRESS={{ .cluster.cp2.address }} PEER={{ .cluster.cp1.address }}
     exitCode: 1
     output: {contains: ["stopped: {{ .cluster.cp2.name }} is a Ready Node"]}
 - name: by hand, delete the Node and the member
@@ -194,7 +194,7 @@ tasks:
     nodes: cp2
     script: |
       rm -r /root/before-reset-*
-      printed 'peer=' NAME={{ .cluster.cp2.name }} ADDRESS={{ .cluster.cp2.address }} PEER={{ .cluster.cp1.address }}
+      printed 'peer=' ADDRESS={{ .cluster.cp2.address }} PEER={{ .cluster.cp1.address }}
       ls /root/before-reset-*/member/snap/db
   expect:
     members: {voters: 1, learners: 0}

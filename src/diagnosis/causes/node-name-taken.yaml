@@ -8,6 +8,9 @@ signs:
 - kubeadm: ['a Node with name {name} and status "Ready" already exists']
   with: ["[WARNING <Port-2379|Port-10250|DirAvailable--var-lib-etcd|FileAvailable--etc-kubernetes-kubelet.conf>]"]
   says: A Ready Node with the name {name} exists, and the ignored preflight checks show that this machine may have joined already
+  repair:
+  - if this machine is a working node, and is to keep its role, leave it as it is. Otherwise clean it up
+  - if the Node is another machine, give this one its own host name, or use `--node-name`. Clean up only this one, never the other one
 - kubeadm: ['a Node with name {name} and status "Ready" already exists']
   says: A Ready Node with the name {name} exists already
 repair:

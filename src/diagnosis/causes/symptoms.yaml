@@ -147,7 +147,7 @@ symptoms:
   - attempting to see if all cluster endpoints … are available <2|3|4|5|6|7|8>/8
   check: &component-logs
     how: on {node}, before you change or reset anything, run this, and give its output to `joinder explain` too
-    command: >-
+    command: &print-logs >-
       journalctl -u kubelet -n 100 --no-pager; tail -n 100 /var/log/pods/kube-system_etcd-*/*/*.log
       /var/log/pods/kube-system_kube-apiserver-*/*/*.log
     onWorker: journalctl -u kubelet -n 100 --no-pager
@@ -170,7 +170,11 @@ symptoms:
   - couldn't upgrade control plane. kubeadm has tried
   - fatal error <when trying to upgrade the|upgrading local|rolling back local> etcd cluster
   - static Pod hash for component
-  check: *component-logs
+  check:
+    how: >-
+      if kubeadm has printed `Rolling back etcd data`, restart nothing, and follow `joinder explain etcd-rollback`. Otherwise run this on
+      {node}, and give its output to `joinder explain` too
+    command: *print-logs
 
 - id: etcd-unreachable
   phases: [check-etcd, etcd-join]

@@ -1047,7 +1047,7 @@
 
 - files: [facts-cp3-without-endpoint.json]
   answer: "cp3 reaches no API server, so each of two machines gets a block."
-  has: '(?s)on a working control-plane node;.*member remove a3a3a3a3.*on cp3;.*member/list.*kubeadm reset'
+  has: '(?s)on a working control-plane node\..*member remove a3a3a3a3.*on cp3\..*member/list.*kubeadm reset'
 
 - files: [newer-list-shows-voter.json, status-shows-voter.txt]
   answer: "`endpoint status` shows that the learner has been promoted."
@@ -1090,3 +1090,17 @@
   answer: "The data is older than this init."
   has: 'only copy'
   lacks: '(?m)^\s+kubeadm reset|member remove|has joined'
+
+- files: [older-data-is-emptied.json, init-of-any-node.txt]
+  answer: "The init is not that of cp2, which is half joined."
+  has: 'do not reset cp2'
+  lacks: '(?m)^\s+kubeadm reset|member remove'
+
+- files: [upgrade-etcd-last-line.txt]
+  answer: "kubeadm may have rolled the data back before this line."
+  has: 'restart nothing'
+
+- files: ["cp: cannot stat 'notes.txt': No such file or directory"]
+  answer: "That is not etcd's data."
+  has: '(?m)^no cause'
+  lacks: 'bugs/'
