@@ -309,7 +309,7 @@ fn kind_of_entry_at(line: &str, start: usize) -> Option<EntryKind> {
         b'e' | b'E' if begins_error(rest) => Some(EntryKind::Other),
         b'T' if rest.starts_with(b"This node has joined") => Some(EntryKind::Progress),
         b'{' if is_json_log(&line[start..]) => Some(kind_of_json_entry(line)),
-        b'[' if is_empty_or_ends_with_space(before) || before.ends_with(b"\"stdout\": \"") => {
+        b'[' if is_empty_or_ends_with_space(before) || is_start_of_stdout(before) => {
             kind_of_labelled_entry(&line[start..])
         }
         _ => None,
@@ -318,6 +318,11 @@ fn kind_of_entry_at(line: &str, start: usize) -> Option<EntryKind> {
 
 fn is_empty_or_ends_with_space(text: &[u8]) -> bool {
     matches!(text.last(), None | Some(b' ' | b'\t'))
+}
+
+/// In a result of Ansible that was too damaged to be decoded.
+fn is_start_of_stdout(before: &[u8]) -> bool {
+    before.ends_with(b"\"stdout\": \"") || before.ends_with(b"stdout: '")
 }
 
 /// As kubeadm and the other components begin the error with which they exit.

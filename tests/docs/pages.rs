@@ -589,7 +589,7 @@ fn pages_that_advise_a_reset_link_to_the_safe_way() {
 fn commands_in_the_docs_have_their_safeguards() {
     let safeguards = [
         // bugs/reset-removes-replacement
-        ("kubeadm reset", "rm -f /etc/kubernetes/admin.conf\n"),
+        ("kubeadm reset", "--skip-phases=remove-etcd-member"),
         // bugs/restore-keeps-identity
         ("snapshot restore", "--initial-cluster-token"),
     ];

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # With Cluster API 1.13.1 it fails for an upgrade across the fix of kubernetes/kubeadm#3310, and with 1.13.2 it passes:
-#   joinder run capi/upgrade --var maxSurge=1 --var kubernetes=v1.36.0 --var to=v1.36.3 --var clusterApi=v1.13.1
+#   joinder run capi/upgrade --case maxSurge=1 --var kubernetes=v1.36.0 --var to=v1.36.3 --var clusterApi=v1.13.1
 version: 2
 summary: Cluster API upgrades three control-plane nodes by replacing them, with and without an additional one, while clients write
 matrix: {maxSurge: [1, 0]}

@@ -8,12 +8,9 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 
 use super::fault_context::node_names;
-use super::{COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, Outage, join_results};
+use super::{COMMAND_TIMEOUT, Component, Guard, InjectError, NodeErrors, Outage, join_results};
 use joinder_cluster::agent_client::AgentError;
 use joinder_cluster::node::Node;
-use joinder_containers::image::CONTROL_PLANE_MANAGER;
-use joinder_model::workflow::Selector;
-use joinder_system::string_enum;
 use joinder_system::wait::{Attempt, WaitOptions, wait};
 
 const LIST_AND_SIGNAL: &str = include_str!("shell/list_and_signal.sh");
@@ -23,54 +20,6 @@ const MAX_PROCESS_NAME_LENGTH: usize = 15;
 /// How long a process may be missing during a restart: the kubelet's unit waits a second.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-string_enum! {
-    /// What can be killed, paused and restarted.
-    Component {
-        /// The whole node.
-        Node = "node",
-        /// kubeadm, while it runs.
-        Kubeadm = "kubeadm",
-        /// The kubelet.
-        Kubelet = "kubelet",
-        /// etcd.
-        Etcd = "etcd",
-        /// kube-apiserver.
-        KubeApiserver = "kube-apiserver",
-        /// kube-controller-manager.
-        KubeControllerManager = "kube-controller-manager",
-        /// kube-scheduler.
-        KubeScheduler = "kube-scheduler",
-        /// Cluster API's controller of the `KubeadmControlPlane`. It runs in the management cluster, so it takes no `nodes`.
-        CapiControlPlaneManager = "capi-control-plane-manager",
-    }
-}
-
-impl Component {
-    pub(super) fn is_only_on_control_planes(self) -> bool {
-        !matches!(self, Self::Node | Self::Kubeadm | Self::Kubelet)
-    }
-
-    pub(super) fn is_in_management_cluster(self) -> bool {
-        self == Self::CapiControlPlaneManager
-    }
-
-    /// `etcd on cp2`; for a whole node only `cp2`.
-    pub(super) fn describe_on(self, nodes: &Selector) -> String {
-        match self {
-            Self::Node => nodes.to_string(),
-            Self::CapiControlPlaneManager => self.as_str().to_owned(),
-            _ => format!("{} on {nodes}", self.as_str()),
-        }
-    }
-
-    fn process_name(self) -> &'static str {
-        match self {
-            Self::CapiControlPlaneManager => CONTROL_PLANE_MANAGER,
-            _ => self.as_str(),
-        }
-    }
-}
 
 /// A signal, and how to prove its effect.
 pub(super) struct Signal {

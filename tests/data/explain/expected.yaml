@@ -1104,3 +1104,7 @@
   answer: "That is not etcd's data."
   has: '(?m)^no cause'
   lacks: 'bugs/'
+
+- files: [ansible-yaml-without-heading.txt]
+  answer: "The same if only the end of the result was copied."
+  has: '(?m)^cause .*ip_forward'
