@@ -12,8 +12,20 @@ give_up() { echo "stopped: $*" >&2; exit 1; }
 ! grep -qsx kubeadm /proc/[0-9]*/comm || give_up 'kubeadm still runs'
 
 ## check-not-admitted
-# The kubelet only gets this certificate from a working cluster.
+# A kubelet that joins only gets this certificate from a working cluster.
 [ ! -e /var/lib/kubelet/pki/kubelet-client-current.pem ] || give_up 'the cluster has admitted this node meanwhile'
+
+## define-has-started
+# After an init, the kubelet has its certificate even without a cluster. kubeadm only points to that file at the end, and only pods from
+# an API server have a UUID.
+# shellcheck disable=SC2010
+has_started() {
+  grep -qs kubelet-client-current /etc/kubernetes/kubelet.conf || ls /var/lib/kubelet/pods 2>/dev/null | grep -q -e - ||
+    kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 10s get nodes >/dev/null 2>&1
+}
+
+## check-not-started
+! has_started || give_up 'the cluster has started meanwhile'
 
 ## check-own-node-not-ready
 # A worker has only the second file, and on a control-plane node that one may lead to its own, broken API server.

@@ -116,8 +116,13 @@ struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     fn reset_after_init(&self) -> Instruction {
-        let mut work = self.begin_work_on_node();
-        work.block.add_part("check-first-member");
+        let mut block = block_for_node(self.snapshot);
+        block.add_parts(&[
+            "check-first-member",
+            "define-has-started",
+            "check-not-started",
+        ]);
+        let mut work = self.begin_work(block);
         self.add_reset(&mut work);
         work.into_instruction(&self.snapshot.node)
     }
@@ -154,6 +159,10 @@ impl<'a> Planner<'a> {
         if !self.installation.has_been_admitted {
             block.add_part("check-not-admitted");
         }
+        self.begin_work(block)
+    }
+
+    fn begin_work(&self, mut block: ShellBlock) -> Work {
         if self.snapshot.etcd.is_none() {
             block.add_part("check-no-etcd-manifest");
         }

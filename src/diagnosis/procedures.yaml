@@ -64,7 +64,8 @@ failedInit:
   pki=/etc/kubernetes/pki
   . check-no-kubeadm
   . check-first-member
-  if [ -e /var/lib/kubelet/pki/kubelet-client-current.pem ]; then
+  . define-has-started
+  if has_started; then
   . check-no-ready-node
   fi
   . keep-keys

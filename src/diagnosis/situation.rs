@@ -13,7 +13,7 @@ use super::fact::FactKind;
 use super::join_state::{JoinState, find_own_learner, has_caught_up, was_configured_recently};
 use super::line_origin::are_different_hosts;
 use joinder_model::event::MemberId;
-use joinder_model::event::failure::Program;
+use joinder_model::event::failure::{Listener, Program};
 use joinder_model::event::node_snapshot::{NodeSnapshot, ProbedMember};
 
 /// Everything that a destructive step may rest on.
@@ -133,20 +133,26 @@ impl<'a> Grounds<'a> {
         }
     }
 
-    /// An init writes the kubelet's credentials itself, so only a certificate or a pod from the API server shows a cluster that has worked.
+    /// An init writes the kubelet's credentials itself, so they do not show a cluster that has worked.
     fn identify_after_init(&self, state: JoinState) -> Result<Situation<'a>, Refusal> {
         let snapshot = self.snapshot;
         let mut members = snapshot.members().iter();
         let has_peers = members.any(|probed| !snapshot.is_own(&probed.member));
         let has_failed_on_new_machine = self.text.attempt.is_some_and(|attempt| {
-            attempt.has_failed() && !attempt.facts.contains(&FactKind::UsedBefore)
+            attempt.has_failed()
+                && !attempt.facts.contains(&FactKind::UsedBefore)
+                && was_configured_recently(snapshot)
         });
         if has_peers || state != JoinState::Completed || !has_failed_on_new_machine {
             return Err(Refusal::MayBeRestored);
         }
 
         let installation = snapshot.installation.as_ref();
-        if installation.is_some_and(|installation| installation.has_been_admitted) {
+        if installation.is_some_and(|installation| installation.has_been_admitted)
+            || snapshot
+                .facts
+                .reaches(Some(&snapshot.node), Listener::ApiServer)
+        {
             return Err(Refusal::ClusterHasStarted);
         }
         Ok(Situation::FailedInit)

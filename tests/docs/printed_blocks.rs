@@ -8,6 +8,7 @@ const DATA: &str = "var/lib/etcd/member/snap/db";
 const KEY: &str = "etc/kubernetes/pki/ca.key";
 const MANIFEST: &str = "etc/kubernetes/manifests/etcd.yaml";
 const KUBELET_CERTIFICATE: &str = "var/lib/kubelet/pki/kubelet-client-current.pem";
+const KUBELET_KUBECONFIG: &str = "etc/kubernetes/kubelet.conf";
 const STILL_OPEN: &str = "the shell is still open";
 
 const VOTERS: &str =
@@ -181,6 +182,7 @@ fn a_manual_reset_needs_evidence_that_an_admitted_node_is_not_in_use() {
     ] {
         let node = half_joined_node();
         node.write(KUBELET_CERTIFICATE, "");
+        node.write(KUBELET_KUBECONFIG, KUBELET_CERTIFICATE);
         node.stub("bin/kubectl", kubectl);
 
         assert_stops(&node, after_join, join_reason);
@@ -190,6 +192,39 @@ fn a_manual_reset_needs_evidence_that_an_admitted_node_is_not_in_use() {
     let node = half_joined_node();
     node.write(MANIFEST, "- --initial-cluster-state=existing\n");
     assert_stops(&node, after_init, "has joined the etcd of other nodes");
+}
+
+/// The kubelet runs, so it has stored the certificate that kubeadm has signed. The API server has never started.
+fn node_after_failed_init() -> StubMachine {
+    let node = half_joined_node();
+    node.stub("bin/uname", "echo cp1");
+    node.stub("bin/kubectl", "exit 1");
+    node.write(KUBELET_CERTIFICATE, "");
+    node.write("var/lib/kubelet/pods/3c8dc1d7a0b54e0f/etc-hosts", "");
+    node
+}
+
+#[test]
+fn a_failed_init_is_undone_unless_its_cluster_has_started() {
+    let inputs = [
+        "failed-init-called-joined.json",
+        "failed-init-called-joined.txt",
+    ];
+    let planned = printed_blocks(&inputs).remove(0);
+    let manual = printed_blocks(&["clean-up"]).pop().expect("a block");
+    for block in [&planned, &manual] {
+        assert_resets_with_a_copy(&node_after_failed_init(), block);
+    }
+
+    let serving = node_after_failed_init();
+    serving.stub("bin/kubectl", "echo cp1 NotReady");
+    let with_pod = node_after_failed_init();
+    with_pod.write("var/lib/kubelet/pods/3c8dc1d7-a0b5-4e0f/etc-hosts", "");
+    let finished = node_after_failed_init();
+    finished.write(KUBELET_KUBECONFIG, KUBELET_CERTIFICATE);
+    for node in [serving, with_pod, finished] {
+        assert_stops(&node, &planned, "the cluster has started meanwhile");
+    }
 }
 
 #[test]

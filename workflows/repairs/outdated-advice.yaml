@@ -54,14 +54,42 @@ tasks:
     members: {voters: 1, learners: 0}
     lostWrites: {max: 0}
 
-- name: promoted, join
+- name: wrong order, join
   join:
     nodes: cp2
-    kubeadm: |
+    kubeadm: &broken-kubelet |
       kind: JoinConfiguration
       nodeRegistration:
         kubeletExtraArgs: [{name: network-plugin, value: cni}]
       timeouts: {etcdAPICall: 5s}
+  expect:
+    joins: {cp2: {fails: "is not started"}}
+- name: wrong order, the node reaches no API server and is reset first
+  exec:
+    nodes: cp2
+    script: |
+      nft 'table inet cut { chain out { type filter hook output priority 0; tcp dport 6443 reject with tcp reset; }; }'
+      /kind/joinder explain --live | tee /root/plan
+      printed 'kubeadm reset'
+    exitCode: 1
+    output: {contains: ["stopped: etcd has a member at"]}
+- {name: "wrong order, take the plan along", copy: {from: "cp2:/root/plan", to: "cp1:/root/"}}
+- name: wrong order, remove
+  exec:
+    nodes: cp1
+    script: |
+      printed 'member remove'
+- name: wrong order, reset
+  exec:
+    nodes: cp2
+    script: |
+      printed 'kubeadm reset'
+      nft delete table inet cut
+  expect:
+    members: {voters: 1, learners: 0}
+
+- name: promoted, join
+  join: {nodes: cp2, kubeadm: *broken-kubelet}
   expect:
     joins: {cp2: {fails: "is not started"}}
 - name: promoted, the advice is printed and the kubelet is corrected

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
+use std::path::Path;
 
 use jiff::Timestamp;
 use procfs::process::{Process, all_processes};
@@ -54,7 +55,8 @@ pub(super) async fn read_installation(
         pki_dir: layout.pki_dir().to_owned(),
         etcd_data_dir: etcd_data_folder(files),
         configured_at: read_time_of_configuration(),
-        has_been_admitted: certificate.is_some() || has_traces_of_admission(&flags)?,
+        has_been_admitted: has_api_pod(&flags)?
+            || has_issued_certificate(&flags, &read_kubeconfig())?,
         kubelet_server: kubeconfig
             .map(|kubeconfig| kubeconfig.server.trim_start_matches("https://").to_owned()),
         kubelet_certificate_expiry: certificate.map(|certificate| certificate.not_after),
@@ -104,19 +106,30 @@ fn read_time_of_configuration() -> Option<Timestamp> {
 }
 
 /// The directories of pods stay when someone deletes the kubelet's credentials to renew them.
-fn has_traces_of_admission(flags: &KubeletFlags) -> Result<bool, InspectError> {
-    let pods = list_names(&format!(
-        "{}/pods",
-        flags.get("root-dir").unwrap_or("/var/lib/kubelet")
-    ))?;
-    let certificates = list_names(flags.get("cert-dir").unwrap_or("/var/lib/kubelet/pki"))?;
+fn has_api_pod(flags: &KubeletFlags) -> Result<bool, InspectError> {
+    let root = flags.get("root-dir").unwrap_or("/var/lib/kubelet");
+    let pods = list_names(&format!("{root}/pods"))?;
 
     // A static pod has a hash in place of a UUID.
-    let has_pod_from_api_server = pods.iter().any(|uid| uid.contains('-'));
-    Ok(has_pod_from_api_server
-        || certificates
-            .iter()
-            .any(|name| name.starts_with("kubelet-client-")))
+    Ok(pods.iter().any(|uid| uid.contains('-')))
+}
+
+/// `kubeadm init` embeds a certificate that it has signed itself, and the kubelet stores a copy as soon as it starts. kubeadm replaces
+/// the embedded one with a path once the cluster works.
+fn has_issued_certificate(flags: &KubeletFlags, kubeconfig: &str) -> Result<bool, InspectError> {
+    if kubeconfig.contains("client-certificate-data:") {
+        return Ok(false);
+    }
+    let names = list_names(flags.get("cert-dir").unwrap_or("/var/lib/kubelet/pki"))?;
+    let has_stored_one = names.iter().any(|name| name.starts_with("kubelet-client-"));
+    let named_file = kubeconfig
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("client-certificate: "));
+    Ok(has_stored_one || named_file.is_some_and(|path| Path::new(path).exists()))
+}
+
+fn read_kubeconfig() -> String {
+    fs::read_to_string(KUBELET_KUBECONFIG).unwrap_or_default()
 }
 
 fn list_names(directory: &str) -> Result<Vec<String>, InspectError> {
@@ -170,7 +183,25 @@ mod tests {
         ] {
             fs::create_dir_all(root.path().join("pods").join(uid)).unwrap();
 
-            assert_eq!(has_traces_of_admission(&flags).unwrap(), is_admitted);
+            assert_eq!(has_api_pod(&flags).unwrap(), is_admitted);
+        }
+    }
+
+    #[test]
+    fn the_certificate_that_an_init_has_signed_shows_nothing() {
+        let root = tempfile::tempdir().unwrap();
+        let flags = KubeletFlags(format!("--cert-dir={}", root.path().display()));
+        fs::write(root.path().join("kubelet-client-current.pem"), "").unwrap();
+
+        for (kubeconfig, is_issued) in [
+            ("    client-certificate-data: LS0t", false),
+            ("    client-certificate: /elsewhere.pem", true),
+            ("", true),
+        ] {
+            assert_eq!(
+                has_issued_certificate(&flags, kubeconfig).unwrap(),
+                is_issued
+            );
         }
     }
 }

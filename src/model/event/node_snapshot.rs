@@ -46,7 +46,7 @@ pub struct Installation {
     pub etcd_data_dir: Option<String>,
     /// When kubeadm has last written the kubelet's flags, or else the API server's manifest.
     pub configured_at: Option<Timestamp>,
-    /// Whether the kubelet has kept a client certificate, or a pod that it got from an API server.
+    /// Whether the kubelet has kept a client certificate or a pod that it got from an API server.
     pub has_been_admitted: bool,
     /// `HOST:PORT` in the kubelet's kubeconfig.
     pub kubelet_server: Option<String>,

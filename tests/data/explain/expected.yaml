@@ -1108,3 +1108,13 @@
 - files: [ansible-yaml-without-heading.txt]
   answer: "The same if only the end of the result was copied."
   has: '(?m)^cause .*ip_forward'
+
+- files: [init-log-of-serving-node.json, failed-init-called-joined.txt]
+  answer: "The node's API server runs, so the log may be that of an earlier attempt."
+  has: 'its cluster has started'
+  lacks: '(?m)^\s+kubeadm reset'
+
+- files: [init-log-of-old-node.json, failed-init-called-joined.txt]
+  answer: "The files are years old, so they are not those of an init that has just failed."
+  has: 'only copy'
+  lacks: '(?m)^\s+kubeadm reset'
