@@ -269,6 +269,28 @@ fn a_variable_of_a_skipped_file_is_accepted() {
 }
 
 #[test]
+fn a_misspelt_variable_is_noticed_next_to_a_skipped_file() {
+    for (arguments, meant) in [
+        ("lifecycle/upgrade --kubernetes v1.30 --var too=v1.37", "to"),
+        (
+            "lifecycle/upgrade-etcd --kubernetes v1.37 --var etdc=3.6",
+            "etcd",
+        ),
+    ] {
+        let command = format!("run join/first {arguments} --skip upgrade --list");
+
+        let output = joinder_in(".", &command);
+
+        assert_exit_code(&output, 2);
+        let error = stderr_of(&output);
+        assert!(
+            error.contains(&format!("did you mean {meant:?}")),
+            "{error}"
+        );
+    }
+}
+
+#[test]
 fn a_group_of_joins_runs_with_a_current_version() {
     for arguments in ["join/ --kubernetes v1.37", "cluster/ --kubernetes 1.36.3"] {
         assert_exit_code(&joinder_in(".", &format!("run {arguments} --list")), 0);

@@ -487,6 +487,20 @@ fn many_vars_axes_and_merged_keys_are_planned() {
     }
 }
 
+/// In quadratic time, this needs seven times as much CPU time.
+#[test]
+fn many_tasks_with_faults_are_planned() {
+    let fault = "{on: {after: 1s}, do: {pause: {what: etcd, nodes: cp1}}}";
+    let tasks = numbered_lines(7_000, |index| {
+        format!("- {{name: t{index}, exec: {{nodes: cp1, script: id}}, faults: [{fault}]}}")
+    });
+
+    Project::new(format!(
+        "version: 2\ntasks:\n- {{name: init, init: {{}}}}\n{tasks}"
+    ))
+    .succeeds("ulimit -t 10; \"$JOINDER\" lint w.yaml");
+}
+
 #[test]
 fn what_multiplies_many_vars_or_axes_is_refused() {
     let vars = numbered_lines(2_000, |index| format!("  a{index}: x"));

@@ -6,14 +6,14 @@ use super::host_scanner::WrittenHost;
 use super::kubeadm_shapes;
 use super::kubelet_shape::KUBELET;
 use super::shape::Shape;
-use super::yaml_to_json::{Reader, position_at, text_of};
+use super::yaml_to_json::{Reader, node_at, position_at, text_of};
 use crate::kubeadm::api_versions::{
     V1BETA3, V1BETA4, remove_value, set_value, write_flags_as_lists, write_flags_as_maps,
 };
 use crate::kubeadm::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides, flag_value,
 };
-use joinder_model::workflow::file::{Position, YamlNode};
+use joinder_model::workflow::file::{Position, YamlNode, YamlValue};
 use joinder_model::workflow::{SelectorTerm, closest_name};
 
 pub(super) const KUBELET_CONFIGURATION: &str = "KubeletConfiguration";
@@ -130,6 +130,19 @@ impl Document {
 
     pub(super) fn position(&self, pointer: &str) -> Position {
         position_at(&self.source, pointer)
+    }
+
+    /// The position of a name in the map at `pointer`, or in a list of `name` and `value`, as the flags of v1beta4 are.
+    pub(super) fn position_of_name(&self, pointer: &str, name: &str) -> Position {
+        let keys: Vec<&str> = pointer.split('/').skip(1).collect();
+        let position = node_at(&self.source, &keys).and_then(|node| match &node.value {
+            YamlValue::List(items) => items
+                .iter()
+                .rfind(|item| text_of(item, "name") == Some(name))
+                .map(|item| position_at(item, "/name")),
+            _ => node.entry(name).map(|entry| entry.key_position),
+        });
+        position.unwrap_or_else(|| self.position(pointer))
     }
 
     /// Where an `InitConfiguration` or a `JoinConfiguration` has the address of the node's API server.

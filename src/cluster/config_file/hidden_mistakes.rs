@@ -8,7 +8,7 @@ use semver::Version;
 use super::document::{
     DISCOVERY_SERVER, Document, ENDPOINT, INIT_CERTIFICATE_KEY, JOIN_CERTIFICATE_KEY, JOIN_TOKENS,
     KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS, KUBERNETES_VERSION,
-    NODE_NAME_POINTER, setting_name,
+    NODE_ADDRESS_FLAG, NODE_NAME_POINTER, setting_name,
 };
 use super::host_scanner::WrittenHost;
 use super::value_rule::{ValueRule, is_placeholder};
@@ -179,7 +179,7 @@ fn warn_of_unusable_node_address(document: &Document, reader: &mut Reader) {
 
     if has_conflicting_node_addresses(document) {
         reader.warn(
-            document.position(KUBELET_FLAGS),
+            document.position_of_name(KUBELET_FLAGS, NODE_ADDRESS_FLAG),
             "`node-ip` is not the `advertiseAddress`, but a test node has one address for both; `secondInterface` in a workflow adds another",
         );
     }

@@ -20,6 +20,7 @@ const FLAG_LISTS: [&str; 5] = [
     ETCD_FLAGS,
     KUBELET_FLAGS,
 ];
+const LABELS_FLAG: &str = "node-labels";
 /// A kubelet may not give its own Node these labels.
 const RESERVED_LABELS: [&str; 3] = [
     "node-role.kubernetes.io/",
@@ -170,7 +171,7 @@ fn warn_of_impossible_flag_names(document: &Document, reader: &mut Reader) {
             let message = format!(
                 "kubeadm passes this as `--{name}`, with which the component does not start; {advice}"
             );
-            reader.warn_of_refusal(document.position(list), message);
+            reader.warn_of_refusal(document.position_of_name(list, name), message);
         }
     }
 }
@@ -186,7 +187,7 @@ fn warn_of_foreign_gates(document: &Document, reader: &mut Reader) {
             let message = format!(
                 "no known kubeadm has the gate {gate}; that of a component belongs in its flag `feature-gates`"
             );
-            reader.warn_of_refusal(document.position("/featureGates"), message);
+            reader.warn_of_refusal(document.position_of_name("/featureGates", gate), message);
         }
     }
 }
@@ -196,9 +197,7 @@ fn warn_of_reserved_labels(document: &Document, reader: &mut Reader) {
         .value
         .pointer(KUBELET_FLAGS)
         .unwrap_or(&Value::Null);
-    let labels = flag_value(flags, "node-labels")
-        .as_str()
-        .unwrap_or_default();
+    let labels = flag_value(flags, LABELS_FLAG).as_str().unwrap_or_default();
     for label in labels.split(',') {
         if RESERVED_LABELS
             .iter()
@@ -207,7 +206,8 @@ fn warn_of_reserved_labels(document: &Document, reader: &mut Reader) {
             let message = format!(
                 "the kubelet does not start with the label `{label}`; set it with `kubectl label node` after the join"
             );
-            reader.warn_of_refusal(document.position(KUBELET_FLAGS), message);
+            let position = document.position_of_name(KUBELET_FLAGS, LABELS_FLAG);
+            reader.warn_of_refusal(position, message);
         }
     }
 }

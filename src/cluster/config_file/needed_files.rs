@@ -127,9 +127,11 @@ pub(super) fn warn_of_unmounted_files(documents: &[Document], reader: &mut Reade
     for flag_list in [API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, SCHEDULER_FLAGS] {
         let mounted = mounted_paths(flag_list, documents);
         for document in documents {
-            for file in document.items(flag_list).iter().filter_map(input_file) {
-                if !mounted.iter().any(|path| Path::new(file).starts_with(path)) {
-                    reader.warn(document.position(flag_list), format!(
+            for flag in document.items(flag_list) {
+                if let Some(file) = input_file(flag)
+                    && !mounted.iter().any(|path| Path::new(file).starts_with(path))
+                {
+                    reader.warn(document.position_of_name(flag_list, flag_name(flag)), format!(
                         "this component cannot read {file}, because no entry of its `extraVolumes` mounts that path"
                     ));
                 }

@@ -196,6 +196,47 @@ fn a_mistake_has_its_line_and_a_caret() {
 }
 
 #[test]
+fn a_warning_about_one_entry_has_the_line_of_that_entry() {
+    let old_cluster = "apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\n";
+    let join = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: JoinConfiguration\nnodeRegistration:\n";
+    for (start, rest, line) in [
+        (
+            old_cluster,
+            "apiServer:\n  extraArgs:\n    v: '2'\n    featureGates: A=true",
+            6,
+        ),
+        (
+            CLUSTER,
+            "scheduler:\n  extraArgs:\n  - {name: v, value: '2'}\n  - {name: --v, value: '2'}",
+            6,
+        ),
+        (
+            CLUSTER,
+            "apiServer:\n  extraArgs:\n  - {name: v, value: '2'}\n  - {name: audit-policy-file, value: /a}",
+            6,
+        ),
+        (
+            CLUSTER,
+            "featureGates:\n  RootlessControlPlane: true\n  Example: true",
+            5,
+        ),
+        (CLUSTER, "etcd:\n  external:\n    caFile: /a", 4),
+        (
+            join,
+            "  kubeletExtraArgs:\n  - {name: v, value: '2'}\n  - {name: node-labels, value: kubernetes.io/role=a}",
+            6,
+        ),
+    ] {
+        let warnings = translate(&format!("{start}{rest}\n")).warnings();
+
+        assert!(
+            warnings.contains(&format!("mine.yaml:{line}:")),
+            "{warnings}"
+        );
+    }
+}
+
+#[test]
 fn what_is_ignored_is_named() {
     let misspelt = translate(&format!("{CLUSTER}controlplaneEndpoint: a:6443\n")).warnings();
     assert!(

@@ -10,6 +10,7 @@ use super::document::{
 };
 use super::host_scanner::WrittenHost;
 use super::read::{ConfigFile, Format};
+use super::value_rule::is_placeholder;
 use crate::kubeadm::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides,
 };
@@ -103,7 +104,9 @@ impl ConfigFile {
         source: VersionSource,
         report: &mut ConfigReport,
     ) -> Result<(), Problems> {
-        let file_version = self.kubernetes_version(report)?;
+        let other_choice = spec.image.as_deref().or(spec.kubernetes.as_deref());
+        let file_version =
+            self.kubernetes_version(other_choice.unwrap_or("joinder's default"), report)?;
         let file_image = self.stated_cluster.image.as_ref();
         let Some(file_choice) = file_image.or(file_version.as_ref()) else {
             return Ok(());
@@ -127,11 +130,19 @@ impl ConfigFile {
     }
 
     /// Returns the file's `kubernetesVersion` in the form `v1.36.3` or `v1.36`. Returns `None` if the file names no
-    /// version that the test cluster can have.
-    fn kubernetes_version(&self, report: &mut ConfigReport) -> Result<Option<String>, Problems> {
+    /// version that the test cluster can have, which then gets `fallback`.
+    fn kubernetes_version(
+        &self,
+        fallback: &str,
+        report: &mut ConfigReport,
+    ) -> Result<Option<String>, Problems> {
         let Some(text) = self.text(CLUSTER_CONFIGURATION, KUBERNETES_VERSION) else {
             return Ok(None);
         };
+        if is_placeholder(text) {
+            report.add_replacement("Kubernetes", text, fallback);
+            return Ok(None);
+        }
         // kubeadm also accepts a prefix, as in `ci/latest-1.36`.
         let version = text.rsplit('/').next().unwrap_or(text);
 
@@ -140,7 +151,7 @@ impl ConfigFile {
             let minor_version = minor_version_of_label(version);
             if minor_version.is_none() {
                 // A label such as `stable` names no particular version.
-                report.add_replacement("Kubernetes", text, "joinder's default");
+                report.add_replacement("Kubernetes", text, fallback);
             }
             return Ok(minor_version);
         }

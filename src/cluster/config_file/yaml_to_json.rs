@@ -349,20 +349,23 @@ pub(super) fn items_of<'a>(map: &'a YamlNode, key: &str) -> &'a [YamlNode] {
     }
 }
 
-/// The position of the value at a JSON pointer or, if it does not exist, of its closest parent.
+/// The position of the value at a JSON pointer or, if it does not exist, of its closest parent. For a list or a map it is that
+/// of its key, because its first line may have nothing to do with the mistake.
 pub(super) fn position_at(root: &YamlNode, pointer: &str) -> Position {
     let mut node = root;
+    let mut position = root.position;
     for key in pointer.split('/').skip(1) {
         let child = match &node.value {
             YamlValue::List(items) => key.parse().ok().and_then(|index: usize| items.get(index)),
             _ => node.get(key),
         };
-        match child {
-            Some(child) => node = child,
-            None => break,
-        }
+        let Some(child) = child else { break };
+        position = node
+            .entry(key)
+            .map_or(child.position, MapEntry::error_position);
+        node = child;
     }
-    node.position
+    position
 }
 
 /// The value at the end of a path of keys.

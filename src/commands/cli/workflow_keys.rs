@@ -10,6 +10,8 @@ use joinder_model::workflow::closest_name;
 
 /// How deep a key is searched. The schema has no end, because a group of tasks contains tasks.
 const MAX_SEARCH_DEPTH: usize = 5;
+/// Many keys take selectors, but none has that name.
+const NAMES_OF_SELECTORS: [&str; 2] = ["selector", "selectors"];
 
 pub(super) struct WorkflowKeys {
     pub(super) schema: Value,
@@ -32,6 +34,12 @@ struct Key<'a> {
 impl WorkflowKeys {
     /// Describes the key at a path such as `faults.kill`, with the values or the keys that it takes.
     pub(super) fn describe(&self, path: &str) -> Result<String, UnknownKey> {
+        if NAMES_OF_SELECTORS.contains(&path) {
+            let definition = &self.schema["$defs"]["Selector"];
+            let values = self.description(definition);
+            return Ok(format!("A selector chooses nodes.\n\nValues: {values}\n"));
+        }
+
         let mut key = Key {
             name: "",
             path: String::new(),
@@ -41,7 +49,7 @@ impl WorkflowKeys {
             key = self.find_below(&key, name)?;
         }
 
-        let mut text = format!("{}\n\n{}\n", key.path, self.description(&key));
+        let mut text = format!("{}\n\n{}\n", key.path, self.description(key.schema));
         let values: Vec<&str> = self
             .forms(key.schema)
             .into_iter()
@@ -57,14 +65,23 @@ impl WorkflowKeys {
             .map(|child| {
                 [
                     child.name.to_owned(),
-                    first_paragraph(self.description(child)),
+                    first_paragraph(self.description(child.schema)),
                 ]
             })
             .collect();
         if !rows.is_empty() {
             let _ = write!(text, "\n{}", format_table(["KEY", "DESCRIPTION"], rows));
+        } else if values.is_empty()
+            && let Some(syntax) = self.describe_syntax(&key)
+        {
+            let _ = writeln!(text, "\nValues: {syntax}");
         }
         Ok(text)
+    }
+
+    /// What the type of a key says about its values, if the key has a description of its own.
+    fn describe_syntax<'a>(&'a self, key: &Key<'a>) -> Option<&'a str> {
+        self.descriptions(key.schema).nth(1)
     }
 
     /// The nearest key with this name below `parent`.
@@ -102,11 +119,16 @@ impl WorkflowKeys {
             .collect()
     }
 
-    fn description<'a>(&'a self, key: &Key<'a>) -> &'a str {
-        self.forms(key.schema)
+    fn description<'a>(&'a self, schema: &'a Value) -> &'a str {
+        self.descriptions(schema).next().unwrap_or_default()
+    }
+
+    /// A template may stand in place of any value, so its description says nothing about a key.
+    fn descriptions<'a>(&'a self, schema: &'a Value) -> impl Iterator<Item = &'a str> {
+        self.forms(schema)
             .into_iter()
-            .find_map(|form| form["description"].as_str())
-            .unwrap_or_default()
+            .filter(|form| **form != self.schema["$defs"]["Template"])
+            .filter_map(|form| form["description"].as_str())
     }
 
     /// A schema itself, then what it stands for: the definition that it refers to, its items and its alternatives.

@@ -71,9 +71,10 @@ pub(crate) fn load_workflows(
         // This plans files in joinder's own language as well as those in kinder's.
         match plan_file_or_example(&path, options) {
             Ok(contents) => files.push(WorkflowFile { path, contents }),
-            // Such as an example whose matrix conflicts with `--kubernetes`.
+            // A skipped file need not even be YAML.
             Err(_) if options.skips(&path.to_string_lossy()) => {
-                files.push(skipped_invalid_file(path, options));
+                let contents = PlannedFile::default();
+                files.push(WorkflowFile { path, contents });
             }
             Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),
         }
@@ -88,13 +89,6 @@ pub(crate) fn load_workflows(
         pass_offline_to_commands(&mut files);
     }
     Ok(files)
-}
-
-/// Its variables are not known, so any `--var` may be meant for it.
-fn skipped_invalid_file(path: PathBuf, options: &PlanOptions) -> WorkflowFile {
-    let mut contents = PlannedFile::default();
-    contents.vars = options.vars.iter().map(|(name, _)| name.clone()).collect();
-    WorkflowFile { path, contents }
 }
 
 /// Makes `--offline` apply to the clusters that `cmd` tasks create, which is how kinder's workflows get theirs.

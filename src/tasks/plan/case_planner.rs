@@ -483,10 +483,33 @@ fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
             cause: VersionError::HiddenEtcdJoinPhase(_),
             ..
         }) if matches!(request, VersionRequest::Minor(_)) => {}
-        Err(error) => {
-            let path = KeyPath::default().key("cluster").key("kubernetes");
-            findings.report(&path, error.to_string());
+        Err(error) => findings.report(&locate_unsupported(&error, plan), error.to_string()),
+    }
+}
+
+/// The key that asks for what this version of Kubernetes lacks.
+fn locate_unsupported(error: &UnsupportedPlan, plan: &Plan) -> KeyPath {
+    let cluster = KeyPath::default().key("cluster");
+    match error {
+        UnsupportedPlan::Version(VersionError::NoTimeouts(_)) => cluster.key("timeouts"),
+        UnsupportedPlan::Version(
+            VersionError::V1beta3Removed(_)
+            | VersionError::V1beta4Unknown(_)
+            | VersionError::UnknownConfigApi(_),
+        )
+        | UnsupportedPlan::KubeadmDocuments(_)
+        | UnsupportedPlan::Setting(_) => cluster.key("kubeadm"),
+        UnsupportedPlan::StagedJoin { task_name, .. } => {
+            match plan.tasks.iter().position(|task| task.name == *task_name) {
+                Some(index) => KeyPath::default()
+                    .key("tasks")
+                    .index(index)
+                    .key(plan.tasks[index].step.key())
+                    .key("order"),
+                None => cluster.key("kubernetes"),
+            }
         }
+        UnsupportedPlan::Version(_) => cluster.key("kubernetes"),
     }
 }
 

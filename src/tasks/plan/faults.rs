@@ -1,6 +1,6 @@
 //! What the planner does with the faults of all tasks: it names those without an `id`, and warns of doubtful triggers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Step, Task};
 use crate::fault::{Fault, TriggerCause, explain_unknown_phase};
@@ -12,13 +12,14 @@ use joinder_model::workflow::{Findings, KeyPath};
 pub(super) fn assign_default_ids(tasks: &mut [Task]) {
     let faults = all_faults_mut(tasks);
     let mut taken: BTreeSet<String> = faults.iter().map(|fault| fault.id.clone()).collect();
+    let mut last_numbers = BTreeMap::new();
 
     for fault in faults.into_iter().filter(|fault| fault.id.is_empty()) {
         let action = fault.action.key();
         let mut id = action.to_owned();
-        let mut number = 1;
+        let number = last_numbers.entry(action).or_insert(1);
         while !taken.insert(id.clone()) {
-            number += 1;
+            *number += 1;
             id = format!("{action}-{number}");
         }
         fault.id = id;

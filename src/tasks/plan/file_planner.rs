@@ -46,6 +46,13 @@ pub struct PlannedFile {
 }
 
 impl PlannedFile {
+    fn without_plans(vars: BTreeSet<String>) -> Self {
+        Self {
+            vars,
+            ..Self::default()
+        }
+    }
+
     fn add_axis_values(&mut self, matrix_values: &[(String, String)]) {
         for (axis, value) in matrix_values {
             let values_of_axis = self.axes.entry(axis.clone()).or_default();
@@ -139,6 +146,10 @@ pub fn plan_text(
         register_secrets_for_masking(plan);
     }
 
+    // Such as an example whose matrix conflicts with `--kubernetes`. `--var` may still be meant for it.
+    if !problems.is_empty() && options.skips(&path.to_string_lossy()) {
+        return Ok(PlannedFile::without_plans(planned.vars));
+    }
     if !problems.is_empty() {
         // The note tells the user that some checks were skipped, so more errors may follow.
         let note = if planned.has_unchecked_tasks {
@@ -192,14 +203,14 @@ fn plan_workflow(
     let axes = expand::read_axes(matrix.as_ref(), &var_overrides, problems);
     let combinations = expand::combine_axes(&axes, matrix.as_ref(), problems);
     if should_stop_checking(problems) {
-        return PlannedFile::default();
+        return PlannedFile::without_plans(var_names);
     }
 
     // Refuse a file that is too large before anything is planned.
     let case_size = CaseSize::measure(&workflow);
     if let Err(problem) = case_size.check_matrix(combinations.len(), &options.cases) {
         problems.push(problem);
-        return PlannedFile::default();
+        return PlannedFile::without_plans(var_names);
     }
 
     let planner = MatrixPlanner {

@@ -211,3 +211,15 @@
   answer: "The same in a map. The node's name needs no warning."
   has: '`register-with-taints` is left out'
   lacks: '`name` is left out'
+
+- files: [version-placeholder.yaml]
+  command: run join/single --kubernetes v1.35 --dry-run --config
+  answer: The version of the command line replaces the placeholder.
+  has: 'Kubernetes v1\.35'
+  exitCode: 0
+
+- files: [version-to-fill-in.yaml]
+  command: lint
+  answer: A placeholder is a warning, as in every other setting.
+  has: 'refuses this placeholder'
+  exitCode: 0

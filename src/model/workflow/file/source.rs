@@ -34,6 +34,24 @@ pub struct Sources {
 struct SourceFile {
     path: PathBuf,
     text: String,
+    /// The offset of each line feed. Each task of a plan needs its line number, so counting them each time would be quadratic.
+    line_ends: Vec<usize>,
+}
+
+impl SourceFile {
+    fn new(path: &Path, text: String) -> Self {
+        let line_ends = text.match_indices('\n').map(|(offset, _)| offset).collect();
+        Self {
+            path: path.to_owned(),
+            text,
+            line_ends,
+        }
+    }
+
+    /// Counted from 1.
+    fn line_number_at(&self, offset: usize) -> usize {
+        self.line_ends.partition_point(|end| *end < offset) + 1
+    }
 }
 
 impl Sources {
@@ -55,7 +73,8 @@ impl Sources {
 
     /// Formats a position as its file and line, such as `w.yaml:3`.
     pub fn format_line(&self, position: Position) -> String {
-        let line = position.line_in(self.text(position.file));
+        let file = self.files.get(position.file);
+        let line = file.map_or(1, |file| file.line_number_at(position.start));
         format!("{}:{line}", self.name(position.file))
     }
 
@@ -144,10 +163,7 @@ impl Sources {
     pub fn parse(&mut self, path: &Path, text: &str) -> Result<Document, Problem> {
         let text = &input::replace_cr_line_ends(text);
         let file_index = self.files.len();
-        self.files.push(SourceFile {
-            path: path.to_owned(),
-            text: text.clone(),
-        });
+        self.files.push(SourceFile::new(path, text.clone()));
         if text.trim_start_matches(BYTE_ORDER_MARK).trim().is_empty() {
             return Err(not_a_workflow(path, "it is empty"));
         }
@@ -185,10 +201,7 @@ impl Sources {
         let text = input::replace_cr_line_ends(text);
         let file_index = self.files.len();
         let result = parse_all_documents(file_index, &text, &mut self.total_size);
-        self.files.push(SourceFile {
-            path: path.to_owned(),
-            text,
-        });
+        self.files.push(SourceFile::new(path, text));
         result
     }
 

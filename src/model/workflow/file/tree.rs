@@ -99,10 +99,12 @@ pub struct MapEntry {
 
 impl MapEntry {
     /// Returns the position to show for an error in this entry's value. That is the value itself if it is a scalar, and
-    /// the key if the value is null, a list or a map.
-    pub(crate) fn error_position(&self) -> Position {
+    /// the key if the value is null, a list, a map or a text of several lines.
+    pub fn error_position(&self) -> Position {
         match self.node.as_scalar() {
-            Some(scalar) if !scalar.is_null() => self.node.position,
+            Some(scalar) if !scalar.is_null() && !scalar.text.trim_end().contains('\n') => {
+                self.node.position
+            }
             _ => self.key_position,
         }
     }
@@ -239,7 +241,7 @@ impl YamlNode {
         }
     }
 
-    fn entry(&self, key: &str) -> Option<&MapEntry> {
+    pub fn entry(&self, key: &str) -> Option<&MapEntry> {
         self.entries().iter().find(|entry| entry.key == key)
     }
 

@@ -244,7 +244,7 @@ impl JsonSchema for Selector {
             {"type": "string", "pattern": pattern},
         ]});
         json_schema!({
-            "description": "Which nodes: all, first, secondaries, control-planes, workers, leader, followers, learner, cp2, worker1, etcd2, kinder's @cp*, a node's name; or a list of them",
+            "description": "all, control-planes, first (of those), secondaries (the others), workers, leader, followers, learner, load-balancer, cp2, worker1, etcd2, kinder's @cp*, a node's name; or a list of them",
             "anyOf": [term, {"type": "array", "items": term}],
         })
     }

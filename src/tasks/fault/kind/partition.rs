@@ -41,9 +41,9 @@ use joinder_model::workflow::{Findings, Selector};
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Partition {
-    /// These nodes …
+    /// The nodes on one side.
     pub from: Selector,
-    /// … cannot reach these.
+    /// The nodes that they cannot reach.
     pub to: Selector,
     /// Packets in the other direction still arrive, except those for a virtual IP that has yet to be resolved.
     #[serde(default)]
