@@ -162,8 +162,14 @@ impl<'a> PageWriter<'a> {
         let with_damage = self.tests_in(Section::Damage);
         let unexplained = self.tests_in(Section::UnexplainedInBoth);
         let without_result = self.tests_in(Section::NoResult);
+        let kubeadm_report = comparison.kubeadm.report();
 
-        if !new_problems.is_empty() {
+        if !new_problems.is_empty() && kubeadm_report.is_some_and(DiffReport::has_new_problems) {
+            format!(
+                "{} and the comparison of kubeadm found new problems in {new}.",
+                count_tests(new_problems.len())
+            )
+        } else if !new_problems.is_empty() {
             format!(
                 "{} found a new problem in {new}.",
                 count_tests(new_problems.len())
@@ -386,7 +392,7 @@ impl<'a> PageWriter<'a> {
                 let line = format!(
                     "**{}**: {}",
                     test_title(test),
-                    escape_markdown(&account.title())
+                    escape_markdown(&account.headline)
                 );
                 problems.push((loss.is_none(), line));
             }
@@ -588,10 +594,12 @@ fn test_title(test: &Test) -> String {
     if !test.case.is_empty() {
         let _ = write!(title, ", with {}", test.case);
     }
-    if test.shortens_upgrades {
-        title += " (shortened)";
-    }
-    escape_markdown(&title)
+    let note = if test.shortens_upgrades {
+        " (shortened)"
+    } else {
+        ""
+    };
+    escape_markdown(&title) + note
 }
 
 /// The round's account, unless that is about another of its failures or its ledger has none.

@@ -58,6 +58,7 @@ fn merge_owners(variants: Vec<Variant<'_>>) -> Vec<Variant<'_>> {
             known.edit = general;
             known.subjects.extend(variant.subjects);
             known.scenarios.extend(variant.scenarios);
+            known.is_of_printed_files &= variant.is_of_printed_files;
         } else {
             indexes.insert(general, merged.len());
             merged.push(variant);
@@ -67,7 +68,12 @@ fn merge_owners(variants: Vec<Variant<'_>>) -> Vec<Variant<'_>> {
 }
 
 fn write_variant(variant: &Variant<'_>) -> String {
-    let mut diff = list_subjects(&variant.subjects) + &variant.edit.to_string();
+    let edit = if variant.is_of_printed_files {
+        &variant.edit.for_printed_file()
+    } else {
+        &variant.edit
+    };
+    let mut diff = list_subjects(&variant.subjects) + &edit.to_string();
     // If only the error differs, the edit already has it.
     if !variant.message.is_empty() && variant.edit.field.is_empty() {
         let message: String = variant

@@ -264,7 +264,13 @@ fn describe_group(change: &Change, group: &EditGroup<'_>) -> String {
     }
 }
 
-fn describe_edit(LocatedEdit { edit, error, .. }: &LocatedEdit) -> String {
+fn describe_edit(located: &LocatedEdit) -> String {
+    let error = &located.error;
+    let edit = if located.is_of_printed_files {
+        &located.edit.for_printed_file()
+    } else {
+        &located.edit
+    };
     if let Some((item, is_new)) = edit.whole_item() {
         let state = if is_new { "new" } else { "gone" };
         return format!("{} is {state}", code_cell(name_field(item)));

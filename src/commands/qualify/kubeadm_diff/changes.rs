@@ -59,6 +59,9 @@ pub(super) struct LocatedEdit {
     /// If a command ends in another way: the new error, or the old one if it now succeeds. Empty in the results of joinder 0.6 and earlier.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) error: String,
+    /// Whether dry runs have only printed its files. False in the results of joinder 0.6 and earlier.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_of_printed_files: bool,
 }
 
 impl Change {
@@ -234,6 +237,7 @@ impl ChangeBuilder<'_> {
                 edit: variant.edit.without_secrets(),
                 subjects: variant.subjects.iter().map(Subject::without_node).collect(),
                 error: variant.message.to_owned(),
+                is_of_printed_files: variant.is_of_printed_files,
             })
             .collect();
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::edit::{Edit, compare, plain_words};
+use super::edit::{Edit, compare, is_printed_file, plain_words};
 use super::observation::{Observations, Subject, smallest_first};
 use super::release::Release;
 
@@ -17,6 +17,7 @@ pub(super) struct Difference<'a> {
     /// The error that has appeared or gone.
     pub(super) message: &'a str,
     pub(super) place: Place,
+    pub(super) is_of_printed_file: bool,
 }
 
 /// Where a difference is, whatever its values and its file are.
@@ -38,6 +39,8 @@ pub(super) struct Variant<'a> {
     /// The smallest first.
     pub(super) scenarios: Vec<&'a str>,
     pub(super) message: &'a str,
+    /// Whether dry runs have only printed its files, in all of its scenarios.
+    pub(super) is_of_printed_files: bool,
 }
 
 /// Those of the smallest scenario come first.
@@ -66,6 +69,8 @@ pub(super) fn list_differences<'a>(
             } else {
                 Place::Field(edit.field.clone())
             };
+            let is_of_printed_file =
+                is_printed_file(&subject, old) || is_printed_file(&subject, new);
             differences.push(Difference {
                 scenario,
                 since: new.since,
@@ -74,6 +79,7 @@ pub(super) fn list_differences<'a>(
                 edit,
                 message,
                 place,
+                is_of_printed_file,
             });
         }
     }
@@ -92,12 +98,14 @@ pub(super) fn collect_variants<'a: 'b, 'b>(
             Some(known) => {
                 known.subjects.insert(difference.subject.clone());
                 known.scenarios.push(difference.scenario);
+                known.is_of_printed_files &= difference.is_of_printed_file;
             }
             None => variants.push(Variant {
                 edit: difference.edit.clone(),
                 subjects: [difference.subject.clone()].into(),
                 scenarios: vec![difference.scenario],
                 message: difference.message,
+                is_of_printed_files: difference.is_of_printed_file,
             }),
         }
     }

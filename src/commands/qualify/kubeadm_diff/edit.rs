@@ -18,6 +18,7 @@ const ERROR_FIELD: &str = "error";
 const NOT_TOUCHED: &str = "not touched";
 const DELETED: &str = "deleted";
 const WRITTEN: &str = "written";
+const PRINTED: &str = "printed by a dry run";
 const READ_BY_GROUP_AND_OTHERS: u32 = 0o044;
 
 /// How one field differs.
@@ -146,6 +147,15 @@ fn compare_documents(subject: &Subject, old: Option<&Fields>, new: Option<&Field
         .collect()
 }
 
+/// Whether this is a file that a dry run has printed. One on the disk would have a mode.
+pub(super) fn is_printed_file(subject: &Subject, observation: &Observation) -> bool {
+    let lacks_mode = |fields: &Fields| !fields.contains_key(MODE_FIELD);
+    matches!(subject, Subject::File(_))
+        && observation
+            .document(subject)
+            .is_some_and(|fields| *fields != deletion() && lacks_mode(fields))
+}
+
 fn values_of<'a>(document: Option<&'a Fields>, path: &str) -> &'a [String] {
     document
         .and_then(|fields| fields.get(path))
@@ -242,6 +252,18 @@ impl Edit {
     pub(super) fn is_action(&self) -> bool {
         let mut values = self.removed.iter().chain(&self.added);
         values.all(|value| [NOT_TOUCHED, DELETED, WRITTEN].contains(&value.as_str()))
+    }
+
+    /// How it is shown for a file that was only printed. The edit itself says "written", because the IDs of accepted changes depend on that.
+    pub(super) fn for_printed_file(&self) -> Self {
+        let mut edit = self.clone();
+        if self.is_action() {
+            let values = edit.removed.iter_mut().chain(&mut edit.added);
+            for value in values.filter(|value| *value == WRITTEN) {
+                PRINTED.clone_into(value);
+            }
+        }
+        edit
     }
 
     /// If it adds or removes the name of an item of a list: the path of that item, and whether it is new.

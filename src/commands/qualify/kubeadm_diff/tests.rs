@@ -225,6 +225,29 @@ fn a_change_is_reported_once_with_its_smallest_scenario() {
 }
 
 #[test]
+fn a_file_that_a_dry_run_only_prints_is_not_called_written() {
+    let prints = || printed("[dryrun] Would write file \"/a.yaml\" with content:\nkind: Pod\n");
+
+    for (old, new, row) in [
+        (
+            printed(""),
+            prints(),
+            "`not touched` → `printed by a dry run`",
+        ),
+        (
+            prints(),
+            printed(""),
+            "`printed by a dry run` → `not touched`",
+        ),
+    ] {
+        let findings = report_of("init --dry-run", old, new).findings();
+
+        assert!(findings.contains(row), "{findings}");
+        assert!(!findings.contains("written"), "{findings}");
+    }
+}
+
+#[test]
 fn each_kind_of_result_is_compared() {
     let would_create = |value| {
         printed(&format!(
