@@ -56,9 +56,15 @@ fn guessed_command_lines_work() {
         ("create cluster --wait 7m -q --dry-run", "within 7m"),
         ("schema faults.kill", ".tasks.faults.do.kill\n\nKills"),
         ("schema join.order", "serial, parallel, staged"),
+        ("schema selectors", "secondaries"),
+        ("schema selector", "load-balancer"),
+        ("schema partition.from", "followers"),
+        ("schema faults.until", "step-end, run-end, or a time"),
+        ("--help", "kinder"),
     ] {
         assert_contains(&printed_by(line), expected);
     }
+    assert!(!printed_by("schema cluster.workers").contains("Values"));
     assert!(!printed_by("create cluster --wait 0s --dry-run").contains("Ready"));
 }
 

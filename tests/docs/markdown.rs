@@ -41,6 +41,8 @@ pub(crate) fn pages() -> Vec<String> {
         "CHANGELOG.md",
         "CONTRIBUTING.md",
         "SECURITY.md",
+        "workflows/README.md",
+        "workflows/oracle/README.md",
     ];
 
     let mut pages = top_pages.map(str::to_owned).to_vec();

@@ -537,6 +537,20 @@ fn the_tutorial_writes_the_example_of_its_name() {
     );
 }
 
+#[test]
+fn the_readme_shows_the_example_that_it_names() {
+    let shown = blocks("README.md")
+        .into_iter()
+        .find(|block| block.language == "yaml")
+        .expect("a workflow");
+    let parse = |text: &str| serde_saphyr::from_str::<Value>(text).expect("YAML");
+
+    let mut shipped = parse(&read("workflows/join/learners.yaml"));
+    shipped.as_object_mut().expect("a map").remove("summary");
+
+    assert_eq!(parse(&shown.text), shipped);
+}
+
 /// Commands for people in trouble must work: a workflow runs each block of the guide.
 #[test]
 fn workflows_run_every_command_of_the_guides_without_joinder() {

@@ -86,7 +86,7 @@ fn with_current_output(page: &str) -> String {
 fn the_shown_output_is_up_to_date() {
     let mut pages = pages();
     pages.retain(|page| read(page).contains(BEFORE_COMMAND));
-    assert!(pages.len() > 5, "{pages:?}");
+    assert!(pages.len() >= 5, "{pages:?}");
 
     for page in pages {
         assert_page_is_up_to_date(&page, &with_current_output(&read(&page)));

@@ -20,7 +20,10 @@ fn the_commands_that_ci_takes_from_the_readme_can_be_planned() {
     let output = extract_commands(None);
     assert!(output.status.success(), "{output:?}");
     let commands = String::from_utf8(output.stdout).expect("text");
-    assert!(commands.contains("joinder run join/first\n"), "{commands}");
+    assert!(
+        commands.contains("joinder run join/learners\n"),
+        "{commands}"
+    );
 
     let empty_directory = tempfile::tempdir().expect("a directory");
     for command in commands.lines() {

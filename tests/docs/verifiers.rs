@@ -115,6 +115,7 @@ fn the_scheduled_job_calls_each_verifier_and_each_directory_of_examples() {
     for directory in file_names("workflows") {
         expected.insert(format!("examples {directory}"));
     }
+    expected.remove("examples README.md");
 
     let text = read(".github/workflows/verify.yml");
     let workflow: Value = serde_saphyr::from_str(&text).expect("YAML");

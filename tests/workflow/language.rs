@@ -6,6 +6,7 @@ use joinder_tasks::kinder::{plan_workflow_file, plan_workflow_text};
 use joinder_tasks::plan::{PlanOptions, PlannedFile, Step};
 
 use crate::assertions::assert_contains;
+use crate::files::files_below;
 
 fn options(vars: &[(&str, &str)]) -> PlanOptions {
     let vars = vars
@@ -120,8 +121,7 @@ fn the_workflow_in_a_plan_gives_the_same_plan() {
     for folder in [
         "breaks", "bugs", "cluster", "etcd", "faults", "join", "mistakes", "oracle",
     ] {
-        for file in std::fs::read_dir(Path::new("workflows").join(folder)).expect("a folder") {
-            let file = file.expect("an entry").path();
+        for file in files_below(&Path::new("workflows").join(folder)) {
             for plan in plan_file(&file, &[]).plans {
                 let again = plan_workflow_text(&file, &plan.workflow.to_string(), &options(&[]))
                     .unwrap_or_else(|problems| panic!("{problems}"));

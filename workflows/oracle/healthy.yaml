@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, rows one and three: nothing is in the way.
+# README.md, rows one and three: nothing is in the way.
 version: 2
 summary: A control plane joins one or three that are well
 vars: {kubernetes: "{{ resolve `default` }}"}

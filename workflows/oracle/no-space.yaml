@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, row no-space: a member has raised the alarm NOSPACE (here by a call of etcd's own, nothing is filled). All members tell of it
+# README.md, row no-space: a member has raised the alarm NOSPACE (here by a call of etcd's own, nothing is filled). All members tell of it
 # in their status, and nothing can be written until it is disarmed.
 version: 2
 summary: A control plane joins while an alarm NOSPACE stands

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, rows three-, four- and five-one-down: the node of a voter is dead. A newer kubeadm looks for more than half and asks
+# README.md, rows three-, four- and five-one-down: the node of a voter is dead. A newer kubeadm looks for more than half and asks
 # the dead one for a whole etcdAPICall; etcd then wants connections to the quorum of one more: of 3 and of 4 that is 3, of 5 it is 4.
 # etcd before 3.5.30 and 3.6.11 wants connections to all voters, and refuses in all three cases.
 version: 2

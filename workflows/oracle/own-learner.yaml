@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, rows own-learner, own-learner-behind and own-learner-of-three: kubeadm was killed when its learner had started, and
+# README.md, rows own-learner, own-learner-behind and own-learner-of-three: kubeadm was killed when its learner had started, and
 # `kubeadm reset` takes the data away and leaves the member. The leader still takes it to have what it had. If that is 90 % of what the
 # leader has by now, etcd promotes a member that does not run, or cannot.
 version: 2

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, row own-unnamed: kubeadm was killed when etcd had added its member, and `kubeadm reset` leaves that in the list. The
+# README.md, row own-unnamed: kubeadm was killed when etcd had added its member, and `kubeadm reset` leaves that in the list. The
 # next join from the same address takes it over.
 version: 2
 summary: A control plane joins again, whose learner never started

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, rows own-voter and own-voter-new-leader: a voter's node was reset without its member, as when the reset cannot reach
+# README.md, rows own-voter and own-voter-new-leader: a voter's node was reset without its member, as when the reset cannot reach
 # etcd, and joins again from the same address. kubeadm finds its voter and promotes nobody; the leader takes it to have what it had, and its
 # etcd panics at each heartbeat. A leader that was elected since takes it to have nothing, and sends everything.
 version: 2

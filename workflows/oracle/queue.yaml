@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, row queue: three join at once behind one place for learners, and kubeadm gives up after 7 s.
+# README.md, row queue: three join at once behind one place for learners, and kubeadm gives up after 7 s.
 version: 2
 summary: Three control planes join at once, and have 7 s to get the place for learners
 vars: {kubernetes: "{{ resolve `default` }}"}

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, rows stale-learner and stale-learner-of-two: a learner of a node that is not there any more holds the only place for
+# README.md, rows stale-learner and stale-learner-of-two: a learner of a node that is not there any more holds the only place for
 # learners, or one of two. `repair` takes it out, and the join succeeds.
 version: 2
 summary: A control plane joins while the learner of a lost node is in the list

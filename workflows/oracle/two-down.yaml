@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# docs/reference/predictions.md, rows three- and five-two-down: two nodes of voters are dead. Of three that takes the quorum, and with it every API server.
+# README.md, rows three- and five-two-down: two nodes of voters are dead. Of three that takes the quorum, and with it every API server.
 version: 2
 summary: A control plane joins while two voters of three or five are dead
 vars: {kubernetes: "{{ resolve `default` }}"}

@@ -1,12 +1,13 @@
 //! The permissions of a node container: far fewer than `--privileged`, each with its reason.
 //!
-//! Nodes run without `--privileged`. `docs/reference/platforms.md` lists each right and its reason.
+//! Nodes run without `--privileged`. `docs/reference/platforms.md` lists these rights for users. The reasons for the device rule
+//! and the namespaces are in `src/containers/engine/docker/request.rs`.
 
 use super::path;
 use joinder_containers::engine::ContainerSpec;
 use joinder_containers::engine::api::EngineHost;
 
-/// Capabilities that not every engine grants by default. `docs/reference/platforms.md` lists what fails without each.
+/// Capabilities that not every engine grants by default.
 pub const CAPABILITIES: &[&str] = &[
     // mount, unshare and remount: systemd, containerd and the entry point
     "SYS_ADMIN",
@@ -24,7 +25,7 @@ pub const CAPABILITIES: &[&str] = &[
 
 /// Gives a container the permissions and mounts that systemd, containerd and the kubelet need.
 pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &EngineHost) {
-    // no seccomp, AppArmor, SELinux or masked paths, because the node runs containers itself
+    // no seccomp, AppArmor, SELinux or masked paths, because the node runs containers itself, remounts /sys, and writes to /proc/sys
     spec.unconfined = true;
     spec.capabilities = CAPABILITIES.iter().copied().map(str::to_owned).collect();
 

@@ -24,11 +24,11 @@ use super::qualify_args::QualifyArgs;
 use super::save_and_fork::{ForkArgs, SaveArgs};
 use super::scale::ScaleArgs;
 
-/// Creates real kubeadm clusters in containers, watches etcd while control-plane nodes join, and checks the result.
+/// Joins control-plane nodes with the real kubeadm in containers, and checks etcd's members, the promotion of learners, and resource use.
 #[derive(Debug, Parser)]
 #[command(name = "joinder", version)]
 #[command(
-    after_help = "Examples:\n  joinder doctor\n  joinder run join/first\n  joinder create cluster --control-plane-nodes 3\n\nTo write your own test:\n  joinder get workflow join/tutorial > my.yaml\n  joinder run my.yaml\n\nExit codes: 0 passed, 100 failed, 102 inconclusive, 2 to 4 not started, 130 and 143 stopped"
+    after_help = "Examples:\n  joinder doctor\n  joinder run join/first\n  joinder create cluster --control-plane-nodes 3\n\nTo write your own test:\n  joinder get workflow join/tutorial > my.yaml\n  joinder run my.yaml\n\nkinder's workflows run unchanged, and under the name `kinder`, joinder takes its commands too:\n  joinder test workflow regular.yaml ./artifacts\n\nExit codes: 0 passed, 100 failed, 102 inconclusive, 2 to 4 not started, 130 and 143 stopped"
 )]
 pub struct Cli {
     /// kinder's log level; joinder's own flag is `--verbose`
@@ -65,7 +65,7 @@ pub(super) enum Command {
     Migrate(MigrateArgs),
     /// Print the JSON Schema of workflows, or describe one of their keys
     #[command(
-        after_help = "Examples:\n  joinder schema > workflow.json\n  joinder schema faults.kill\n  joinder schema expect.members"
+        after_help = "Examples:\n  joinder schema > workflow.json\n  joinder schema faults.kill\n  joinder schema expect.members\n  joinder schema selectors"
     )]
     Schema {
         /// A key, or a path of keys separated by dots; levels can be left out

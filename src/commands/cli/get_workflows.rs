@@ -20,9 +20,9 @@ use joinder_system::packed::PackedFile;
 /// These come first in the list of all examples. None needs more than the published node images.
 const FOR_NEWCOMERS: [&str; 10] = [
     "join/first",
+    "join/learners",
     "join/tutorial",
     "join/parallel",
-    "join/serial",
     "etcd/first",
     "mistakes/firewall-2380",
     "bugs/reset-after-failed-join",

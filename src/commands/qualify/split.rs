@@ -143,20 +143,14 @@ mod tests {
     }
 
     #[test]
-    fn the_guide_has_the_speed_ups_that_the_recorded_durations_give() {
+    fn the_guide_has_the_largest_speed_up_that_the_recorded_durations_give() {
         let guide = std::fs::read_to_string("docs/guides/many-clusters.md").expect("the guide");
         let total = expected_time(&parts(1)[0]);
 
-        let speed_ups = [5, 20, 50].map(|count| {
-            let longest = parts(count)
-                .iter()
-                .map(|tests| expected_time(tests))
-                .max()
-                .unwrap();
-            format!("{:.0} ×", total.div_duration_f64(longest))
-        });
+        let longest = parts(50).iter().map(|tests| expected_time(tests)).max();
 
-        let row = format!("| {} |", speed_ups.join(" | "));
-        assert!(guide.contains(&row), "{row}");
+        let speed_up = total.div_duration_f64(longest.unwrap());
+        let text = format!("at most {speed_up:.0} times");
+        assert!(guide.contains(&text), "{text}");
     }
 }

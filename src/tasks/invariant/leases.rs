@@ -13,7 +13,7 @@ use joinder_system::clock::Stamp;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a scheduler and a controller manager hold their leases",
-    evidence: "once all nodes are Ready: each Lease has a holder, who renews it while joinder watches",
+    evidence: "each Lease has a holder, who renews it while joinder watches",
     tolerance: "1 min",
     inconclusive_if: "the API could not be asked, or it failed on a busy machine",
     origin: "their health checks also pass while they wait for a lease",

@@ -18,7 +18,7 @@ use joinder_system::clock::Stamp;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "no pod of kubeadm's is crash-looping",
-    evidence: "once all nodes are Ready: the containers of the static pods, kube-proxy and CoreDNS, as each node's runtime lists them",
+    evidence: "the containers of the static pods, kube-proxy and CoreDNS, as each node's runtime lists them",
     tolerance: "earlier restarts, if the container then runs for 5 s for each, up to 30 s; it fails when it has crashed twice more, or after 6 min",
     inconclusive_if: "a node could not be asked, or it failed on a busy machine",
     origin: "the other control-plane nodes hide a component that fails on one",

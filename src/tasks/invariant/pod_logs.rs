@@ -17,7 +17,7 @@ use joinder_model::event::{ProbeFailure, ProbeResult};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "each API server returns the logs of a pod on each node",
-    evidence: "once all nodes are Ready: the request of `kubectl logs`, for one of kubeadm's pods on each node that has any",
+    evidence: "the request of `kubectl logs`, for one of kubeadm's pods on each node that has any",
     tolerance: "1 min; [a known bug of mixed versions](#a-ready-cluster-can-be-used)",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
     origin: "kubernetes/kubeadm#3310",

@@ -1,4 +1,4 @@
-//! Tests of the predictions, and the tables of `docs/reference/predictions.md`.
+//! Tests of the predictions, and the tables of `docs/reference/predictions.md` and `workflows/oracle/README.md`.
 
 use std::time::Duration;
 
@@ -85,7 +85,7 @@ struct Row {
     preconditions: JoinPreconditions,
 }
 
-/// The situations that `docs/reference/predictions.md` lists, in its order.
+/// The situations that `workflows/oracle/README.md` lists, in its order.
 fn rows() -> Vec<Row> {
     let mut rows = rows_of_healthy_clusters();
     rows.extend(rows_with_voters_down());
@@ -342,26 +342,37 @@ fn replace_table(page: &str, head: &str, table: &str) -> String {
     format!("{}{table}{}", &page[..start], &page[end..])
 }
 
-/// The two tables of the documentation page are generated from the code. With `JOINDER_UPDATE` set, this test rewrites them instead of
-/// comparing them.
-#[test]
-fn the_page_has_the_rules_and_their_predictions() {
+/// With `JOINDER_UPDATE` set, this rewrites the table instead of comparing it.
+fn assert_table_is_up_to_date(file: &str, head: &str, table: &str) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../docs/reference/predictions.md");
+        .join("../..")
+        .join(file);
     let page = std::fs::read_to_string(&path).expect("the page");
 
-    let expected = replace_table(&page, "| rule |", &table_of_rules());
-    let expected = replace_table(&expected, "| situation |", &table_of_situations());
+    let expected = replace_table(&page, head, table);
 
     if joinder_system::env::var("JOINDER_UPDATE").is_some() {
         std::fs::write(&path, &expected).expect("written");
     } else {
         assert!(
             page == expected,
-            "{} is out of date: JOINDER_UPDATE=1 cargo test --lib predict. Then run the workflows of the rows that have changed",
-            path.display()
+            "{file} is out of date: JOINDER_UPDATE=1 cargo test --lib predict. Then run the workflows of the rows that have changed"
         );
     }
+}
+
+#[test]
+fn the_pages_have_the_rules_and_their_predictions() {
+    assert_table_is_up_to_date(
+        "docs/reference/predictions.md",
+        "| rule |",
+        &table_of_rules(),
+    );
+    assert_table_is_up_to_date(
+        "workflows/oracle/README.md",
+        "| situation |",
+        &table_of_situations(),
+    );
 }
 
 /// The predictions for the old kubeadm must be the same with the old and the new etcd. The documentation shows them for

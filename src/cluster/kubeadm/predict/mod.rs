@@ -1,7 +1,7 @@
 //! May the next control plane join now ([`advise`]), and how will joins end ([`predict`])? Both follow kubeadm's and etcd's rules by
-//! version, from what was seen of a cluster. Pure. `docs/reference/predictions.md` lists the rules and some predictions.
+//! version, from what was seen of a cluster. Pure. `docs/reference/predictions.md` lists the rules.
 //!
-//! Predictions are committed before they are run (`docs/reference/predictions.md`). Where no rule applies, nothing is
+//! Predictions are committed before they are run (`workflows/oracle/README.md`). Where no rule applies, nothing is
 //! predicted.
 
 mod advice;
