@@ -102,6 +102,20 @@ async fn a_voter_goes_out_of_etcd_before_its_data_goes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_voter_is_only_removed_once_its_kubelet_has_stopped() {
+    let rig = Rig::new();
+    rig.nodes
+        .set_program_output("one-control-plane-2", "systemctl", &["no bus"], 1);
+    let repair = "{name: repair, ignoreError: true, repair: {nodes: cp2}}";
+    let check = "{name: check, expect: {members: {voters: 2}}}";
+
+    let run = run_tasks(&rig, &[&join_killed_after("MemberPromote"), repair, check]).await;
+
+    run.assert_no_failure();
+    assert!(run.reset_nodes().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
 async fn nothing_to_repair_is_reported_and_nothing_is_done() {
     let rig = Rig::new();
     let repair_all = "{name: all, repair: {}}";

@@ -31,6 +31,8 @@ use joinder_system::stop::Stop;
 
 /// How long to retry a removal that etcd refuses: it requires connections to be 5 s old.
 const REMOVAL_RETRY_TIME: Duration = Duration::from_secs(30);
+/// systemd kills a service after 90 s.
+const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(100);
 
 /// Cleans up after failed joins, so that the next join succeeds.
 ///
@@ -256,6 +258,7 @@ async fn repair_control_plane(
         && !voter.is_learner
     {
         check_quorum_without(node, cluster, &members_before).await?;
+        stop_kubelet_if_running(node).await?;
         remove_member(&contacted_node, voter, &node.name, stop).await?;
         removed_before_reset = Some(voter.id);
     }
@@ -271,6 +274,16 @@ async fn repair_control_plane(
         "repaired {}: {reset_report}; {etcd_report}",
         node.name
     ));
+    Ok(())
+}
+
+/// A removed member exits. The kubelet would start it again, and it could fill the data directory that `kubeadm reset` has just emptied.
+async fn stop_kubelet_if_running(node: &Node) -> Result<()> {
+    if describe_container_problem(node).await.is_none() {
+        node.run(&["systemctl", "stop", "kubelet"], SYSTEMCTL_TIMEOUT)
+            .await
+            .map_err(|error| repair_error(node, error))?;
+    }
     Ok(())
 }
 
