@@ -370,20 +370,25 @@ impl ClusterState {
     fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered {
-                interrupts,
-                in_management_cluster: false,
+                in_management_cluster: true,
                 ..
             } => {
+                self.management_faults.insert(id.to_owned());
+            }
+            FaultStatus::Triggered { interrupts, .. } => {
+                self.management_faults.remove(id);
                 self.active_faults.insert(id.to_owned());
                 if *interrupts {
                     self.interrupting_faults.insert(id.to_owned());
                 }
                 self.last_disturbance_at = Some(self.now);
             }
-            FaultStatus::Confirmed { .. } if self.active_faults.contains(id) => {
+            _ if self.management_faults.contains(id) => {}
+            FaultStatus::Confirmed { .. } => {
+                self.active_faults.insert(id.to_owned());
                 self.last_disturbance_at = Some(self.now);
             }
-            FaultStatus::Healed if self.active_faults.contains(id) => {
+            FaultStatus::Healed => {
                 self.active_faults.remove(id);
                 let was_interrupting = self.interrupting_faults.remove(id);
                 if was_interrupting {

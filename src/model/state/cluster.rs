@@ -182,6 +182,8 @@ pub struct ClusterState {
     pub(super) active_faults: BTreeSet<String>,
     /// The active faults that stop processes or disturb the network.
     pub(super) interrupting_faults: BTreeSet<String>,
+    /// The faults that were injected into Cluster API's management cluster. They are never active here.
+    pub(super) management_faults: BTreeSet<String>,
     /// When the last of those ended.
     pub(super) interrupted_until: Option<Stamp>,
 
