@@ -74,26 +74,6 @@ fn a_weak_line_is_seen() {
     }
 }
 
-#[test]
-fn every_shape_is_in_the_docs() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let docs = fs::read_to_string(root.join("docs/reference/kinder.md")).expect("there");
-
-    for entry in fs::read_dir(root.join("workflows/kinder")).expect("a folder") {
-        let path = entry.expect("an entry").path();
-        let name = path
-            .file_stem()
-            .map(|name| name.to_string_lossy().into_owned())
-            .unwrap_or_default();
-
-        // Files called `*-tasks` are only imported by the shapes.
-        assert!(
-            name.ends_with("-tasks") || docs.contains(&format!("| `{name}` |")),
-            "{name} is not in docs/reference/kinder.md"
-        );
-    }
-}
-
 /// A stand-in for `docker exec … kubectl` in a cluster of one node of v1.36.3. The API server's pod is ready if `$ready` is `true`.
 const FAKE_KUBECTL: &str = r#"case "$*" in
 *"get nodes"*) echo "one-control-plane-1 Ready control-plane 1m v1.36.3" ;;

@@ -99,12 +99,10 @@ pub struct MapEntry {
 
 impl MapEntry {
     /// Returns the position to show for an error in this entry's value. That is the value itself if it is a scalar, and
-    /// the key if the value is null, a list, a map or a text of several lines.
+    /// the key if the value is null, a list, a map or a block of text.
     pub fn error_position(&self) -> Position {
         match self.node.as_scalar() {
-            Some(scalar) if !scalar.is_null() && !scalar.text.trim_end().contains('\n') => {
-                self.node.position
-            }
+            Some(scalar) if !scalar.is_null() && !scalar.text.ends_with('\n') => self.node.position,
             _ => self.key_position,
         }
     }
