@@ -396,9 +396,10 @@ impl<'a> Planner<'a> {
         members.filter(|probed| !probed.member.is_learner && !self.snapshot.is_own(&probed.member))
     }
 
+    /// The first by name, because etcd lists members by their random IDs.
     fn find_healthy_peer(&self) -> Result<&'a Member, Refusal> {
-        let mut voters = self.other_voters();
-        let peer = voters.find(|voter| voter.is_healthy());
+        let healthy = self.other_voters().filter(|voter| voter.is_healthy());
+        let peer = healthy.min_by_key(|voter| &voter.member.name);
         Ok(&peer.ok_or(Refusal::NoHealthyPeer)?.member)
     }
 

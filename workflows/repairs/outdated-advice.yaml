@@ -155,7 +155,7 @@ tasks:
   exec:
     nodes: cp3
     script: |
-      # If cp2 was the leader, the others elect a new one.
+      # The block asks the pod on cp1. If cp2 was the leader, the others elect a new one.
       sleep 10
       printed --row 'clean up'
     exitCode: 1
