@@ -148,11 +148,11 @@ impl<'a> Grounds<'a> {
         }
 
         let installation = snapshot.installation.as_ref();
-        if installation.is_some_and(|installation| installation.has_been_admitted)
-            || snapshot
-                .facts
-                .reaches(Some(&snapshot.node), Listener::ApiServer)
-        {
+        let is_admitted = installation.is_some_and(|installation| installation.has_been_admitted);
+        let runs_api_server = snapshot
+            .facts
+            .reaches(Some(&snapshot.node), Listener::ApiServer);
+        if is_admitted || runs_api_server {
             return Err(Refusal::ClusterHasStarted);
         }
         Ok(Situation::FailedInit)

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# The README's example. Its bounds are far, so that a busy machine passes it too.
+# The README's example. Its bounds are generous, so that a busy machine passes it too.
 version: 2
 summary: Two learners join in parallel, and are promoted in time and within bounds of memory
 cluster: {controlPlanes: 3}

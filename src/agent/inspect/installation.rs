@@ -56,7 +56,7 @@ pub(super) async fn read_installation(
         etcd_data_dir: etcd_data_folder(files),
         configured_at: read_time_of_configuration(),
         has_been_admitted: has_api_pod(&flags)?
-            || has_issued_certificate(&flags, &read_kubeconfig())?,
+            || has_issued_certificate(&flags, &read_kubelet_kubeconfig())?,
         kubelet_server: kubeconfig
             .map(|kubeconfig| kubeconfig.server.trim_start_matches("https://").to_owned()),
         kubelet_certificate_expiry: certificate.map(|certificate| certificate.not_after),
@@ -122,13 +122,17 @@ fn has_issued_certificate(flags: &KubeletFlags, kubeconfig: &str) -> Result<bool
     }
     let names = list_names(flags.get("cert-dir").unwrap_or("/var/lib/kubelet/pki"))?;
     let has_stored_one = names.iter().any(|name| name.starts_with("kubelet-client-"));
-    let named_file = kubeconfig
-        .lines()
-        .find_map(|line| line.trim().strip_prefix("client-certificate: "));
-    Ok(has_stored_one || named_file.is_some_and(|path| Path::new(path).exists()))
+    Ok(has_stored_one || client_certificate_path(kubeconfig).is_some_and(Path::exists))
 }
 
-fn read_kubeconfig() -> String {
+pub(super) fn client_certificate_path(kubeconfig: &str) -> Option<&Path> {
+    kubeconfig
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("client-certificate: "))
+        .map(Path::new)
+}
+
+pub(super) fn read_kubelet_kubeconfig() -> String {
     fs::read_to_string(KUBELET_KUBECONFIG).unwrap_or_default()
 }
 

@@ -13,7 +13,9 @@ use jiff::Timestamp;
 use super::InspectError;
 use super::api_objects::read_etcd_urls;
 use super::failure_facts::{collect_node_facts, connect, find_address};
-use super::installation::{KUBELET_KUBECONFIG, read_installation};
+use super::installation::{
+    KUBELET_KUBECONFIG, client_certificate_path, read_installation, read_kubelet_kubeconfig,
+};
 use super::kubeadm_files::{read_kubeadm_files, written_at};
 use crate::etcd::{Credentials, EtcdAccess, EtcdClient};
 use crate::node_layout::{NodeLayout, find_flag, host_name};
@@ -111,13 +113,8 @@ fn read_setup() -> Setup {
 
 /// A joining kubelet writes its kubeconfig before it gets the certificate that this names.
 fn is_kubelet_certificate_missing() -> bool {
-    let kubeconfig = fs::read_to_string(KUBELET_KUBECONFIG).unwrap_or_default();
-    let certificate = kubeconfig
-        .lines()
-        .find_map(|line| line.trim().strip_prefix("client-certificate: "));
-    certificate
-        .map(Path::new)
-        .is_some_and(|path| path.is_absolute() && !path.exists())
+    let kubeconfig = read_kubelet_kubeconfig();
+    client_certificate_path(&kubeconfig).is_some_and(|path| path.is_absolute() && !path.exists())
 }
 
 /// Lines from before kubeadm last configured the kubelet belong to an earlier attempt.

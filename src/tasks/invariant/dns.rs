@@ -11,7 +11,7 @@ use joinder_model::event::{ProbeFailure, ProbeResult};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "the cluster's DNS resolves a Service's name for each node",
-    evidence: "a query from each to the Service `kube-dns`, which must return the cluster IP of `kubernetes.default`",
+    evidence: "a query from each node to the Service `kube-dns`, which must return the cluster IP of `kubernetes.default`",
     tolerance: "2 min",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
     origin: "a node is Ready without CoreDNS",

@@ -10,7 +10,7 @@ use joinder_model::event::ProbeResult;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a Service responds from each node",
-    evidence: "a TCP connection from each to the cluster IP of the Service `kubernetes`",
+    evidence: "a TCP connection from each node to the cluster IP of the Service `kubernetes`",
     tolerance: "2 min",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
     origin: "a node is Ready without kube-proxy",
