@@ -269,6 +269,24 @@ fn a_variable_of_a_skipped_file_is_accepted() {
 }
 
 #[test]
+fn any_variable_may_be_meant_for_a_skipped_file_that_cannot_be_read() {
+    for text in [
+        "version: 2\nvars: {size: 3\n",
+        "version: 2\ntasks:\n- import: missing.yaml\n",
+        "version: 1\ntasks:\n- import: missing.yaml\n",
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("draft.yaml"), text).unwrap();
+        let command = "run join/first draft.yaml --skip draft --var size=5 --list";
+
+        let output = joinder_in(dir.path(), command);
+
+        assert_exit_code(&output, 0);
+        assert_eq!(stdout_of(&output), "join/first\n");
+    }
+}
+
+#[test]
 fn a_misspelt_variable_is_noticed_next_to_a_skipped_file() {
     for (arguments, meant) in [
         ("lifecycle/upgrade --kubernetes v1.30 --var too=v1.37", "to"),

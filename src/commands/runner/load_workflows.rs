@@ -119,6 +119,11 @@ fn expand_folders(paths: &[PathBuf], problems: &mut Vec<FileProblem>) -> Vec<Pat
 
 /// Checks that each `--var` of the command line is declared by at least one of the files.
 fn check_variables(options: &PlanOptions, files: &[WorkflowFile]) -> Result<(), LoadError> {
+    // Any `--var` may be meant for a skipped file that cannot be read.
+    if files.iter().any(|file| !file.contents.knows_all_vars) {
+        return Ok(());
+    }
+
     let declared: BTreeSet<&str> = files
         .iter()
         .flat_map(|file| &file.contents.vars)

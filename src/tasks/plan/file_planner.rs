@@ -37,6 +37,8 @@ pub struct PlannedFile {
     pub skipped_cases: Vec<String>,
     /// Names that `--var` can set: the file's vars, imported vars, and the axes of the matrix.
     pub vars: BTreeSet<String>,
+    /// If not, an error in the file or in an import may have kept a name out of `vars`.
+    pub knows_all_vars: bool,
     /// Were tasks left out because of errors, so that the others could not be checked against each other?
     pub(crate) has_unchecked_tasks: bool,
     /// The file, and those that it imports.
@@ -46,9 +48,10 @@ pub struct PlannedFile {
 }
 
 impl PlannedFile {
-    fn without_plans(vars: BTreeSet<String>) -> Self {
+    fn without_plans(vars: BTreeSet<String>, knows_all_vars: bool) -> Self {
         Self {
             vars,
+            knows_all_vars,
             ..Self::default()
         }
     }
@@ -148,7 +151,10 @@ pub fn plan_text(
 
     // Such as an example whose matrix conflicts with `--kubernetes`. `--var` may still be meant for it.
     if !problems.is_empty() && options.skips(&path.to_string_lossy()) {
-        return Ok(PlannedFile::without_plans(planned.vars));
+        return Ok(PlannedFile::without_plans(
+            planned.vars,
+            planned.knows_all_vars,
+        ));
     }
     if !problems.is_empty() {
         // The note tells the user that some checks were skipped, so more errors may follow.
@@ -192,6 +198,7 @@ fn plan_workflow(
     // Each key of the matrix is an axis with a list of values. `--var` can reduce an axis to one value.
     let matrix = remove_key(&mut workflow.root, "matrix");
     let var_names = settable_var_names(&workflow, matrix.as_ref());
+    let knows_all_vars = workflow.is_complete;
     let var_overrides = select_var_overrides(options, &var_names);
     let variable_use = VariableUse::find(&workflow, matrix.as_ref());
     if options.cluster.kubernetes.is_some()
@@ -203,14 +210,14 @@ fn plan_workflow(
     let axes = expand::read_axes(matrix.as_ref(), &var_overrides, problems);
     let combinations = expand::combine_axes(&axes, matrix.as_ref(), problems);
     if should_stop_checking(problems) {
-        return PlannedFile::without_plans(var_names);
+        return PlannedFile::without_plans(var_names, knows_all_vars);
     }
 
     // Refuse a file that is too large before anything is planned.
     let case_size = CaseSize::measure(&workflow);
     if let Err(problem) = case_size.check_matrix(combinations.len(), &options.cases) {
         problems.push(problem);
-        return PlannedFile::without_plans(var_names);
+        return PlannedFile::without_plans(var_names, knows_all_vars);
     }
 
     let planner = MatrixPlanner {
@@ -225,6 +232,7 @@ fn plan_workflow(
     };
     let mut planned = planner.plan_combinations(&combinations, problems);
     planned.vars = var_names;
+    planned.knows_all_vars = knows_all_vars;
 
     // A safety net: checks are only skipped after an error. Without any error, an incomplete plan would look valid.
     if problems.is_empty() && planned.has_unchecked_tasks {

@@ -64,6 +64,7 @@ fn load_version_1(
     problems: &mut Vec<Problem>,
 ) -> PlannedFile {
     let mut file = decode_with_imports(root, path, sources, problems);
+    let knows_all_vars = problems.is_empty();
     override_vars(&mut file, options);
     let var_names = file.vars.keys().cloned().collect();
 
@@ -79,6 +80,7 @@ fn load_version_1(
     PlannedFile {
         plans,
         vars: var_names,
+        knows_all_vars,
         ..PlannedFile::default()
     }
 }
