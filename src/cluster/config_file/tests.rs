@@ -237,6 +237,21 @@ fn a_warning_about_one_entry_has_the_line_of_that_entry() {
 }
 
 #[test]
+fn a_version_with_letters_for_numbers_keeps_its_minor_version() {
+    for (written, chosen) in [
+        ("v1.34.x", Some("v1.34")),
+        ("1.35.X", Some("v1.35")),
+        ("vX.Y.Z", None),
+        ("v1.xx.y", None),
+        ("1.x", None),
+    ] {
+        let translated = translate(&format!("{CLUSTER}kubernetesVersion: {written}\n"));
+
+        assert_eq!(translated.spec.kubernetes.as_deref(), chosen, "{written}");
+    }
+}
+
+#[test]
 fn what_is_ignored_is_named() {
     let misspelt = translate(&format!("{CLUSTER}controlplaneEndpoint: a:6443\n")).warnings();
     assert!(

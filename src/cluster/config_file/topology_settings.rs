@@ -136,11 +136,12 @@ impl ConfigFile {
         fallback: &str,
         report: &mut ConfigReport,
     ) -> Result<Option<String>, Problems> {
-        let Some(text) = self.text(CLUSTER_CONFIGURATION, KUBERNETES_VERSION) else {
+        let Some(written) = self.text(CLUSTER_CONFIGURATION, KUBERNETES_VERSION) else {
             return Ok(None);
         };
-        if is_placeholder(text) {
-            report.add_replacement("Kubernetes", text, fallback);
+        let text = without_open_patch(written);
+        if is_placeholder(written) || text.split('.').any(is_open_number) {
+            report.add_replacement("Kubernetes", written, fallback);
             return Ok(None);
         }
         // kubeadm also accepts a prefix, as in `ci/latest-1.36`.
@@ -411,6 +412,19 @@ fn affects_token_discovery(document: &Document) -> bool {
 fn minor_version_of_label(label: &str) -> Option<String> {
     let (_channel, version) = label.split_once('-')?;
     version.contains('.').then(|| format!("v{version}"))
+}
+
+/// People write `v1.31.x` for any patch release of `v1.31`.
+fn without_open_patch(version: &str) -> &str {
+    match version.rsplit_once('.') {
+        Some((minor, patch)) if minor.contains('.') && is_open_number(patch) => minor,
+        _ => version,
+    }
+}
+
+/// Whether this part of a version is a letter in place of a number, as in `v1.X.Y`.
+fn is_open_number(part: &str) -> bool {
+    matches!(part.to_lowercase().as_str(), "x" | "xx" | "y" | "z")
 }
 
 fn is_custom_port(port: Option<NonZeroU16>) -> bool {

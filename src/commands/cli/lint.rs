@@ -69,15 +69,16 @@ fn lint_config_file(path: &Path) -> CommandResult {
         Some(file) => file.format.describe(),
         None => "",
     };
-    // Without an endpoint, kubeadm refuses a second control-plane node.
-    let example = if plan.topology.network.endpoint == Endpoint::None {
-        "join/single"
+    let (example, limit) = if plan.topology.network.endpoint == Endpoint::None {
+        let limit =
+            " for one control-plane node, because kubeadm joins no other without an endpoint";
+        ("join/single", limit)
     } else {
-        "join/untimed"
+        ("join/untimed", "")
     };
     let file = quoted(&path.display().to_string());
     stdout::print_text(&format!(
-        "{}: {format}, which joinder can use:\n  joinder run {example} --config {file} --offline\n  joinder create cluster --config {file} --offline\n",
+        "{}: {format}, which joinder can use{limit}:\n  joinder run {example} --config {file} --offline\n  joinder create cluster --config {file} --offline\n",
         path.display()
     ))
 }

@@ -62,7 +62,7 @@
 - files: [no-endpoint.yaml]
   command: lint
   answer: It suggests a workflow with one control-plane node.
-  has: 'joinder run join/single --config'
+  has: '(?s)for one control-plane node, because.*joinder run join/single --config'
   lacks: 'join/untimed'
   exitCode: 0
 
