@@ -30,6 +30,7 @@ use joinder_model::workflow::{Findings, KeyPath, Selector, SelectorError, Select
 ///
 /// A path in nodes is written as `NODES:/PATH`. If the target is an existing directory, the copy goes into it; otherwise its parent must
 /// exist. Modes are kept; in nodes the owner is root. If `from` is a link, it is followed; links inside a directory are copied as links.
+/// In the load balancer and in nodes that run only etcd, a file cannot replace a directory, or the reverse.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Copy {
