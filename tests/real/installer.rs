@@ -51,6 +51,18 @@ fn the_shim_is_transparent_and_a_kubeadm_that_avoids_it_is_inconclusive() {
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
+fn kubeadm_gets_the_added_flags_however_an_installer_calls_it() {
+    let _room = capacity::reserve(1);
+    let artifacts = tempfile::tempdir().expect("a folder");
+    let workflow = Path::new("tests/data/installer/added-flags.yaml");
+
+    let output = run_workflow(workflow, "real-flags", artifacts.path(), &[]);
+
+    assert_exit_code(&output, 0);
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
 fn the_guards_succeed_without_changing_the_kernel() {
     let _room = capacity::reserve(1);
     let artifacts = tempfile::tempdir().expect("a folder");

@@ -17,7 +17,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use super::options::KubeadmFiles;
-use super::report::{RUNTIME_DIR, SOCKET, ShimReport};
+use super::report::{RUNTIME_DIR, SOCKET, ShimReport, UNTOUCHED_MARKER};
 use super::unseen::{UnseenDetector, UnseenKubeadm};
 use super::wrapped_files::KubeadmFile;
 use crate::protocol::{CallResult, Responder};
@@ -34,7 +34,7 @@ pub(crate) async fn watch_kubeadm(
     responder: &Responder,
     stop: &CancellationToken,
 ) -> io::Result<()> {
-    let listener = listen()?;
+    let listener = listen(files)?;
     // The first link to a file of the image copies it, which must not hold up the samplers.
     if let Err(error) = spawn_blocking(move || for_each_kubeadm(files, KubeadmFile::wrap)).await? {
         for_each_kubeadm(files, KubeadmFile::restore)?;
@@ -64,8 +64,13 @@ fn for_each_kubeadm(
         .try_for_each(action)
 }
 
-fn listen() -> io::Result<UnixListener> {
+fn listen(files: KubeadmFiles) -> io::Result<UnixListener> {
     fs::create_dir_all(RUNTIME_DIR)?;
+    let _ = fs::remove_file(UNTOUCHED_MARKER);
+    if files == KubeadmFiles::Untouched {
+        fs::write(UNTOUCHED_MARKER, "")?;
+    }
+
     let _ = fs::remove_file(SOCKET);
     let listener = UnixListener::bind(SOCKET)?;
     // Running kubeadm without root is a mistake worth recording.

@@ -17,8 +17,8 @@ use nix::unistd::Pid;
 
 use super::added_flag::AddedFlag;
 use super::config_input::ConfigInput;
-use super::report::{KubeadmCommand, SOCKET, ShimReport, UNWATCHED_VARIABLE};
-use super::wrapped_files::{SHIM_SUBCOMMAND, is_any_kubeadm_wrapped, is_kept_real_binary};
+use super::report::{KubeadmCommand, SOCKET, ShimReport, UNTOUCHED_MARKER, UNWATCHED_VARIABLE};
+use super::wrapped_files::{SHIM_SUBCOMMAND, is_any_kubeadm_wrapped};
 use crate::PROGRAM_PATH;
 use crate::proxy::enter_kubeadm_cgroup_if_proxied;
 use joinder_system::clock::Stamp;
@@ -69,11 +69,10 @@ fn run_and_report(
 ) -> io::Result<ExitStatus> {
     let original = describe_command(args);
     let config = ConfigInput::read(&original)?;
-    // A watch that leaves kubeadm's file alone does the same with its arguments.
-    let added_flags = if is_kept_real_binary(Path::new(real)) {
-        choose_flags(&original, &config)
-    } else {
+    let added_flags = if Path::new(UNTOUCHED_MARKER).exists() {
         Vec::new()
+    } else {
+        choose_flags(&original, &config)
     };
     let args = with_flags(args, added_flags.iter().map(|flag| flag.to_argument()));
 

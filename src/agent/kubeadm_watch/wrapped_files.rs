@@ -31,11 +31,6 @@ pub(super) fn is_any_kubeadm_wrapped() -> bool {
     files.iter().any(KubeadmFile::is_wrapped)
 }
 
-/// Whether the binary is one that a script has replaced.
-pub(super) fn is_kept_real_binary(path: &Path) -> bool {
-    path.starts_with(Path::new("/").join(REAL_DIR))
-}
-
 /// Fails if a script still leads to them.
 pub(super) fn remove_unused_real_binaries() -> io::Result<()> {
     if is_any_kubeadm_wrapped() {
