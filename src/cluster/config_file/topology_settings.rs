@@ -139,8 +139,8 @@ impl ConfigFile {
         let Some(written) = self.text(CLUSTER_CONFIGURATION, KUBERNETES_VERSION) else {
             return Ok(None);
         };
-        let text = without_open_patch(written);
-        if is_placeholder(written) || text.split('.').any(is_open_number) {
+        let text = without_wildcard_patch(written);
+        if is_placeholder(written) || text.split('.').any(is_wildcard) {
             report.add_replacement("Kubernetes", written, fallback);
             return Ok(None);
         }
@@ -415,15 +415,15 @@ fn minor_version_of_label(label: &str) -> Option<String> {
 }
 
 /// People write `v1.31.x` for any patch release of `v1.31`.
-fn without_open_patch(version: &str) -> &str {
+fn without_wildcard_patch(version: &str) -> &str {
     match version.rsplit_once('.') {
-        Some((minor, patch)) if minor.contains('.') && is_open_number(patch) => minor,
+        Some((minor, patch)) if minor.contains('.') && is_wildcard(patch) => minor,
         _ => version,
     }
 }
 
 /// Whether this part of a version is a letter in place of a number, as in `v1.X.Y`.
-fn is_open_number(part: &str) -> bool {
+fn is_wildcard(part: &str) -> bool {
     matches!(part.to_lowercase().as_str(), "x" | "xx" | "y" | "z")
 }
 

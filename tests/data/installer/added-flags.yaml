@@ -1,6 +1,6 @@
 # Each reset is declined at its prompt. Only with --v=5 does kubeadm then print a stack trace.
 version: 2
-summary: In the image for installers, kubeadm gets joinder's flags however it is called
+summary: In the image for installers, kubeadm gets --v=5 however it is called
 cluster: {forInstaller: true}
 load: {off: true}
 tasks:
