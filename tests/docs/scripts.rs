@@ -39,6 +39,29 @@ fn the_commands_that_ci_takes_from_the_readme_can_be_planned() {
     }
 }
 
+/// `scripts/verify internet` runs them as they are written, and would find a fragment only after an hour.
+#[test]
+fn the_commands_of_the_guides_have_known_flags_with_their_values() {
+    let output = Command::new(root().join("scripts/support/readme-commands"))
+        .args(["--unchanged", "ci.md", "own-build.md", "qualify.md"])
+        .current_dir(root().join("docs/guides"))
+        .output()
+        .expect("the script starts");
+    assert!(output.status.success(), "{output:?}");
+    let commands = String::from_utf8(output.stdout).expect("text");
+    assert!(commands.contains("joinder qualify "), "{commands}");
+
+    for command in commands.lines() {
+        let arguments = command.split(' ').skip(1).take_while(|word| *word != ">");
+        let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
+            .args(arguments)
+            .arg("--help")
+            .output()
+            .expect("joinder starts");
+        assert!(output.status.success(), "{command}: {output:?}");
+    }
+}
+
 #[test]
 fn commands_are_found_in_tables_and_blocks_and_their_absence_is_an_error() {
     let readme = "| a | `joinder run a/b` |\n| b | `joinder run mine.yaml` |\n\
