@@ -46,7 +46,7 @@ impl<'a> NodeDeserializer<'a> {
 
     /// Reads a whole number without a sign or quotes that fits into `T`. `expected` describes such a number for the error message.
     fn read_number<T: std::str::FromStr>(self, expected: &'static str) -> Result<T, DecodeError> {
-        let YamlScalar { text, style } = self.read_scalar(&expected)?;
+        let YamlScalar { text, style, .. } = self.read_scalar(&expected)?;
         if *style == ScalarStyle::Quoted {
             let error = DecodeError::new(format!("expected {expected}, found the text {text:?}"));
             return Err(error.with_help("remove the quotes").at_node(self.node));
@@ -62,7 +62,7 @@ impl<'a> NodeDeserializer<'a> {
 
     /// Reads `true` or `false` without quotes. YAML 1.1's other words, such as `yes`, are refused.
     fn read_bool(self) -> Result<bool, DecodeError> {
-        let YamlScalar { text, style } = self.read_scalar(&"true or false")?;
+        let YamlScalar { text, style, .. } = self.read_scalar(&"true or false")?;
         if *style == ScalarStyle::Quoted {
             return Err(self.not_a_bool(text).with_help("remove the quotes"));
         }

@@ -285,6 +285,7 @@ impl<'a> TreeBuilder<'a> {
                 let scalar = YamlScalar {
                     text: text.into_owned(),
                     style: scalar_style(style, tag.as_deref()),
+                    is_block: is_block_style(style),
                 };
                 let node = self.new_node(position, YamlValue::Scalar(scalar))?;
                 self.attach(node, anchor)
@@ -443,6 +444,13 @@ fn scalar_style(parsed_style: granit_parser::ScalarStyle, tag: Option<&Tag>) -> 
     } else {
         ScalarStyle::Plain
     }
+}
+
+fn is_block_style(parsed_style: granit_parser::ScalarStyle) -> bool {
+    matches!(
+        parsed_style,
+        granit_parser::ScalarStyle::Literal | granit_parser::ScalarStyle::Folded
+    )
 }
 
 fn is_str_tag(tag: &Tag) -> bool {

@@ -34,6 +34,8 @@ pub enum YamlValue {
 pub struct YamlScalar {
     pub text: String,
     pub style: ScalarStyle,
+    /// Whether it is written below a `|` or `>`.
+    pub(super) is_block: bool,
 }
 
 impl YamlScalar {
@@ -102,7 +104,7 @@ impl MapEntry {
     /// the key if the value is null, a list, a map or a block of text.
     pub fn error_position(&self) -> Position {
         match self.node.as_scalar() {
-            Some(scalar) if !scalar.is_null() && !scalar.text.ends_with('\n') => self.node.position,
+            Some(scalar) if !scalar.is_null() && !scalar.is_block => self.node.position,
             _ => self.key_position,
         }
     }

@@ -1,0 +1,8 @@
+version: 2
+cluster:
+  kubeadm: |-
+    kind: ClusterConfiguration
+    ---
+    kind: Pod
+tasks:
+- {name: init, init: {}}
