@@ -245,9 +245,13 @@ impl fmt::Display for Until {
 }
 
 #[derive(Debug, Error)]
-#[error("expected step-end, run-end or a duration: {duration_error}")]
-pub struct ParseUntilError {
-    duration_error: <DurationSpec as FromStr>::Err,
+pub enum ParseUntilError {
+    #[error(
+        "{0:?} does not say when a fault ends\nhelp: write step-end, run-end, or a time after its trigger, as in 10s"
+    )]
+    UnknownWord(String),
+    #[error(transparent)]
+    InvalidDuration(<DurationSpec as FromStr>::Err),
 }
 
 impl FromStr for Until {
@@ -257,9 +261,12 @@ impl FromStr for Until {
         match text {
             "step-end" => Ok(Self::StepEnd),
             "run-end" => Ok(Self::RunEnd),
-            duration => match duration.parse() {
+            _ => match text.parse() {
                 Ok(duration) => Ok(Self::After(duration)),
-                Err(duration_error) => Err(ParseUntilError { duration_error }),
+                Err(error) if text.contains(char::is_numeric) => {
+                    Err(ParseUntilError::InvalidDuration(error))
+                }
+                Err(_) => Err(ParseUntilError::UnknownWord(text.to_owned())),
             },
         }
     }

@@ -10,6 +10,7 @@ use serde::de::value::SeqAccessDeserializer;
 use serde::de::{self, Deserializer, SeqAccess, Visitor};
 
 use super::ErrorWithHelp;
+use crate::workflow::closest_name;
 
 /// Each container name of a node has one of these.
 const NODE_NAME_INFIXES: [&str; 3] = ["-control-plane-", "-worker-", "-etcd-"];
@@ -97,6 +98,23 @@ impl SelectorTerm {
             number_after(text, &["etcd"]).map(Self::Etcd)
         }
     }
+
+    /// Guesses what a text that is no selector was meant to be. Reports call a node `control-plane-2`, so people write that.
+    fn guess_from(text: &str) -> Option<Self> {
+        if let Some(number) = number_after(text, &["control-plane-", "cp-"]) {
+            Some(Self::ControlPlane(number))
+        } else if let Some(number) = number_after(text, &["worker-", "w"]) {
+            Some(Self::Worker(number))
+        } else if let Some(number) = number_after(text, &["etcd-"]) {
+            Some(Self::Etcd(number))
+        } else if text.contains(char::is_numeric) {
+            // It means one node, so the keyword for a group would mislead.
+            None
+        } else {
+            let keywords = Self::KEYWORDS.map(|(keyword, _)| keyword);
+            closest_name(text, keywords).and_then(Self::from_keyword)
+        }
+    }
 }
 
 /// Parses a text that consists of one of the `prefixes` and a number of at least 1, and returns the number.
@@ -127,9 +145,14 @@ impl ErrorWithHelp for SelectorError {
         let keywords = SelectorTerm::KEYWORDS
             .map(|(keyword, _)| keyword)
             .join(", ");
-        format!(
+        let advice = format!(
             "use {keywords}, cp2, worker1, etcd2, kinder's @all, @cp*, @cpN, @cp1, @w*, @w1, a node's whole name, or a list of them"
-        )
+        );
+
+        match SelectorTerm::guess_from(&self.text) {
+            Some(meant) => format!("did you mean \"{meant}\"? If not, {advice}"),
+            None => advice,
+        }
     }
 }
 
