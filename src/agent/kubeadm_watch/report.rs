@@ -11,7 +11,7 @@ use joinder_system::process::Pipe;
 
 pub(super) const RUNTIME_DIR: &str = "/run/joinder";
 pub(super) const SOCKET: &str = "/run/joinder/kubeadm.sock";
-/// Exists during a watch that leaves kubeadm's files alone. The shim then does the same with its arguments.
+/// Exists if the latest watch leaves kubeadm's files alone. The shim then adds no flags.
 pub(super) const UNTOUCHED_MARKER: &str = "/run/joinder/untouched";
 /// With this, a shim reports nothing, as for the agent's own questions to kubeadm.
 pub(crate) const UNWATCHED_VARIABLE: &str = "JOINDER_UNWATCHED";

@@ -1,5 +1,6 @@
 //! Watches kubeadm in a node that another process has created, and leaves the node as it was.
 
+use std::path::Path;
 use std::{fs, io};
 
 use tokio_util::sync::CancellationToken;
@@ -19,7 +20,7 @@ pub(crate) async fn visit_node(
     let result = watch_kubeadm(visit.kubeadm_files, responder, stop).await;
 
     // A script that could not be replaced needs the real binary and the agent.
-    remove_unused_real_binaries()?;
+    remove_unused_real_binaries(Path::new("/"))?;
     let _ = fs::remove_dir_all(RUNTIME_DIR);
     if visit.removes_agent {
         fs::remove_file(PROGRAM_PATH)?;

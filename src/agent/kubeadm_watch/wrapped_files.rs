@@ -31,12 +31,16 @@ pub(super) fn is_any_kubeadm_wrapped() -> bool {
     files.iter().any(KubeadmFile::is_wrapped)
 }
 
-/// Fails if a script still leads to them.
-pub(super) fn remove_unused_real_binaries() -> io::Result<()> {
-    if is_any_kubeadm_wrapped() {
+/// Fails if a script still leads to them. The permanent script of the image for installers does not.
+pub(super) fn remove_unused_real_binaries(root: &Path) -> io::Result<()> {
+    let files = KubeadmFile::find_all(root);
+    if files
+        .iter()
+        .any(|file| file.leads_into(&root.join(REAL_DIR)))
+    {
         return Err(io::Error::other("its binary could not be put back"));
     }
-    let _ = fs::remove_dir_all(Path::new("/").join(REAL_DIR));
+    let _ = fs::remove_dir_all(root.join(REAL_DIR));
     Ok(())
 }
 
@@ -98,6 +102,11 @@ impl KubeadmFile {
     fn is_wrapped(&self) -> bool {
         self.read_script()
             .is_some_and(|text| text.contains(SHIM_SUBCOMMAND))
+    }
+
+    fn leads_into(&self, directory: &Path) -> bool {
+        self.read_script()
+            .is_some_and(|text| text.contains(&*directory.to_string_lossy()))
     }
 
     fn keep_real_binary(&self) -> io::Result<()> {
@@ -164,6 +173,22 @@ mod tests {
         file.wrap_if_installed().unwrap();
         assert_eq!(file.read_script(), Some(file.script()));
         assert_eq!(fs::read_to_string(&file.real).unwrap(), "newer");
+    }
+
+    #[test]
+    fn real_binaries_are_removed_unless_a_script_leads_to_them() {
+        let (root, file) = node_with_kubeadm();
+        let permanent_script = include_str!("../../../images/installer/machine/kubeadm");
+        fs::create_dir_all(root.path().join("usr/local/sbin")).unwrap();
+        fs::write(root.path().join("usr/local/sbin/kubeadm"), permanent_script).unwrap();
+
+        file.wrap().unwrap();
+        assert!(remove_unused_real_binaries(root.path()).is_err());
+        assert!(file.real.exists());
+
+        file.restore().unwrap();
+        remove_unused_real_binaries(root.path()).unwrap();
+        assert!(!file.real.exists());
     }
 
     #[test]
