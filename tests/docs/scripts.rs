@@ -41,9 +41,15 @@ fn the_commands_that_ci_takes_from_the_readme_can_be_planned() {
 
 /// `scripts/verify internet` runs them as they are written, and would find a fragment only after an hour.
 #[test]
-fn the_commands_of_the_guides_have_known_flags_with_their_values() {
+fn the_commands_of_the_readme_and_the_guides_have_known_flags_with_their_values() {
     let output = Command::new(root().join("scripts/support/readme-commands"))
-        .args(["--unchanged", "ci.md", "own-build.md", "qualify.md"])
+        .args([
+            "--unchanged",
+            "../../README.md",
+            "ci.md",
+            "own-build.md",
+            "qualify.md",
+        ])
         .current_dir(root().join("docs/guides"))
         .output()
         .expect("the script starts");
