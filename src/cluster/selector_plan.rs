@@ -144,11 +144,14 @@ pub fn check_selector(
             let help = "name it in `pause` with `what: node`, or in `to` of `partition`, `bandwidth` or `slowNetwork`";
             findings.report_with_help(path, "the load balancer cannot be selected here", help);
         } else if topology.select(&only_this_term).is_certainly_empty() {
-            let help = format!(
-                "the cluster has {} at this point{}",
-                topology.describe_nodes(),
-                empty_selection.how_to_allow()
+            let mut help = format!(
+                "the cluster has {} at this point",
+                topology.describe_nodes()
             );
+            // Next to a term that selects a node, this one is a typo, which `allowEmpty` would hide.
+            if selection.is_certainly_empty() {
+                help += empty_selection.how_to_allow();
+            }
             findings.report_with_help(path, format!("`{term}` selects no node"), help);
         }
     }

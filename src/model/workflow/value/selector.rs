@@ -101,19 +101,31 @@ impl SelectorTerm {
 
     /// Guesses what a text that is no selector was meant to be. Reports call a node `control-plane-2`, so people write that.
     fn guess_from(text: &str) -> Option<Self> {
-        if let Some(number) = number_after(text, &["control-plane-", "cp-"]) {
+        let text = &text.to_lowercase();
+        if let Some(number) = number_after(text, &["control-plane-", "control-plane", "cp-", "cp"])
+        {
             Some(Self::ControlPlane(number))
-        } else if let Some(number) = number_after(text, &["worker-", "w"]) {
+        } else if let Some(number) = number_after(text, &["worker-", "worker", "w"]) {
             Some(Self::Worker(number))
-        } else if let Some(number) = number_after(text, &["etcd-"]) {
+        } else if let Some(number) = number_after(text, &["etcd-", "etcd"]) {
             Some(Self::Etcd(number))
-        } else if text.contains(char::is_numeric) {
-            // It means one node, so the keyword for a group would mislead.
-            None
         } else {
-            let keywords = Self::KEYWORDS.map(|(keyword, _)| keyword);
-            closest_name(text, keywords).and_then(Self::from_keyword)
+            Self::guess_keyword_from(text)
         }
+    }
+
+    /// Only corrects a word's spelling. A keyword would mislead for `non-leader`, `first,workers` or `wrker2`.
+    fn guess_keyword_from(text: &str) -> Option<Self> {
+        let initial = text.chars().next()?;
+        if text.contains(|character: char| character == ',' || character.is_numeric()) {
+            return None;
+        }
+
+        let keywords = Self::KEYWORDS.map(|(keyword, _)| keyword);
+        let candidates = keywords
+            .into_iter()
+            .filter(|keyword| keyword.starts_with(initial));
+        closest_name(text, candidates).and_then(Self::from_keyword)
     }
 }
 
