@@ -19,3 +19,4 @@ pub mod watch;
 
 pub use execution::{Kubeadm, KubeadmError};
 pub use failure_facts::FailureInspector;
+pub mod yaml_error;

@@ -10,6 +10,7 @@ use super::api_versions::{CONTROL_PLANE_TIMEOUT, V1BETA3, V1BETA4, convert};
 use super::version_rules::{
     UnsupportedKeyAlgorithm, VersionError, VersionRules, check_key_algorithm,
 };
+use super::yaml_error::YamlError;
 use crate::node::path;
 use joinder_model::event::upstream::kubeadm_args::REQUIRED_VERBOSITY;
 
@@ -140,8 +141,8 @@ pub struct KubeadmOverrides {
 /// Why a user's document cannot be merged into kubeadm's.
 #[derive(Debug, Error)]
 pub enum PatchError {
-    #[error("{}", summarize_yaml_error(.0))]
-    Yaml(#[source] Box<serde_saphyr::Error>),
+    #[error(transparent)]
+    Yaml(#[from] YamlError),
     #[error("a document has no `kind`; name the one that it patches")]
     NoKind,
     #[error("{kind} is not one of kubeadm's documents: {}", PATCHABLE_KINDS.join(", "))]
@@ -153,13 +154,6 @@ pub enum PatchError {
     },
     #[error(transparent)]
     KeyAlgorithm(#[from] UnsupportedKeyAlgorithm),
-}
-
-/// The first line of a YAML error. The other lines quote the source, which joinder shows itself.
-fn summarize_yaml_error(error: &serde_saphyr::Error) -> String {
-    let message = error.to_string();
-    let first_line = message.lines().next().unwrap_or_default();
-    first_line.trim_start_matches("error: ").to_owned()
 }
 
 impl KubeadmOverrides {
@@ -174,8 +168,7 @@ impl KubeadmOverrides {
 
     /// Parses the YAML documents in `text`, and adds them to the patches that are merged into kubeadm's documents of the same `kind`.
     pub fn add_documents(&mut self, text: &str) -> Result<(), PatchError> {
-        let patches: Vec<Value> =
-            serde_saphyr::from_multiple(text).map_err(|error| PatchError::Yaml(Box::new(error)))?;
+        let patches: Vec<Value> = serde_saphyr::from_multiple(text).map_err(YamlError::from)?;
 
         for patch in patches {
             check_patch(&patch)?;

@@ -104,7 +104,7 @@ pub(super) fn plan_case(
     let decoded = decode::<Workflow>(root, problems);
     let mut workflow = decoded.value.ok_or(NoPlan::Unreadable)?;
     // `findings` adds errors to `problems`, each with its position in the file.
-    let mut findings = Findings::new(root, problems);
+    let mut findings = Findings::new(root, inputs.sources, problems);
 
     equip_nodes_for_faults(&mut workflow);
 
@@ -159,15 +159,10 @@ pub(super) fn plan_case(
         Some(report) => report.warnings.clone(),
         None => Vec::new(),
     };
-    line_warnings.extend(findings.format_warnings(inputs.sources));
+    line_warnings.extend(findings.format_warnings());
 
     let mut plan = Plan {
-        task_lines: find_task_lines(
-            &workflow.tasks,
-            &KeyPath::default(),
-            &findings,
-            inputs.sources,
-        ),
+        task_lines: find_task_lines(&workflow.tasks, &KeyPath::default(), &findings),
         workflow: standalone,
         language: Language::V2,
         file: inputs.file.display().to_string(),

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::Task;
 use joinder_model::event::TaskLines;
-use joinder_model::workflow::file::Sources;
 use joinder_model::workflow::{Findings, KeyPath};
 
 /// By the index of the task. `parent` is the path of the workflow or group that has the tasks.
@@ -12,7 +11,6 @@ pub(super) fn find_task_lines(
     tasks: &[Task],
     parent: &KeyPath,
     findings: &Findings<'_>,
-    sources: &Sources,
 ) -> BTreeMap<usize, TaskLines> {
     let mut lines_by_task = BTreeMap::new();
     for (position, task) in tasks.iter().enumerate() {
@@ -20,19 +18,14 @@ pub(super) fn find_task_lines(
 
         let mut expectations = BTreeMap::new();
         for (key, _) in task.expect.by_key() {
-            let line = findings.format_line(&path.key("expect").key(key.as_str()), sources);
+            let line = findings.format_line(&path.key("expect").key(key.as_str()));
             expectations.insert(key.to_string(), line);
         }
-        let step = Some(findings.format_line(&path.key(task.step.key()), sources));
+        let step = Some(findings.format_line(&path.key(task.step.key())));
         lines_by_task.insert(task.index, TaskLines { step, expectations });
 
         let group = path.key("group");
-        lines_by_task.extend(find_task_lines(
-            task.group_tasks(),
-            &group,
-            findings,
-            sources,
-        ));
+        lines_by_task.extend(find_task_lines(task.group_tasks(), &group, findings));
     }
     lines_by_task
 }

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use gtmpl_ng::error::{ErrorContext, ExecError, ParseError};
 use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
 use super::cluster_values::insert_cluster_values;
@@ -93,7 +94,7 @@ fn evaluate_with_engine(
     source: TemplateSource<'_>,
     values: &TemplateValues,
 ) -> Result<String, Vec<Problem>> {
-    let TemplateSource { text, position, .. } = source;
+    let text = source.text;
     let references = find_references(text);
     // The evaluation only finds unknown names in the branches that it takes, so check all branches beforehand.
     if values.unknown_names == UnknownNames::RejectAlways {
@@ -103,27 +104,32 @@ fn evaluate_with_engine(
         }
     }
 
-    let template = parse_template(text, position)?;
+    let template = parse_template(source)?;
     charge_for_copying_values(source, values)?;
     let context = Context::from(build_context(text, &references, values));
 
     // The template's function `resolve` needs the labels, to turn one such as `ci/latest` into a version.
     let result = with_release_labels(&values.labels, || template.render(&context));
-    result.map_err(|error| explain_render_error(&error.to_string(), source, &references, values))
+    result.map_err(|error| explain_render_error(&error, source, &references, values))
 }
 
 /// Turns the error with which the engine has stopped evaluating a template into errors for the user. If the cause is a
 /// name without a value, each such name among the template's `references` gets an error.
 fn explain_render_error(
-    engine_error: &str,
+    error: &ExecError,
     source: TemplateSource<'_>,
     references: &[Reference],
     values: &TemplateValues,
 ) -> Vec<Problem> {
+    let engine_error = error.to_string();
     if engine_error.contains(UNKNOWN_NAME_MARKER) {
         source.find_unknown_names(references, values)
     } else {
-        vec![evaluation_problem(source.position, engine_error)]
+        let context = error.as_structured().map(|error| &error.context);
+        vec![evaluation_problem(
+            locate_error(context, source),
+            &engine_error,
+        )]
     }
 }
 
@@ -137,7 +143,7 @@ fn with_release_labels<T>(labels: &ReleaseLabels, render: impl FnOnce() -> T) ->
 }
 
 /// Parses a Go template, with a limit on its output and with the extra function `resolve`, which looks up a release.
-fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
+fn parse_template(source: TemplateSource<'_>) -> Result<Template, Problem> {
     let mut template =
         Template::with_limits(Limits::default().with_output_bytes(TEMPLATE_OUTPUT_LIMIT.max));
     template.add_func("resolve", resolve_label);
@@ -146,10 +152,31 @@ fn parse_template(text: &str, position: Position) -> Result<Template, Problem> {
     add_strict_comparisons(&mut template);
 
     // The engine misreads a string that ends in an escaped backslash.
-    match template.parse(escape_final_backslashes(text)) {
-        Ok(()) => Ok(template),
-        Err(error) => Err(evaluation_problem(position, &error.to_string())),
-    }
+    let Err(error) = template.parse(escape_final_backslashes(source.text)) else {
+        return Ok(template);
+    };
+
+    let context = match &error {
+        ParseError::WithContext(context, _) => Some(context),
+        _ => None,
+    };
+    Err(evaluation_problem(
+        locate_error(context, source),
+        &error.to_string(),
+    ))
+}
+
+/// In a template of several lines, the one that the engine's error names. Otherwise the position of the whole template.
+fn locate_error(context: Option<&ErrorContext>, source: TemplateSource<'_>) -> Position {
+    let TemplateSource {
+        text,
+        position,
+        sources,
+    } = source;
+    context
+        .filter(|_| text.contains('\n'))
+        .and_then(|context| sources.locate_line(text, position, context.line))
+        .unwrap_or(position)
 }
 
 /// Limits the memory that is copied for the templates of a file.

@@ -2,19 +2,22 @@
 
 use std::fmt::Display;
 
-use super::{KeyPath, Position, Problem, Sources, YamlNode};
+use super::tree::BlockStyle;
+use super::{KeyPath, Position, Problem, ScalarStyle, Sources, YamlNode};
 
 /// Collects the errors that checks find in a file.
 pub struct Findings<'a> {
     root: &'a YamlNode,
+    sources: &'a Sources,
     problems: &'a mut Vec<Problem>,
     warnings: Vec<(Position, String)>,
 }
 
 impl<'a> Findings<'a> {
-    pub fn new(root: &'a YamlNode, problems: &'a mut Vec<Problem>) -> Self {
+    pub fn new(root: &'a YamlNode, sources: &'a Sources, problems: &'a mut Vec<Problem>) -> Self {
         Self {
             root,
+            sources,
             problems,
             warnings: Vec::new(),
         }
@@ -37,6 +40,32 @@ impl<'a> Findings<'a> {
             .push(Problem::at(self.root.position_of(path), message).with_help(help));
     }
 
+    /// Reports a syntax error in the YAML that the text at a path holds. `line` counts from the start of that text.
+    pub fn report_embedded_yaml(&mut self, path: &KeyPath, line: usize, message: String) {
+        let node = self.root.node_at(path);
+        let block = node.and_then(|node| node.as_scalar()?.block);
+        if block == Some(BlockStyle::Folded) {
+            self.report_with_help(
+                path,
+                message,
+                "write `|` in place of `>`, which joins the lines",
+            );
+        } else if let Some(position) = node.and_then(|node| self.locate_line(node, line)) {
+            self.problems.push(Problem::at(position, message));
+        } else {
+            self.report_with_help(path, message, format!("see line {line} of this text"));
+        }
+    }
+
+    fn locate_line(&self, node: &YamlNode, line: usize) -> Option<Position> {
+        let scalar = node.as_scalar()?;
+        // The output of a template is not in the file, but a line of it may equal an unrelated one.
+        if scalar.style == ScalarStyle::Rendered {
+            return None;
+        }
+        self.sources.locate_line(&scalar.text, node.position, line)
+    }
+
     /// Notes a likely mistake that does not keep the workflow from running.
     pub fn warn(&mut self, path: &KeyPath, message: impl Into<String>) {
         self.warnings
@@ -44,16 +73,18 @@ impl<'a> Findings<'a> {
     }
 
     /// Each begins with `FILE:LINE`.
-    pub fn format_warnings(&self, sources: &Sources) -> Vec<String> {
+    pub fn format_warnings(&self) -> Vec<String> {
         let warnings = self.warnings.iter();
         warnings
-            .map(|(position, message)| format!("{}: {message}", sources.format_line(*position)))
+            .map(|(position, message)| {
+                format!("{}: {message}", self.sources.format_line(*position))
+            })
             .collect()
     }
 
     /// `FILE:LINE` of the value at a path.
-    pub fn format_line(&self, path: &KeyPath, sources: &Sources) -> String {
-        sources.format_line(self.root.position_of(path))
+    pub fn format_line(&self, path: &KeyPath) -> String {
+        self.sources.format_line(self.root.position_of(path))
     }
 
     /// Reports the errors of another file, which the value at a path names.

@@ -6,7 +6,7 @@ use std::ops::Range;
 use granit_parser::{Event, Parser, ScanError, Span, Tag};
 
 use super::syntax_advice::explain_syntax_error;
-use super::tree::TreeSize;
+use super::tree::{BlockStyle, TreeSize};
 use super::{
     Dialect, MapEntry, Position, Problem, ScalarStyle, YamlNode, YamlScalar, YamlValue, yaml11_key,
 };
@@ -285,7 +285,7 @@ impl<'a> TreeBuilder<'a> {
                 let scalar = YamlScalar {
                     text: text.into_owned(),
                     style: scalar_style(style, tag.as_deref()),
-                    is_block: is_block_style(style),
+                    block: block_style(style),
                 };
                 let node = self.new_node(position, YamlValue::Scalar(scalar))?;
                 self.attach(node, anchor)
@@ -446,11 +446,12 @@ fn scalar_style(parsed_style: granit_parser::ScalarStyle, tag: Option<&Tag>) -> 
     }
 }
 
-fn is_block_style(parsed_style: granit_parser::ScalarStyle) -> bool {
-    matches!(
-        parsed_style,
-        granit_parser::ScalarStyle::Literal | granit_parser::ScalarStyle::Folded
-    )
+fn block_style(parsed_style: granit_parser::ScalarStyle) -> Option<BlockStyle> {
+    match parsed_style {
+        granit_parser::ScalarStyle::Literal => Some(BlockStyle::Literal),
+        granit_parser::ScalarStyle::Folded => Some(BlockStyle::Folded),
+        _ => None,
+    }
 }
 
 fn is_str_tag(tag: &Tag) -> bool {

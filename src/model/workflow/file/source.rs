@@ -229,6 +229,16 @@ impl Sources {
         }
     }
 
+    /// Finds a line, counted from 1, of the value `text` that is at `position`. `None` if the file does not have that line literally.
+    pub(crate) fn locate_line(
+        &self,
+        text: &str,
+        position: Position,
+        number: usize,
+    ) -> Option<Position> {
+        Embedding::find(text, position, self.text(position.file)).locate_line(number)
+    }
+
     /// Checks that the file at `path` exists, and that importing it at `position` makes no circle and exceeds no limit. `import_chain` has the
     /// importing file and those that import it.
     fn check_import(

@@ -34,8 +34,7 @@ pub enum YamlValue {
 pub struct YamlScalar {
     pub text: String,
     pub style: ScalarStyle,
-    /// Whether it is written below a `|` or `>`.
-    pub(super) is_block: bool,
+    pub(super) block: Option<BlockStyle>,
 }
 
 impl YamlScalar {
@@ -91,6 +90,15 @@ pub enum ScalarStyle {
     FailedTemplate,
 }
 
+/// The sign below which a block of text is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum BlockStyle {
+    /// `|` keeps its lines.
+    Literal,
+    /// `>` joins them.
+    Folded,
+}
+
 #[derive(Clone, Debug)]
 pub struct MapEntry {
     pub key: String,
@@ -104,7 +112,7 @@ impl MapEntry {
     /// the key if the value is null, a list, a map or a block of text.
     pub fn error_position(&self) -> Position {
         match self.node.as_scalar() {
-            Some(scalar) if !scalar.is_null() && !scalar.is_block => self.node.position,
+            Some(scalar) if !scalar.is_null() && scalar.block.is_none() => self.node.position,
             _ => self.key_position,
         }
     }
@@ -217,6 +225,13 @@ impl YamlNode {
             }
         }
         position
+    }
+
+    pub(super) fn node_at(&self, path: &KeyPath) -> Option<&Self> {
+        path.0.iter().try_fold(self, |node, segment| match segment {
+            Segment::Key(key) => node.get(key),
+            Segment::Index(index) => node.item(*index),
+        })
     }
 
     /// Measures this node and everything below it: the number of values, including keys, and the bytes of their texts.
