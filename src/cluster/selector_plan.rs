@@ -148,8 +148,8 @@ pub fn check_selector(
                 "the cluster has {} at this point",
                 topology.describe_nodes()
             );
-            // Next to a term that selects a node, this one is a typo, which `allowEmpty` would hide.
-            if selection.is_certainly_empty() {
+            // One missing node in a list of others is probably a typo, which `allowEmpty` would hide.
+            if selection.is_certainly_empty() || !term.is_one_node() {
                 help += empty_selection.how_to_allow();
             }
             findings.report_with_help(path, format!("`{term}` selects no node"), help);

@@ -12,8 +12,6 @@ pub(super) struct Embedding {
 }
 
 struct EmbeddedLine {
-    /// In the value, from 1.
-    number: usize,
     start_in_value: usize,
     start_in_file: usize,
     length: usize,
@@ -29,7 +27,6 @@ impl EmbeddedLine {
 
 /// A line without the whitespace around it.
 struct TrimmedLine<'a> {
-    number: usize,
     /// The offset of `content` in the whole text.
     start: usize,
     content: &'a str,
@@ -38,12 +35,11 @@ struct TrimmedLine<'a> {
 fn non_blank_lines(text: &str) -> Vec<TrimmedLine<'_>> {
     let mut lines = Vec::new();
     let mut line_start = 0;
-    for (line, number) in text.split_inclusive('\n').zip(1..) {
+    for line in text.split_inclusive('\n') {
         let content = line.trim();
         if !content.is_empty() {
             let indentation = line.len() - line.trim_start().len();
             lines.push(TrimmedLine {
-                number,
                 start: line_start + indentation,
                 content,
             });
@@ -62,18 +58,12 @@ impl Embedding {
         let mut lines = Vec::new();
         let mut search_from = value_position.start;
 
-        for TrimmedLine {
-            number,
-            start,
-            content,
-        } in non_blank_lines(value)
-        {
+        for TrimmedLine { start, content } in non_blank_lines(value) {
             let Some(distance) = file_text[search_from..].find(content) else {
                 break;
             };
             let start_in_file = search_from + distance;
             lines.push(EmbeddedLine {
-                number,
                 start_in_value: start,
                 start_in_file,
                 length: content.len(),
@@ -97,16 +87,6 @@ impl Embedding {
             start: line.clamped_offset_in_file(inner.start),
             end: line.clamped_offset_in_file(inner.end),
         }
-    }
-
-    /// The position of the embedded line with this number, from 1. `None` if it is blank, or the file does not have it literally.
-    pub(super) fn locate_line(&self, number: usize) -> Option<Position> {
-        let line = self.lines.iter().find(|line| line.number == number)?;
-        Some(Position {
-            file: self.value_position.file,
-            start: line.start_in_file,
-            end: line.start_in_file + line.length,
-        })
     }
 
     /// The last line that starts at or before this offset in the embedded text.

@@ -66,6 +66,14 @@ impl SelectorTerm {
         matches!(self, Self::Leader | Self::Followers | Self::Learner)
     }
 
+    /// Whether it is a node's number or name.
+    pub fn is_one_node(&self) -> bool {
+        matches!(
+            self,
+            Self::ControlPlane(_) | Self::Worker(_) | Self::Etcd(_) | Self::Name(_)
+        )
+    }
+
     fn keyword(&self) -> Option<&'static str> {
         let (keyword, _) = Self::KEYWORDS.into_iter().find(|(_, term)| term == self)?;
         Some(keyword)
