@@ -13,6 +13,7 @@ use super::version_rules::{
 use super::yaml_error::YamlError;
 use crate::node::path;
 use joinder_model::event::upstream::kubeadm_args::REQUIRED_VERBOSITY;
+use joinder_model::workflow::{Findings, KeyPath};
 
 /// The controller manager's flag. It stays off: joinder gives each node a range and routes it, and the controller would choose others.
 pub(super) const ALLOCATE_NODE_CIDRS: &str = "allocate-node-cidrs";
@@ -154,6 +155,16 @@ pub enum PatchError {
     },
     #[error(transparent)]
     KeyAlgorithm(#[from] UnsupportedKeyAlgorithm),
+}
+
+impl PatchError {
+    /// `path` is that of the documents in a workflow.
+    pub fn report(&self, path: &KeyPath, findings: &mut Findings<'_>) {
+        match self {
+            Self::Yaml(error) => findings.report_embedded_yaml(path, error.line(), error.message()),
+            _ => findings.report(path, self.to_string()),
+        }
+    }
 }
 
 impl KubeadmOverrides {

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::{Task, external_etcd};
 use joinder_cluster::config_file;
 use joinder_cluster::kubeadm::overrides::{
-    INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides, PatchError,
+    INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides,
 };
 use joinder_cluster::{EmptySelection, NetworkOptions, Topology, check_selector};
 use joinder_containers::image::ImageError;
@@ -124,16 +124,7 @@ fn check_cluster_documents(spec: &ClusterSpec, path: &KeyPath, findings: &mut Fi
         .as_deref()
         .filter(|value| !config_file::is_path(value));
     if let Err(error) = KubeadmOverrides::from_documents(documents) {
-        report_patch_error(&error, &path.key("kubeadm"), findings);
-    }
-}
-
-fn report_patch_error(error: &PatchError, path: &KeyPath, findings: &mut Findings<'_>) {
-    match error {
-        PatchError::Yaml(error) => {
-            findings.report_embedded_yaml(path, error.line(), error.message());
-        }
-        _ => findings.report(path, error.to_string()),
+        error.report(&path.key("kubeadm"), findings);
     }
 }
 
@@ -296,6 +287,6 @@ fn check_node_documents(settings: &NodeSettings, path: &KeyPath, findings: &mut 
     let result = KubeadmOverrides::from_documents(documents)
         .and_then(|patches| patches.check_kinds(&[INIT_CONFIGURATION, JOIN_CONFIGURATION]));
     if let Err(error) = result {
-        report_patch_error(&error, &path.key("kubeadm"), findings);
+        error.report(&path.key("kubeadm"), findings);
     }
 }

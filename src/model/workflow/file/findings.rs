@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use super::tree::BlockStyle;
-use super::{KeyPath, Position, Problem, ScalarStyle, Sources, YamlNode};
+use super::{KeyPath, Position, Problem, Sources, YamlNode};
 
 /// Collects the errors that checks find in a file.
 pub struct Findings<'a> {
@@ -58,12 +58,12 @@ impl<'a> Findings<'a> {
     }
 
     fn locate_line(&self, node: &YamlNode, line: usize) -> Option<Position> {
-        let scalar = node.as_scalar()?;
-        // The output of a template is not in the file, but a line of it may equal an unrelated one.
-        if scalar.style == ScalarStyle::Rendered {
-            return None;
-        }
-        self.sources.locate_line(&scalar.text, node.position, line)
+        let position = self
+            .sources
+            .locate_line(&node.as_scalar()?.text, node.position, line)?;
+        let content = &self.sources.text(position.file)[position.start..position.end];
+        // The line will be printed, and a secret is only masked next to its key.
+        content.contains(':').then_some(position)
     }
 
     /// Notes a likely mistake that does not keep the workflow from running.

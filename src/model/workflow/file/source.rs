@@ -229,14 +229,41 @@ impl Sources {
         }
     }
 
-    /// Finds a line, counted from 1, of the value `text` that is at `position`. `None` if the file does not have that line literally.
+    /// Finds a line, counted from 1, of the block of `text` that starts at `position`. `None` if the file has something else in that
+    /// place, as after an alias, a `>`, or a template that has written lines.
     pub(crate) fn locate_line(
         &self,
         text: &str,
         position: Position,
         number: usize,
     ) -> Option<Position> {
-        Embedding::find(text, position, self.text(position.file)).locate_line(number)
+        let index = number.checked_sub(1)?;
+        let content = text.lines().nth(index)?.trim();
+        // A block's position is that of its first line that is not blank.
+        let blank_lines = text
+            .lines()
+            .take_while(|line| line.trim().is_empty())
+            .count();
+
+        let from_block = &self.text(position.file)[position.start..];
+        let mut lines = from_block.split_inclusive('\n');
+        let earlier_bytes: usize = lines
+            .by_ref()
+            .take(index.checked_sub(blank_lines)?)
+            .map(str::len)
+            .sum();
+        let line = lines.next()?;
+        if content.is_empty() || line.trim() != content {
+            return None;
+        }
+
+        let indentation = line.len() - line.trim_start().len();
+        let start = position.start + earlier_bytes + indentation;
+        Some(Position {
+            file: position.file,
+            start,
+            end: start + content.len(),
+        })
     }
 
     /// Checks that the file at `path` exists, and that importing it at `position` makes no circle and exceeds no limit. `import_chain` has the

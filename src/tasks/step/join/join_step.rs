@@ -253,7 +253,7 @@ impl Join {
         let patches_result = KubeadmOverrides::from_documents(self.kubeadm.as_deref())
             .and_then(|patches| patches.check_kinds(&[JOIN_CONFIGURATION]));
         if let Err(error) = patches_result {
-            findings.report(&path.key("kubeadm"), error.to_string());
+            error.report(&path.key("kubeadm"), findings);
         }
 
         if self.order == Order::Staged && !self.args.is_empty() {
