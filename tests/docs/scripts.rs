@@ -39,7 +39,7 @@ fn the_commands_that_ci_takes_from_the_readme_can_be_planned() {
     }
 }
 
-/// `scripts/verify internet` runs them as they are written, and would find a fragment only after an hour.
+/// `scripts/verify internet` runs these commands as they are written, and would find an incomplete one only after an hour.
 #[test]
 fn the_commands_of_the_readme_and_the_guides_have_known_flags_with_their_values() {
     let output = Command::new(root().join("scripts/support/readme-commands"))

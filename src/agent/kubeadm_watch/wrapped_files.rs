@@ -31,7 +31,7 @@ pub(super) fn is_any_kubeadm_wrapped() -> bool {
     files.iter().any(KubeadmFile::is_wrapped)
 }
 
-/// Fails if a script still leads to them. The permanent script of the image for installers does not.
+/// Fails if a script still calls one of them. The `kubeadm` script in the image for installers never does, so it is no obstacle.
 pub(super) fn remove_unused_real_binaries(root: &Path) -> io::Result<()> {
     let files = KubeadmFile::find_all(root);
     if files

@@ -16,7 +16,7 @@ mod unavailable_components;
 pub mod version_rules;
 pub mod versioned_settings;
 pub mod watch;
+pub mod yaml_error;
 
 pub use execution::{Kubeadm, KubeadmError};
 pub use failure_facts::FailureInspector;
-pub mod yaml_error;

@@ -158,7 +158,7 @@ pub enum PatchError {
 }
 
 impl PatchError {
-    /// `path` is that of the documents in a workflow.
+    /// Reports this error at `path`, the workflow's `kubeadm` key that holds the documents.
     pub fn report(&self, path: &KeyPath, findings: &mut Findings<'_>) {
         match self {
             Self::Yaml(error) => findings.report_embedded_yaml(path, error.line(), error.message()),

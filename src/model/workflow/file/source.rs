@@ -244,19 +244,16 @@ impl Sources {
             .lines()
             .take_while(|line| line.trim().is_empty())
             .count();
+        let index_in_file = index.checked_sub(blank_lines)?;
 
         let from_block = &self.text(position.file)[position.start..];
-        let mut lines = from_block.split_inclusive('\n');
-        let earlier_bytes: usize = lines
-            .by_ref()
-            .take(index.checked_sub(blank_lines)?)
-            .map(str::len)
-            .sum();
-        let line = lines.next()?;
+        let lines_in_file = || from_block.split_inclusive('\n');
+        let line = lines_in_file().nth(index_in_file)?;
         if content.is_empty() || line.trim() != content {
             return None;
         }
 
+        let earlier_bytes: usize = lines_in_file().take(index_in_file).map(str::len).sum();
         let indentation = line.len() - line.trim_start().len();
         let start = position.start + earlier_bytes + indentation;
         Some(Position {

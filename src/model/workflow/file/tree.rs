@@ -90,7 +90,7 @@ pub enum ScalarStyle {
     FailedTemplate,
 }
 
-/// The sign below which a block of text is written.
+/// The style of a YAML block scalar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BlockStyle {
     /// `|` keeps its lines.

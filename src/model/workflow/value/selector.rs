@@ -107,7 +107,7 @@ impl SelectorTerm {
         }
     }
 
-    /// Guesses what a text that is no selector was meant to be. Reports call a node `control-plane-2`, so people write that.
+    /// Guesses what an invalid selector was meant to be. Reports call a node `control-plane-2`, so people write that.
     fn guess_from(text: &str) -> Option<Self> {
         let text = &text.to_lowercase();
         if let Some(number) = number_after(text, &["control-plane-", "control-plane", "cp-", "cp"])
