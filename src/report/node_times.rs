@@ -169,13 +169,6 @@ struct TimeCell {
     time: Duration,
 }
 
-pub(super) struct Measurement<'a> {
-    pub(super) node: &'a str,
-    /// What took the time: the title of a column in the table of times.
-    pub(super) activity: &'static str,
-    pub(super) time: Duration,
-}
-
 impl NodeTimes {
     /// Collects the times of each node, and of the whole cluster in a last row. Rows without any
     /// time are left out.
@@ -217,21 +210,6 @@ impl NodeTimes {
         let mut table = vec![headers];
         table.extend(self.rows.iter().map(|row| row.to_cells(&titles)));
         table
-    }
-
-    /// All times that were measured, row by row.
-    pub(super) fn measurements(&self) -> Vec<Measurement<'_>> {
-        let mut measurements = Vec::new();
-        for row in &self.rows {
-            for cell in &row.times {
-                measurements.push(Measurement {
-                    node: &row.name,
-                    activity: cell.column,
-                    time: cell.time,
-                });
-            }
-        }
-        measurements
     }
 
     fn titles_of_used_columns(&self) -> Vec<&'static str> {

@@ -222,7 +222,7 @@ fn artifacts_are_listed_as_they_are() {
 
     let table = "NAME    BEGAN                 WORKFLOW  EXIT\nsooner  2026-12-01T10:00:00Z  a.yaml    unfinished\nlater   2026-12-02T10:00:00Z  a.yaml    102\n";
     assert_eq!(
-        stdout_of(&joinder(&["get", "runs", runs, "-o", "wide"])),
+        stdout_of(&joinder(&["get", "runs", runs, "-o", "table"])),
         table
     );
 

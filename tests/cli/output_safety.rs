@@ -185,7 +185,7 @@ fn secret_matrix_values_are_not_listed() {
     );
 
     for options in [
-        &["--list", "-o", "wide"][..],
+        &["--list", "-o", "table"][..],
         &["--list", "-o", "json"],
         &["--list", "-o", "yaml"],
         &["--dry-run"],

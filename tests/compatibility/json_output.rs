@@ -1,4 +1,4 @@
-//! The fields of `-o json`. Those of 3386907 include all that 65aaddb has. `workflows.rs` covers `run --list`.
+//! The fields of `-o json`. Those of 3386907 include all that 65aaddb has.
 
 use joinder_cluster::kubeadm::predict::{Advice, Answer, Finding};
 use joinder_model::event::EventRecord;
@@ -48,7 +48,6 @@ fn assert_output_keeps_fields(folder: &Folder, name: &str, arguments: &str, exit
 fn commands_without_an_engine_keep_their_fields() {
     let folder = FIRST.unpack();
     assert_output_keeps_fields(&folder, "get-runs", "get runs tests/data", 0);
-    assert_output_keeps_fields(&folder, "get-runs", "get artifacts tests/data", 0);
     assert_output_keeps_fields(&folder, "get-workflows", "get workflows", 0);
     assert_output_keeps_fields(&folder, "doctor", "doctor", 4);
     assert_output_keeps_fields(&folder, "qualify-list", "qualify --list", 0);
@@ -85,7 +84,7 @@ fn the_results_of_a_run_with_a_cluster_keep_their_fields() {
 
 #[test]
 fn the_points_of_a_search_keep_their_fields() {
-    assert_output_keeps_fields(&stored_search(), "explore-list", "explore join --list", 0);
+    assert_output_keeps_fields(&stored_search(), "explore-list", "explore join --find-points", 0);
 }
 
 #[test]

@@ -67,7 +67,7 @@ pub(crate) fn parse_json(text: &str) -> Value {
 }
 
 /// Splits a command line at spaces, except between single quotes.
-pub(crate) fn split_words(line: &str) -> Vec<String> {
+fn split_words(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     for (index, part) in line.split('\'').enumerate() {
         let is_quoted = index % 2 == 1;

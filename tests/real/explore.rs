@@ -46,7 +46,7 @@ fn a_search_records_its_points_tries_them_and_keeps_its_results_after_a_stop() {
     assert_contains(&output, "the same command continues the search");
     assert_eq!(leftovers(CLUSTER), Vec::<String>::new());
 
-    let list = succeeds(&[args.as_slice(), &["--list"]].concat());
+    let list = succeeds(&[args.as_slice(), &["--find-points"]].concat());
     assert!(!list.contains("recording"), "{list}");
     for point in [
         "cp2: get secrets/kubeadm-certs",

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # Sixty ways to grow a control plane. Nobody runs all of them at once: choose with --case, or share them between jobs with
-# --partition 2/6.
+# --part 2/6.
 version: 2
 summary: Control planes join in every order, number, way of discovery, with and without a worker
 vars:

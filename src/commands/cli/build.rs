@@ -24,10 +24,10 @@ pub(super) struct NodeImageArgs {
     kubernetes: BinarySource,
     /// etcd version, built from its Go modules
     #[arg(long, value_name = "VERSION", default_value = default_versions::ETCD)]
-    pub(super) etcd_version: String,
+    etcd_version: String,
     /// Use this etcd: the binary, or a directory with etcd and etcdctl
     #[arg(long, value_name = "PATH", conflicts_with = "etcd_version")]
-    pub(super) etcd: Option<PathBuf>,
+    etcd: Option<PathBuf>,
     /// Name of the image [default: joinder/node:KUBERNETES-etcdETCD]
     #[arg(long)]
     image: Option<String>,

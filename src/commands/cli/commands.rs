@@ -30,7 +30,7 @@ use super::scale::ScaleArgs;
 #[command(
     after_help = "Examples:\n  joinder doctor\n  joinder run join/first\n  joinder create cluster --control-plane-nodes 3\n\nTo write your own test:\n  joinder get workflow join/tutorial > my.yaml\n  joinder run my.yaml\n\nkinder's workflows run unchanged, and under the name `kinder`, joinder takes its commands too:\n  joinder test workflow regular.yaml ./artifacts\n\nExit codes: 0 passed, 100 failed, 102 inconclusive, 2 to 4 not started, 130 and 143 stopped"
 )]
-pub struct Cli {
+pub(super) struct Cli {
     /// kinder's log level; joinder's own flag is `--verbose`
     #[arg(long, global = true, hide = true, value_name = "LEVEL")]
     pub(super) loglevel: Option<String>,
@@ -60,8 +60,7 @@ pub(super) enum Command {
         #[command(flatten)]
         vars: VarArgs,
     },
-    // parsed in `old_spellings.rs`
-    #[command(skip)]
+    /// Convert a workflow from kinder's format (version 1) to joinder's (version 2)
     Migrate(MigrateArgs),
     /// Print the JSON Schema of workflows, or describe one of their keys
     #[command(
@@ -145,9 +144,6 @@ pub(super) enum Command {
         /// List every verdict in the summary
         #[arg(long, short, conflicts_with_all = ["issue", "rounds"])]
         verbose: bool,
-        // set in `old_spellings.rs`
-        #[arg(skip)]
-        compare: Option<PathBuf>,
     },
     /// Remove containers and files that crashed joinder processes left behind
     #[command(after_help = "Examples:\n  joinder gc\n  joinder gc --unpacked-images")]

@@ -141,10 +141,9 @@ async fn dispatch(mut command: Command, invoked_as: InvokedAs) -> CommandResult 
             issue,
             rounds,
             verbose,
-            compare,
         } => match dir {
             Some(dir) if issue => report::print_issue(&dir),
-            Some(dir) => report::rebuild_report(&dir, compare.as_deref(), verbose),
+            Some(dir) => report::rebuild_report(&dir, verbose),
             // Without a run's folder, clap requires `--rounds`.
             None => report::print_ledger_table(&rounds),
         },

@@ -17,7 +17,7 @@ const GROUPS: &[CommandGroup] = &[
     CommandGroup {
         heading: "Tests",
         commands: &[
-            "run", "explore", "qualify", "lint", "schema", "report", "test",
+            "run", "explore", "qualify", "lint", "migrate", "schema", "report", "test",
         ],
     },
     CommandGroup {
@@ -62,7 +62,7 @@ pub(super) fn grammar(invoked_as: InvokedAs) -> Command {
 
 /// Changes the help of a command and of all its subcommands: the examples come first, and `--help` prints clap's short form,
 /// which has no blank lines between flags.
-pub(super) fn with_compact_help(command: Command) -> Command {
+fn with_compact_help(command: Command) -> Command {
     let help_flag = Arg::new("help")
         .short('h')
         .long("help")

@@ -62,11 +62,6 @@ pub(super) fn list_runs(dir: &Path, format: OutputFormat) -> CommandResult {
     Printout::table(["NAME", "BEGAN", "WORKFLOW", "EXIT"], rows, json!(runs)).print(format)
 }
 
-/// Is `dir` a run, or a folder with runs?
-pub(super) fn has_runs(dir: &Path) -> bool {
-    find_runs(dir).is_ok_and(|runs| !runs.is_empty())
-}
-
 /// The runs in `dir`, oldest first, or `dir` itself if it is a run.
 fn find_runs(dir: &Path) -> anyhow::Result<Vec<RecordedRun>> {
     if let Some(run) = read_run_folder(dir, dir.display().to_string())? {

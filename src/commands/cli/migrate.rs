@@ -11,8 +11,10 @@ use super::{CommandResult, Exit, Failure, stderr, stdout};
 use crate::runner::{base_plan_options, example_unless_file_exists};
 use joinder_tasks::kinder::{self, Migration};
 
-/// Write a workflow of version 1, kinder's language, in version 2
 #[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  joinder migrate regular.yaml\n  joinder migrate regular.yaml -o my.yaml"
+)]
 pub(super) struct MigrateArgs {
     /// The workflow of version 1
     file: PathBuf,

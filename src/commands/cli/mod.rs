@@ -34,7 +34,6 @@ mod list_cases;
 mod list_runs;
 mod load_images;
 mod migrate;
-mod old_spellings;
 mod parse;
 mod patch_release;
 mod pflag;
@@ -65,9 +64,9 @@ mod workflow_keys;
 
 pub use dispatch::main;
 pub use exit::Exit;
-pub use parse::parse;
 
 use args::OutputFormat;
 use exit::{CommandResult, EnvironmentError, Failure, OutputError, UsageError};
 use kinder::InvokedAs;
+use parse::parse;
 use signals::Signals;

@@ -7,20 +7,19 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::commands::Cli;
 use super::version_flag::accept_version_as_flag;
-use super::{InvokedAs, help, old_spellings, pflag};
+use super::{InvokedAs, help, pflag};
 
 /// Parses a command line whose first word is the program's name, and runs nothing.
 ///
 /// # Errors
 /// Fails if the command line is invalid. If it asks for the help or the version, clap returns that text as an error too.
-pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
+pub(super) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let program = words.first().map(OsString::as_os_str).unwrap_or_default();
     let invoked_as = InvokedAs::from_program(program);
 
     let grammar = accept_version_as_flag(help::grammar(invoked_as), words);
-    let todays_result =
-        pflag::parse_matches(grammar, words).and_then(|matches| Cli::from_arg_matches(&matches));
-    old_spellings::accept_old_spellings(todays_result, words, invoked_as)
+    pflag::parse_matches(grammar, words)
+        .and_then(|matches| Cli::from_arg_matches(&matches))
         .map_err(|error| suggest_how_to_start(error, words))
 }
 

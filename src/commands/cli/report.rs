@@ -32,9 +32,8 @@ pub(super) fn print_issue(run: &Path) -> CommandResult {
     stdout::print_document(&issue.markdown)
 }
 
-/// Writes a run's report files again from its events, and prints the path of its page. With `other_run`, also writes a page that
-/// compares the two runs, and prints that path instead.
-pub(super) fn rebuild_report(run: &Path, other_run: Option<&Path>, verbose: bool) -> CommandResult {
+/// Writes a run's report files again from its events, and prints the path of its page.
+pub(super) fn rebuild_report(run: &Path, verbose: bool) -> CommandResult {
     let folder = &run_folder(run)?;
     let rebuilt = joinder_report::rebuild_report(folder)?;
     let summary = if verbose {
@@ -46,16 +45,7 @@ pub(super) fn rebuild_report(run: &Path, other_run: Option<&Path>, verbose: bool
     stderr::warn_each(&rebuilt.warnings);
     warn_of_changed_verdicts(folder)?;
 
-    let page = match other_run {
-        Some(other_run) => {
-            let comparison = joinder_report::compare_runs(folder, other_run)
-                .map_err(|error| Exit::BadEnvironment.because(error))?;
-            stderr::warn_each(&comparison.warnings);
-            comparison.page
-        }
-        None => rebuilt.page,
-    };
-    stdout::print_text(&format!("{}\n", page.display()))
+    stdout::print_text(&format!("{}\n", rebuilt.page.display()))
 }
 
 /// Judges the recorded events again, and warns of each verdict that differs from the recorded one. That can happen if another

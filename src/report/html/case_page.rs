@@ -52,7 +52,7 @@ pub(crate) fn render_page(
     case: &Case,
     damage: Option<&str>,
 ) -> io::Result<Vec<u8>> {
-    let view = PageView::new(run, case, Scale::for_case(run, case), damage);
+    let view = PageView::new(run, case, damage);
     render_template("page.html", &view)
 }
 
@@ -94,7 +94,7 @@ pub(super) struct PageView<'a> {
     kubeadm_calls: Table,
     #[serde(rename = "figures")]
     node_times: Table,
-    pub(super) tasks: Vec<TaskRow<'a>>,
+    tasks: Vec<TaskRow<'a>>,
 
     /// Times and texts.
     warnings: Vec<(String, &'a str)>,
@@ -104,14 +104,9 @@ pub(super) struct PageView<'a> {
 }
 
 impl<'a> PageView<'a> {
-    /// Gathers all that the page of a case shows. `scale` is the time axis of its timeline and
-    /// plots.
-    pub(super) fn new(
-        run: &'a RunState,
-        case: &'a Case,
-        scale: Scale,
-        damage: Option<&str>,
-    ) -> Self {
+    /// Gathers all that the page of a case shows.
+    pub(super) fn new(run: &'a RunState, case: &'a Case, damage: Option<&str>) -> Self {
+        let scale = Scale::for_case(run, case);
         let account = account_of(case);
         Self {
             // The header.
@@ -151,15 +146,6 @@ impl<'a> PageView<'a> {
 
             account,
         }
-    }
-
-    pub(super) fn all_findings(&self) -> impl Iterator<Item = &Finding> {
-        self.failures
-            .problems
-            .iter()
-            .chain(&self.failures.tolerated)
-            .chain(&self.passed)
-            .chain(&self.invariants)
     }
 }
 
@@ -296,18 +282,18 @@ fn describe_refusals(calls: &ProxiedCallStats) -> String {
 }
 
 #[derive(Serialize)]
-pub(super) struct TaskRow<'a> {
+struct TaskRow<'a> {
     index: usize,
     #[serde(rename = "inside")]
     is_in_group: bool,
-    pub(super) name: &'a str,
+    name: &'a str,
     #[serde(rename = "what")]
     step: &'a str,
     #[serde(rename = "limit")]
     timeout: String,
     class: StatusClass,
     outcome: String,
-    pub(super) took: String,
+    took: String,
 }
 
 impl<'a> TaskRow<'a> {

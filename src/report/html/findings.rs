@@ -17,13 +17,13 @@ const STEP_FINDING: &str = "the step itself";
 #[derive(Serialize)]
 pub(super) struct Finding {
     #[serde(flatten)]
-    pub(super) badge: Badge,
-    pub(super) task: String,
-    pub(super) name: String,
+    badge: Badge,
+    task: String,
+    name: String,
     #[serde(rename = "wanted")]
     expected: String,
     #[serde(rename = "saw")]
-    pub(super) actual: String,
+    actual: String,
     evidence: Vec<Evidence>,
     tails: Vec<LogTail>,
 }
@@ -66,9 +66,9 @@ enum Severity {
 /// Failed steps, and checks that did not pass. The worst come first.
 #[derive(Default, Serialize)]
 pub(super) struct Failures {
-    pub(super) problems: Vec<Finding>,
+    problems: Vec<Finding>,
     /// Those that are expected or ignored.
-    pub(super) tolerated: Vec<Finding>,
+    tolerated: Vec<Finding>,
 }
 
 pub(super) fn failures(run: &RunState, case: &Case, scale: Scale) -> Failures {

@@ -1,4 +1,4 @@
-//! `report.html`: a case on one self-contained page; `index.html` for several cases, and `compare.html` for two runs.
+//! `report.html`: a case on one self-contained page, and `index.html` for several cases.
 //!
 //! `case_page` gathers the data of a page from the files next to it, so that the templates contain no logic; `templates` fills them in.
 //! Text from files and nodes is escaped by the template engine.
@@ -10,7 +10,6 @@ mod badge;
 mod case_outcome;
 mod case_page;
 mod cluster_lanes;
-mod comparison_page;
 mod css_class;
 mod findings;
 mod highlights;
@@ -32,7 +31,6 @@ mod timeline;
 mod write_gap;
 
 pub(super) use case_page::render_page;
-pub(super) use comparison_page::{COMPARISON_FILE, CaseWithRun, render_comparison};
 pub(super) use index_page::render_index;
 pub use search_page::{GridCell, GridRow, PageFinding, SearchPage, UnretriedCall};
 

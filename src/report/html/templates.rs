@@ -8,10 +8,9 @@ use serde::Serialize;
 
 use joinder_model::text::style::make_printable;
 
-const TEMPLATES: [(&str, &str); 8] = [
+const TEMPLATES: [(&str, &str); 7] = [
     ("page.html", include_str!("page.html")),
     ("index.html", include_str!("index.html")),
-    ("compare.html", include_str!("compare.html")),
     ("search.html", include_str!("search.html")),
     ("base.html", include_str!("base.html")),
     ("timeline.html", include_str!("timeline.html")),

@@ -7,7 +7,6 @@ use serde_json::Value;
 use super::case_outcome::CaseOutcome;
 use super::case_page::PageView;
 use super::markup_checks::assert_safe_page;
-use super::time_axis::Scale;
 use super::{render_index, render_page};
 use joinder_model::event::{
     CallKind, CallOutcome, ClientCall, EtcdMetrics, EtcdSample, Event, EventRecord, FaultStatus,
@@ -200,7 +199,7 @@ fn the_data_of_pages() {
     ] {
         let run = final_state(&fixture);
         let case = run.cases().last().expect("a case");
-        let view = PageView::new(&run, case, Scale::for_case(&run, case), None);
+        let view = PageView::new(&run, case, None);
 
         let mut data = serde_json::to_value(&view).expect("JSON");
         condense_timeline(&mut data["timeline"]);

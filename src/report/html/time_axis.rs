@@ -43,15 +43,6 @@ impl Scale {
         Self::new(start, end)
     }
 
-    /// The same axis, but at least as long as another one.
-    pub(super) fn at_least_as_long_as(self, other: Self) -> Self {
-        Self {
-            length_in_seconds: self.length_in_seconds.max(other.length_in_seconds),
-            ..self
-        }
-    }
-
-    /// The end of the case; an extended axis goes on after it.
     pub(super) fn end(self) -> Stamp {
         self.range.end
     }
