@@ -8,18 +8,6 @@ use serde_json::{Value, json};
 
 use crate::stub_machine::StubMachine;
 
-const RELEASED_NAMES: [&str; 9] = [
-    "breaks",
-    "bugs",
-    "causes",
-    "distributed",
-    "kind",
-    "kinder",
-    "kindest",
-    "machines",
-    "release",
-];
-
 const JOINDER_STUB: &str = r#"
 case "$*" in
   version*) echo 1.0.0; exit ;;
@@ -134,12 +122,10 @@ fn each_verifier_is_documented_and_none_is_outside_of_their_directory() {
     }
 
     for script in file_names("scripts") {
-        if let Some(name) = script.strip_prefix("verify-") {
-            assert!(
-                RELEASED_NAMES.contains(&name),
-                "move {script} to scripts/verifiers"
-            );
-        }
+        assert!(
+            !script.starts_with("verify-"),
+            "move {script} to scripts/verifiers"
+        );
     }
 }
 
@@ -160,23 +146,6 @@ fn all_calls_each_verifier_and_then_only_the_one_that_has_failed() {
     checkout.0.stub("joinder", "true");
     assert_eq!(checkout.calls_of(failing, 1), all, "with a new binary");
     assert_eq!(checkout.calls_of("scripts/verify --restart all", 0), all);
-}
-
-#[test]
-fn the_released_names_of_the_scripts_work() {
-    let checkout = Checkout::with_stubs_as_verifiers();
-
-    for name in RELEASED_NAMES {
-        let expected = match name {
-            "breaks" => "examples breaks/one".to_owned(),
-            "release" => "release packages".to_owned(),
-            _ => format!("{name} one"),
-        };
-        assert_eq!(
-            checkout.calls_of(&format!("scripts/verify-{name} one"), 0),
-            [expected]
-        );
-    }
 }
 
 #[test]
