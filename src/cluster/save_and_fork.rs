@@ -39,8 +39,6 @@ use joinder_system::wait::WaitError;
 const DESCRIPTION_FILE: &str = "cluster.json";
 /// Increase it if an older joinder would misread a saved cluster.
 const FORMAT_VERSION: u32 = 2;
-/// For a cluster that an older joinder can fork without its `spec`.
-const FORMAT_WITHOUT_SPEC: u32 = 1;
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 const CHECK_PACKED_SCRIPT: &str = include_str!("shell/check_packed.sh");
@@ -226,14 +224,9 @@ impl SavedCluster {
             .collect();
         let saved_at = read_node_time(cluster).await?;
         let network_address = cluster.subnet().ipv4_range().network();
-        // the oldest possible file format lets older versions of joinder start the saved cluster too
-        let format = match &spec {
-            Some(spec) => oldest_format_for(spec),
-            None => FORMAT_WITHOUT_SPEC,
-        };
 
         Ok(Self {
-            format,
+            format: FORMAT_VERSION,
             name: cluster.name.clone(),
             kubernetes: cluster.kubernetes.clone(),
             time: saved_at,
@@ -443,22 +436,6 @@ impl SavedCluster {
             restarted_at: read_node_time(cluster).await?,
         };
         Ok(restarted.wait_until_ready(stop).await?)
-    }
-}
-
-/// The oldest format of `cluster.json` that can hold a cluster with these settings. Versions of joinder that only know
-/// `FORMAT_WITHOUT_SPEC` ignore the settings, so that format only fits if no setting changes the containers or their
-/// network.
-fn oldest_format_for(spec: &ClusterSpec) -> u32 {
-    let has_plain_containers = spec
-        .nodes
-        .iter()
-        .all(|settings| settings.hostname.is_none() && settings.env.is_empty());
-
-    if has_plain_containers && NetworkOptions::from_spec(spec).is_plain() {
-        FORMAT_WITHOUT_SPEC
-    } else {
-        FORMAT_VERSION
     }
 }
 

@@ -18,8 +18,6 @@ const WORK_VOLUME: &str = "joinder-work";
 const STOCK_IMAGE: &str = "docker:29-dind";
 /// The last word of the command of a container whose image has no joinder.
 const WAIT_FOR_BINARY: &str = "wait-for-joinder";
-/// The placeholder in templates that `--dry-run` of 0.3.0 has printed.
-const UNPUBLISHED_REPOSITORY: &str = "not-published.invalid/joinder";
 const KEYS_OF_POD: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 
 /// The `metadata` and `spec` of a pod with a container named `joinder`.
@@ -231,8 +229,7 @@ fn waits_for_binary(container: &Value) -> bool {
 }
 
 fn lacks_image(container: &Value) -> bool {
-    let image = container["image"].as_str();
-    image.is_none_or(|image| image.starts_with(UNPUBLISHED_REPOSITORY))
+    container["image"].as_str().is_none()
 }
 
 /// Makes the container run `joinder pod supervise`: from `image_with_joinder`, as the template says, or else with the
@@ -313,12 +310,6 @@ mod tests {
     fn the_binary_is_sent_unless_the_image_has_joinder() {
         for (keys, flag, image, is_sent) in [
             ("", None, STOCK_IMAGE, true),
-            (
-                "image: 'not-published.invalid/joinder:1', command: [joinder]",
-                None,
-                STOCK_IMAGE,
-                true,
-            ),
             (
                 "image: debian, command: [wait-for-joinder]",
                 None,

@@ -29,13 +29,6 @@ pub struct KnownBad {
     pub strict: bool,
 }
 
-/// Workflows that were written for joinder 0.2 may quote its errors, which have these words.
-fn in_released_words(error: &str) -> String {
-    error
-        .replace("directory", "folder")
-        .replace("control-plane node", "control plane")
-}
-
 fn default_strict() -> bool {
     true
 }
@@ -174,9 +167,7 @@ impl FailurePattern {
     /// stands for the main failure of the task.
     fn matches_error(&self, failure: &Failure, task: &FailedTask<'_>) -> bool {
         match self.error.as_deref() {
-            Some(error) if !error.trim().is_empty() => {
-                failure.text.contains(error) || in_released_words(&failure.text).contains(error)
-            }
+            Some(error) if !error.trim().is_empty() => failure.text.contains(error),
             _ => task.is_main_failure(failure),
         }
     }
@@ -753,20 +744,6 @@ mod tests {
                 "{fails}: {failures:?}"
             );
         }
-    }
-
-    #[test]
-    fn an_entry_may_quote_an_error_in_the_words_of_a_release() {
-        let failures = [failed_join(
-            "cp2",
-            "no control-plane node has the directory /a",
-        )];
-        let entries = [entry("error: no control plane has the folder")];
-
-        assert_eq!(
-            explain(&entries, &failures, &Residues::new()).verdict,
-            Verdict::KnownFailure
-        );
     }
 
     #[test]
