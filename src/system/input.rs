@@ -1,12 +1,12 @@
-//! Reads the text files that people hand over: from a file, a pipe or standard input, compressed with gzip or not, in UTF-8 or UTF-16.
-//! Callers get UTF-8 without a byte order mark.
+//! Reads the text files that people hand over: from a file, a pipe or standard input, compressed with gzip or not, in UTF-8 or, after
+//! a byte order mark, in UTF-16. Callers get UTF-8 without a byte order mark.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
-use std::ops::RangeInclusive;
 use std::path::Path;
 use std::string::FromUtf8Error;
 
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::bufread::MultiGzDecoder;
 
 use super::file::open_regular;
@@ -18,31 +18,9 @@ const SHELL_PIPES: [&str; 3] = ["/dev/fd", "/proc/self/fd", "/dev/stdin"];
 const SIGNATURE_LENGTH: u64 = 6;
 const BYTES_PER_MIB: u64 = 1024 * 1024;
 
+/// How a file is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ByteOrder {
-    LittleEndian,
-    BigEndian,
-}
-
-impl ByteOrder {
-    fn read_u16(self, bytes: [u8; 2]) -> u16 {
-        match self {
-            Self::LittleEndian => u16::from_le_bytes(bytes),
-            Self::BigEndian => u16::from_be_bytes(bytes),
-        }
-    }
-}
-
-/// What a file's first bytes say about it. `bom_length` is the length of its byte order mark in bytes, 0 if it has none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Format {
-    Utf8 {
-        bom_length: usize,
-    },
-    Utf16 {
-        bom_length: usize,
-        byte_order: ByteOrder,
-    },
+enum Compression {
     Gzip,
     Unsupported {
         description: &'static str,
@@ -50,14 +28,9 @@ enum Format {
     },
 }
 
-impl Format {
-    /// Recognises a format by a file's first bytes.
-    fn detect(start: &[u8]) -> Self {
-        Self::detect_compression(start).unwrap_or_else(|| Self::detect_encoding(start))
-    }
-
+impl Compression {
     /// Recognises a compressed file by the magic number with which it begins.
-    fn detect_compression(start: &[u8]) -> Option<Self> {
+    fn detect(start: &[u8]) -> Option<Self> {
         match start {
             [0x1f, 0x8b, ..] => Some(Self::Gzip),
             [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Self::Unsupported {
@@ -78,38 +51,6 @@ impl Format {
                 advice: "unpack it with `unzip`",
             }),
             _ => None,
-        }
-    }
-
-    /// Recognises the encoding of a text by its first bytes, which may be a byte order mark (BOM). The default is
-    /// UTF-8.
-    fn detect_encoding(start: &[u8]) -> Self {
-        match start {
-            // The BOMs of UTF-32. They are tested first, because one of them begins like a BOM of UTF-16.
-            [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Self::Unsupported {
-                description: "in UTF-32",
-                advice: "save it as UTF-8",
-            },
-            // The BOMs of UTF-8 and UTF-16.
-            [0xef, 0xbb, 0xbf, ..] => Self::Utf8 { bom_length: 3 },
-            [0xff, 0xfe, ..] => Self::Utf16 {
-                bom_length: 2,
-                byte_order: ByteOrder::LittleEndian,
-            },
-            [0xfe, 0xff, ..] => Self::Utf16 {
-                bom_length: 2,
-                byte_order: ByteOrder::BigEndian,
-            },
-            // Without a BOM, UTF-16 shows in two ASCII characters that each have a zero byte.
-            [1..=127, 0, 1..=127, 0, ..] => Self::Utf16 {
-                bom_length: 0,
-                byte_order: ByteOrder::LittleEndian,
-            },
-            [0, 1..=127, 0, 1..=127, ..] => Self::Utf16 {
-                bom_length: 0,
-                byte_order: ByteOrder::BigEndian,
-            },
-            _ => Self::Utf8 { bom_length: 0 },
         }
     }
 }
@@ -186,64 +127,61 @@ fn is_cr_line_end(text: &str, index: usize) -> bool {
 }
 
 /// Returns whether a file that begins with these bytes is uncompressed UTF-8, so that more lines can be appended to it.
-pub fn is_plain_utf8(start: impl Read) -> io::Result<bool> {
-    let (format, _) = peek_format(start)?;
-    Ok(matches!(format, Format::Utf8 { .. }))
+pub fn is_plain_utf8(file: impl Read) -> io::Result<bool> {
+    let (compression, mut content) = peek_compression(file)?;
+    // Both byte order marks of UTF-16 begin with a byte that UTF-8 never has.
+    let is_utf16 = matches!(content.fill_buf()?, [0xfe | 0xff, ..]);
+    Ok(compression.is_none() && !is_utf16)
 }
 
 /// Wraps a reader so that it yields UTF-8. If the input is compressed with gzip, it is unpacked first.
 fn decode(reader: impl Read + 'static) -> io::Result<Box<dyn BufRead>> {
-    let (format, content) = peek_format(reader)?;
-    if format != Format::Gzip {
-        return convert_to_utf8(format, content);
+    let (compression, content) = peek_compression(reader)?;
+    if compression != Some(Compression::Gzip) {
+        return convert_to_utf8(compression, content);
     }
 
-    let (unpacked_format, unpacked) = peek_format(GzipReader(MultiGzDecoder::new(content)))?;
-    convert_to_utf8(unpacked_format, unpacked)
+    let (inner_compression, unpacked) = peek_compression(GzipReader(MultiGzDecoder::new(content)))?;
+    convert_to_utf8(inner_compression, unpacked)
 }
 
-/// Detects the format from the first bytes. Also returns a reader that yields the whole input, including those bytes.
-fn peek_format<R: Read>(mut reader: R) -> io::Result<(Format, impl BufRead + use<R>)> {
+/// Detects the compression from the first bytes. Also returns a reader that yields the whole input, including those bytes.
+fn peek_compression<R: Read>(
+    mut reader: R,
+) -> io::Result<(Option<Compression>, impl BufRead + use<R>)> {
     let mut start = Vec::new();
     reader
         .by_ref()
         .take(SIGNATURE_LENGTH)
         .read_to_end(&mut start)?;
 
-    let format = Format::detect(&start);
+    let compression = Compression::detect(&start);
     let rewound = Cursor::new(start).chain(BufReader::new(reader));
-    Ok((format, rewound))
+    Ok((compression, rewound))
 }
 
-/// Wraps a reader of a text in this format so that it yields UTF-8 without a byte order mark. The caller has already unpacked one
-/// layer of gzip, so another one is an error.
+/// Wraps a reader of a text so that it yields UTF-8 without a byte order mark. The caller has already unpacked one layer of gzip, so
+/// any compression is an error.
 fn convert_to_utf8(
-    format: Format,
-    mut text: impl BufRead + 'static,
+    compression: Option<Compression>,
+    text: impl Read + 'static,
 ) -> io::Result<Box<dyn BufRead>> {
-    match format {
-        Format::Utf8 { bom_length } => {
-            text.consume(bom_length);
-            Ok(Box::new(text))
+    match compression {
+        None => {
+            // Invalid UTF-8 is passed on, so that callers can name its line.
+            let decoder = DecodeReaderBytesBuilder::new()
+                .utf8_passthru(true)
+                .strip_bom(true)
+                .build(text);
+            Ok(Box::new(BufReader::new(decoder)))
         }
-        Format::Utf16 {
-            bom_length,
-            byte_order,
-        } => {
-            text.consume(bom_length);
-            Ok(Box::new(BufReader::new(Utf16Reader {
-                bytes: text,
-                byte_order,
-                decoded: Cursor::default(),
-            })))
-        }
-        Format::Gzip => Err(invalid_data(
+        Some(Compression::Gzip) => Err(invalid_data(
             "it is compressed twice; unpack it with `gzip -d`".to_owned(),
         )),
-        Format::Unsupported {
+        Some(Compression::Unsupported {
             description,
             advice,
-        } => Err(invalid_data(format!("it is {description}; {advice}"))),
+        }) => Err(invalid_data(format!("it is {description}; {advice}"))),
     }
 }
 
@@ -265,88 +203,10 @@ impl<R: BufRead> Read for GzipReader<R> {
     }
 }
 
-/// Converts UTF-16 to UTF-8. What is not valid becomes an invalid byte, so that it counts as damage and not as text.
-struct Utf16Reader<R> {
-    bytes: R,
-    byte_order: ByteOrder,
-    decoded: Cursor<Vec<u8>>,
-}
-
-impl<R: Read> Utf16Reader<R> {
-    const CHUNK_BYTES: u64 = 8 << 10;
-    /// This byte occurs in no UTF-8.
-    const INVALID_BYTE: u8 = 0xff;
-    const BYTES_PER_UNIT: u64 = 2;
-    /// The code units that are the first half of a surrogate pair.
-    const HIGH_SURROGATES: RangeInclusive<u16> = 0xd800..=0xdbff;
-    /// The second half of a surrogate pair, which is invalid on its own.
-    const INVALID_UNIT: u16 = 0xdc00;
-
-    /// Reads up to `max_bytes`, and appends them to `units` as UTF-16 code units.
-    fn read_units(&mut self, max_bytes: u64, units: &mut Vec<u16>) -> io::Result<()> {
-        let mut bytes = Vec::new();
-        self.bytes
-            .by_ref()
-            .take(max_bytes)
-            .read_to_end(&mut bytes)?;
-
-        let (pairs, odd_byte) = bytes.as_chunks::<2>();
-        for &pair in pairs {
-            units.push(self.byte_order.read_u16(pair));
-        }
-
-        if !odd_byte.is_empty() {
-            // The file ends in the middle of a unit, which the decoder must report as an error.
-            units.push(Self::INVALID_UNIT);
-        }
-        Ok(())
-    }
-
-    /// Reads the next chunk of UTF-16 code units, without cutting a surrogate pair in two.
-    fn read_chunk(&mut self) -> io::Result<Vec<u16>> {
-        let mut units = Vec::new();
-        self.read_units(Self::CHUNK_BYTES, &mut units)?;
-
-        if let Some(last_unit) = units.last()
-            && Self::HIGH_SURROGATES.contains(last_unit)
-        {
-            // Read the second half of the pair.
-            self.read_units(Self::BYTES_PER_UNIT, &mut units)?;
-        }
-        Ok(units)
-    }
-
-    /// Reads the next chunk of UTF-16 and returns it as UTF-8. The result is empty at the end of the input. Invalid
-    /// UTF-16 becomes invalid UTF-8, so that the caller treats both alike.
-    fn decode_chunk(&mut self) -> io::Result<Vec<u8>> {
-        let units = self.read_chunk()?;
-
-        let mut utf8 = Vec::new();
-        let mut buffer = [0; char::MAX_LEN_UTF8];
-        for decoded in char::decode_utf16(units) {
-            match decoded {
-                Ok(character) => utf8.extend(character.encode_utf8(&mut buffer).bytes()),
-                Err(_) => utf8.push(Self::INVALID_BYTE),
-            }
-        }
-        Ok(utf8)
-    }
-}
-
-impl<R: Read> Read for Utf16Reader<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.decoded.fill_buf()?.is_empty() {
-            self.decoded = Cursor::new(self.decode_chunk()?);
-        }
-        self.decoded.read(buffer)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::io::Write;
 
-    use flate2::Compression;
     use flate2::write::GzEncoder;
     use proptest::prelude::*;
 
@@ -359,19 +219,19 @@ mod tests {
     }
 
     fn gzip(bytes: &[u8]) -> Vec<u8> {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::fast());
         encoder.write_all(bytes).expect("written");
         encoder.finish().expect("finished")
     }
 
     fn encodings(text: &str) -> Vec<Vec<u8>> {
-        let mut encoded = Vec::new();
-        for text in [text.to_owned(), format!("\u{feff}{text}")] {
-            encoded.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
-            encoded.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
-            encoded.push(text.into_bytes());
-        }
-        encoded
+        let with_bom = format!("\u{feff}{text}");
+        vec![
+            with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            with_bom.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            with_bom.into_bytes(),
+            text.into(),
+        ]
     }
 
     proptest! {
@@ -388,10 +248,10 @@ mod tests {
     }
 
     #[test]
-    fn a_character_may_lie_across_two_chunks() {
-        let text = format!("ab{}", "x🦀".repeat(5_000));
-        for bytes in encodings(&text) {
-            assert_eq!(read(&bytes), Ok(text.clone()));
+    fn only_uncompressed_utf8_is_plain() {
+        for (bytes, is_plain) in encodings("{}").into_iter().zip([false, false, true, true]) {
+            assert_eq!(is_plain_utf8(bytes.as_slice()).unwrap(), is_plain);
+            assert!(!is_plain_utf8(gzip(&bytes).as_slice()).unwrap());
         }
     }
 
@@ -403,7 +263,7 @@ mod tests {
                 &b"a: 1\nb: caf\xe9\n"[..],
                 "line 2 is not UTF-8; save the file as UTF-8",
             ),
-            (b"\xff\xfea\0b", "line 1 is not UTF-8"),
+            (b"\xef\xbb\xbfa: caf\xe9", "line 1 is not UTF-8"),
             (
                 b"\x28\xb5\x2f\xfd\x04\x58",
                 "it is compressed with zstd; unpack it with `zstd -d`",
