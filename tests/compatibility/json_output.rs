@@ -84,7 +84,12 @@ fn the_results_of_a_run_with_a_cluster_keep_their_fields() {
 
 #[test]
 fn the_points_of_a_search_keep_their_fields() {
-    assert_output_keeps_fields(&stored_search(), "explore-list", "explore join --find-points", 0);
+    assert_output_keeps_fields(
+        &stored_search(),
+        "explore-list",
+        "explore join --find-points",
+        0,
+    );
 }
 
 #[test]

@@ -58,7 +58,8 @@ fn a_cluster_that_is_kept_is_found_and_used_and_removed() {
         "{members}"
     );
     assert!(
-        succeeds(&["get", "nodes", "--name", NAME, "-o", "table"]).contains("real-etcd-kept-etcd-3")
+        succeeds(&["get", "nodes", "--name", NAME, "-o", "table"])
+            .contains("real-etcd-kept-etcd-3")
     );
 
     let logs = dir.path().join("logs");
