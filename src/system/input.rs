@@ -10,13 +10,13 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::bufread::MultiGzDecoder;
 
 use super::file::open_regular;
+use super::size::human_size;
 
 /// Where a shell puts the pipes of `<(command)`. They have a writer; opening any other FIFO could block forever.
 const SHELL_PIPES: [&str; 3] = ["/dev/fd", "/proc/self/fd", "/dev/stdin"];
 
 /// Enough bytes to tell all formats apart.
 const SIGNATURE_LENGTH: u64 = 6;
-const BYTES_PER_MIB: u64 = 1024 * 1024;
 
 /// How a file is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,10 +81,9 @@ pub fn read_to_string(path: &Path, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
     open(path)?.take(max_bytes + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > max_bytes {
-        let max_mib = max_bytes / BYTES_PER_MIB;
         return Err(io::Error::new(
             ErrorKind::FileTooLarge,
-            format!("it is larger than {max_mib} MiB"),
+            format!("it is larger than {}", human_size(max_bytes)),
         ));
     }
 
@@ -273,7 +272,7 @@ mod tests {
                 "its gzip data is cut off or damaged",
             ),
             (&gzip(&compressed), "it is compressed twice"),
-            (&gzip(&vec![b'a'; 2 << 20]), "it is larger than 1 MiB"),
+            (&gzip(&vec![b'a'; 2 << 20]), "it is larger than 1MiB"),
         ] {
             let error = read(bytes).expect_err(message);
             assert!(error.starts_with(message), "{error}");

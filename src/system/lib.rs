@@ -25,6 +25,7 @@ pub mod secret;
 pub mod self_usage;
 pub mod shell;
 pub mod signal;
+pub mod size;
 pub mod stop;
 pub mod terminal;
 pub mod time_range;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::clock::human_duration;
 use super::proc_files;
+use super::size::human_size;
 
 const BYTES_PER_KIB: u64 = 1024;
-const BYTES_PER_MIB: u64 = 1024 * BYTES_PER_KIB;
 
 /// Usage since the process started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,11 +39,11 @@ impl ProcessUsage {
         // The lower bound avoids a division by zero.
         let nonzero_seconds = elapsed.as_secs_f64().max(f64::MIN_POSITIVE);
         let percent = 100.0 * self.cpu_time.as_secs_f64() / nonzero_seconds;
-        let peak_mib = self.peak_memory / BYTES_PER_MIB;
 
         format!(
-            "{} of CPU time, {percent:.1} % of a core, and at most {peak_mib} MiB of memory",
-            human_duration(self.cpu_time)
+            "{} of CPU time, {percent:.1} % of a core, and at most {} of memory",
+            human_duration(self.cpu_time),
+            human_size(self.peak_memory)
         )
     }
 }
@@ -62,7 +62,7 @@ mod tests {
         assert_eq!(usage.peak_memory, 31 << 20);
         assert_eq!(
             usage.describe(Duration::from_secs(35)),
-            "700ms of CPU time, 2.0 % of a core, and at most 31 MiB of memory"
+            "700ms of CPU time, 2.0 % of a core, and at most 31MiB of memory"
         );
         assert_eq!(ProcessUsage::parse("", ""), None);
     }

@@ -4,10 +4,10 @@ use std::io::{self, BufRead, Read};
 
 use crate::text::style::shorten_middle;
 use joinder_system::secret;
+use joinder_system::size::human_size;
 
 /// joinder never writes longer lines.
-const MAX_LINE_MIB: u64 = 64;
-const MAX_LINE_BYTES: u64 = MAX_LINE_MIB * 1_024 * 1_024;
+const MAX_LINE_BYTES: u64 = 64 * 1_024 * 1_024;
 /// serde quotes the value that it refuses, and lists all that it would accept.
 const MAX_CAUSE_CHARS: usize = 160;
 
@@ -46,7 +46,10 @@ pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
 /// Says why a line of a JSON-lines file cannot be read, in a short text without secrets.
 pub(crate) fn describe_error(line: &[u8], error: &serde_json::Error) -> String {
     if line.len() as u64 >= MAX_LINE_BYTES {
-        return format!("it exceeds the limit of {MAX_LINE_MIB} MiB for a line");
+        return format!(
+            "it exceeds the limit of {} for a line",
+            human_size(MAX_LINE_BYTES)
+        );
     }
     if let Some(explanation) = explain_reformatting(line.trim_ascii()) {
         return explanation.to_owned();

@@ -2,6 +2,7 @@
 //! lists them by the same names.
 
 use super::file::{Position, Problem};
+use joinder_system::size::human_size;
 
 /// A maximum, with the name by which messages and the documentation call it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,10 +71,10 @@ impl Limit {
         }
     }
 
-    /// Formats the maximum for a message, such as `16 MiB` or `1000`.
+    /// Formats the maximum for a message, such as `16MiB` or `1000`.
     fn format_max(self) -> String {
         if self.counts_bytes {
-            format!("{} MiB", self.max >> 20)
+            human_size(self.max as u64)
         } else {
             self.max.to_string()
         }

@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::time_axis::Scale;
 use joinder_model::state::{Case, ClusterState, Measure, MeasuredSeries};
 use joinder_system::clock::Stamp;
+use joinder_system::size::human_size;
 
 /// The size of a plot's coordinate system.
 const PLOT_WIDTH: f64 = 1_000.0;
@@ -276,28 +277,19 @@ fn measure_title(measure: Measure) -> &'static str {
 fn format_value(measure: Measure, value: f64) -> String {
     match measure {
         Measure::Cpu => format!("{value:.2} CPUs"),
-        Measure::PeerBytes => format!("{}/s", format_bytes(value)),
+        Measure::PeerBytes => format!("{}/s", human_size(whole_bytes(value))),
         Measure::FsyncP99 => format!("{:.1} ms", value * 1_000.0),
-        _ => format_bytes(value),
+        _ => human_size(whole_bytes(value)),
     }
 }
 
-/// Formats a size in the largest unit that fits, such as `512 B` or `1.5 MiB`.
-fn format_bytes(bytes: f64) -> String {
-    let mut value = bytes;
-    let mut unit = "B";
-    for larger_unit in ["KiB", "MiB", "GiB", "TiB"] {
-        if value >= 1_024.0 {
-            value /= 1_024.0;
-            unit = larger_unit;
-        }
-    }
-
-    if unit == "B" {
-        format!("{value:.0} {unit}")
-    } else {
-        format!("{value:.1} {unit}")
-    }
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "sizes are not negative, and a fraction of a byte is not shown"
+)]
+fn whole_bytes(value: f64) -> u64 {
+    value as u64
 }
 
 #[cfg(test)]

@@ -6,9 +6,10 @@ use super::cluster_snapshot::{ClusterSnapshot, ComponentUsage, MemberSnapshot, N
 use super::live_view::TerminalSize;
 use crate::optional_text::prefix_unless_empty;
 use joinder_model::text::style::{
-    StyledLine, Tone, display_width, fit_to_width, one_line, truncate_to_width,
+    StyledLine, Tone, count_of, display_width, fit_to_width, one_line, truncate_to_width,
 };
 use joinder_system::clock::human_duration;
+use joinder_system::size::human_size;
 
 const MIN_NAME_WIDTH: usize = "NODE".len();
 const MAX_NAME_WIDTH: usize = 30;
@@ -16,8 +17,8 @@ const STATE_WIDTH: usize = 20;
 const LAG_WIDTH: usize = 7;
 const SYNC_WIDTH: usize = 6;
 const STORE_WIDTH: usize = 9;
-/// Enough for ` 0.05 1234MiB`.
-const USAGE_WIDTH: usize = 13;
+/// Enough for ` 0.05 1023.9MiB`.
+const USAGE_WIDTH: usize = 15;
 /// The indentation and the columns about the member, each with the space before it.
 const FIXED_WIDTH: usize =
     2 + (1 + STATE_WIDTH) + (1 + LAG_WIDTH) + (1 + SYNC_WIDTH) + (1 + STORE_WIDTH);
@@ -79,8 +80,8 @@ pub(super) fn render_table(snapshot: &ClusterSnapshot, size: TerminalSize) -> Ve
 /// The heading of the table: the cluster's name and version, its members, its leader, and the time.
 fn describe_cluster(snapshot: &ClusterSnapshot) -> String {
     let kubernetes = prefix_unless_empty(" · Kubernetes ", &snapshot.kubernetes);
-    let voters = pluralize(snapshot.voters, "voter");
-    let learners = pluralize(snapshot.learners, "learner");
+    let voters = count_of(snapshot.voters, "voter");
+    let learners = count_of(snapshot.learners, "learner");
     let leader = describe_leader(snapshot);
     let time = snapshot.time.strftime("%H:%M:%S");
 
@@ -97,14 +98,6 @@ fn describe_leader(snapshot: &ClusterSnapshot) -> String {
     match &snapshot.leader {
         Some(leader) => format!("{} is leader in term {term}", snapshot.short_name(leader)),
         None => format!("no leader in term {term}"),
-    }
-}
-
-fn pluralize(count: usize, noun: &str) -> String {
-    if count == 1 {
-        format!("1 {noun}")
-    } else {
-        format!("{count} {noun}s")
     }
 }
 
@@ -201,7 +194,7 @@ impl Layout {
             state: &state.text,
             entries_behind_leader: &format_optional(lag, |entries| entries.to_string()),
             percent_in_sync: &format_optional(in_sync, format_percent),
-            database_size: &format_optional(db_size, format_bytes),
+            database_size: &format_optional(db_size, format_size_if_known),
             resource_usage: self.usage_cells(node),
         };
         StyledLine::new(state.tone, self.align(&cells))
@@ -347,27 +340,12 @@ fn format_usage(usage: &ComponentUsage) -> String {
     } else {
         usage.rss
     };
-    format!("{cores:>5} {}", format_bytes(memory))
+    format!("{cores:>5} {}", format_size_if_known(memory))
 }
 
-/// Formats a size in the largest unit that fits, rounded down. Only GiB get a decimal place. A size
-/// of 0 means that it is unknown.
-fn format_bytes(bytes: u64) -> String {
-    const KIB: u64 = 1 << 10;
-    const MIB: u64 = 1 << 20;
-    const GIB: u64 = 1 << 30;
-
-    match bytes {
-        0 => NO_VALUE.to_owned(),
-        1..KIB => format!("{bytes}B"),
-        KIB..MIB => format!("{}KiB", bytes / KIB),
-        MIB..GIB => format!("{}MiB", bytes / MIB),
-        _ => {
-            let mib = bytes / MIB;
-            let tenths_of_gib = mib * 10 / 1024;
-            format!("{}.{}GiB", tenths_of_gib / 10, tenths_of_gib % 10)
-        }
-    }
+/// A size of 0 means that it is unknown.
+fn format_size_if_known(bytes: u64) -> String {
+    format_optional((bytes > 0).then_some(bytes), human_size)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use super::diagnosis::{Diagnosis, MACHINE_NOT_VISIBLE};
 use super::facts::Facts;
 use joinder_containers::engine::label;
 use joinder_containers::image::lookup::local_images::NodeImageChoice;
+use joinder_system::size::human_size;
 
 pub(super) const MIB: u64 = 1 << 20;
 pub(super) const GIB: u64 = 1 << 30;
@@ -17,9 +18,9 @@ const MEMORY_PER_NODE: u64 = 850 * MIB;
 /// (`SegmentSizeBytes` and its file pipeline), and logs and events need space too.
 const DISK_PER_NODE: u64 = 200 * MIB;
 /// Without joinder's unpacked copy of kind's image, a node has a copy of the component images, and unpacks them. Stand-ins with two releases took 905 to 1,105 MiB.
-const DISK_PER_KIND_NODE: u64 = 1024 * MIB;
+const DISK_PER_KIND_NODE: u64 = GIB;
 /// kind's image in the engine.
-const DISK_FOR_PULL: u64 = 1024 * MIB;
+const DISK_FOR_PULL: u64 = GIB;
 /// A node's systemd, containerd, kubelet and pods used 24; the limit applies to all processes of root together.
 const INOTIFY_INSTANCES_PER_NODE: u64 = 25;
 /// On cgroup v2, containerd opens one more per container (`MemoryEventFD` in containerd/cgroups): 14 on a control-plane node
@@ -56,7 +57,7 @@ pub(super) fn check_memory(facts: &Facts) -> Diagnosis {
     check_amount(
         facts.available_memory,
         needed,
-        format_bytes,
+        human_size,
         "stop other programs, or use fewer nodes",
     )
 }
@@ -68,7 +69,7 @@ pub(super) fn check_disk(facts: &Facts) -> Diagnosis {
         Some(Err(_)) | None => DISK_PER_NODE * facts.nodes,
     };
     let fix = "joinder gc; docker system prune (see `docker system df` first), or move the engine's data-root";
-    check_amount(facts.free_disk, needed, format_bytes, fix)
+    check_amount(facts.free_disk, needed, human_size, fix)
 }
 
 /// Returns how many bytes of disk `node_count` nodes need with the chosen image. kind's images need much more than
@@ -189,14 +190,6 @@ fn check_amount(
     } else {
         Diagnosis::ok(detail)
     }
-}
-
-fn format_bytes(bytes: u64) -> String {
-    if bytes < GIB {
-        return format!("{} MiB", bytes / MIB);
-    }
-    let tenths = bytes % GIB * 10 / GIB;
-    format!("{}.{tenths} GiB", bytes / GIB)
 }
 
 /// Formats a number. One that is too large to be a real limit is shown as "unlimited".

@@ -7,6 +7,7 @@ use nix::unistd::geteuid;
 
 use super::platform::is_installed;
 use crate::image::error::ImageError;
+use joinder_system::size::human_size;
 
 /// The programs that make a root file system, each with its Debian package.
 const ROOTFS_PROGRAMS: [(&str, &str); 3] = [
@@ -74,14 +75,10 @@ impl Requirements {
         Some(format!(
             "{} has {} free and the build needs about {}: free some space, or name a cache directory on another disk in XDG_CACHE_HOME",
             cache_dir.display(),
-            format_mebibytes(free_bytes),
-            format_mebibytes(self.disk_bytes)
+            human_size(free_bytes),
+            human_size(self.disk_bytes)
         ))
     }
-}
-
-fn format_mebibytes(bytes: u64) -> String {
-    format!("{} MiB", bytes >> 20)
 }
 
 #[cfg(test)]
@@ -99,7 +96,7 @@ mod tests {
 
         let error = requirements.check(dir.path()).unwrap_err().to_string();
 
-        for part in ["MiB free", "XDG_CACHE_HOME"] {
+        for part in ["iB free", "XDG_CACHE_HOME"] {
             assert!(error.contains(part), "{error}");
         }
     }

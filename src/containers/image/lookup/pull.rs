@@ -9,11 +9,11 @@ use crate::image::error::{EngineContext, ImageError};
 use crate::image::host;
 use crate::image::name::{is_local_name, without_digest};
 use crate::image::session::Session;
+use joinder_system::size::human_size;
 use joinder_system::wait::pause;
 
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-const BYTES_PER_MEGABYTE: u64 = 1_000_000;
 /// Phrases in a registry's answer which show that trying again will not help.
 const PERMANENT_REFUSALS: [&str; 6] = [
     "not found",
@@ -137,9 +137,9 @@ async fn pull_with_progress(session: Session<'_>, name: &str) -> Result<(), Engi
 fn describe_progress(name: &str, progress: &PullProgress) -> String {
     let name = without_digest(name);
     let status = progress.status.to_lowercase();
-    let done = progress.done_bytes / BYTES_PER_MEGABYTE;
-    let total = progress.total_bytes / BYTES_PER_MEGABYTE;
-    format!("pulling {name}: {status} {done} of {total} MB")
+    let done = human_size(progress.done_bytes);
+    let total = human_size(progress.total_bytes);
+    format!("pulling {name}: {status} {done} of {total}")
 }
 
 /// Whether a pull is worth another attempt after this error. It is not if the registry has refused it for good, if the

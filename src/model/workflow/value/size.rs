@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::{Comparable, as_text};
+use joinder_system::size::{BINARY_PREFIXES, human_size};
 
 /// A size with its unit: `512B`, `300Mi`, `1.5GiB`, `2GB`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,13 +16,6 @@ impl Size {
     }
 }
 
-/// Prefixes with powers of two, the larger ones first.
-const BINARY_PREFIXES: [(&str, u64); 4] = [
-    ("Ti", 1 << 40),
-    ("Gi", 1 << 30),
-    ("Mi", 1 << 20),
-    ("Ki", 1 << 10),
-];
 const DECIMAL_PREFIXES: [(&str, u64); 5] = [
     ("T", 1_000_000_000_000),
     ("G", 1_000_000_000),
@@ -59,20 +53,7 @@ pub enum SizeError {
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bytes = self.bytes();
-        let largest_unit = BINARY_PREFIXES
-            .into_iter()
-            .find(|(_, factor)| bytes >= *factor);
-        let Some((prefix, factor)) = largest_unit else {
-            return write!(f, "{bytes}B");
-        };
-        if bytes.is_multiple_of(factor) {
-            return write!(f, "{}{prefix}B", bytes / factor);
-        }
-
-        // This gives one decimal place, rounded down.
-        let tenths = u128::from(bytes) * 10 / u128::from(factor);
-        write!(f, "{}.{}{prefix}B", tenths / 10, tenths % 10)
+        f.write_str(&human_size(self.bytes()))
     }
 }
 
