@@ -128,7 +128,9 @@ jobs:
         if [ "${words[0]}" = qualify ]; then
           ./joinder "${words[@]}" --merge part-*/rounds.jsonl >>"$GITHUB_STEP_SUMMARY"
         else
-          ./joinder report --rounds part-*/rounds.jsonl >>"$GITHUB_STEP_SUMMARY"
+          policy=()
+          if [[ $COMMAND =~ --inconclusive[=\ ]+(pass|fail) ]]; then policy=(--inconclusive "${BASH_REMATCH[1]}"); fi
+          ./joinder report --rounds part-*/rounds.jsonl "${policy[@]}" >>"$GITHUB_STEP_SUMMARY"
         fi
         if [ "$RESULT_OF_PARTS" != success ]; then
           printf '\n**Not all parts have passed.** One that has not finished is missing above.\n' >>"$GITHUB_STEP_SUMMARY"

@@ -46,7 +46,8 @@ check_engine_is_clean() {
 
 # The table of a run's ledger, without times and the run's id. A round that is there twice gives a warning, which is a difference too.
 table_of() {
-  "$joinder" report --rounds "$1/rounds.jsonl" 2>&1 | cut -d'|' -f1-7,10 | sed -E 's/\(run [a-z0-9]+ /(/; s/ (after|at|for|in) [0-9.]+m?s//g' | sort
+  { "$joinder" report --rounds "$1/rounds.jsonl" 2>&1 || [ $? = 100 ]; } |
+    cut -d'|' -f1-7,10 | sed -E 's/\(run [a-z0-9]+ /(/; s/ (after|at|for|in) [0-9.]+m?s//g' | sort
 }
 
 passed_count=0

@@ -253,8 +253,9 @@ fn workflows_with_the_same_file_name_are_counted_apart() {
     project.run("for folder in a b; do joinder run $folder --repeat 3 --artifacts out-$folder --ledger apart; done");
 
     for ledger in ["together", "apart"] {
-        let report = project.succeeds(&format!("joinder report --rounds {ledger}"));
+        let report = project.run(&format!("joinder report --rounds {ledger}"));
 
+        assert_eq!(report.code, Some(100), "{report:?}");
         assert!(
             report.stdout.contains("| a/ci/w | – | – | 3 | 0 |"),
             "{report:?}"

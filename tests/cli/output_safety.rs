@@ -72,13 +72,13 @@ impl Project {
     /// What the three forms of `report` print.
     fn reports(&self) -> String {
         let mut printed = String::new();
-        for args in [
-            &["report", "out"][..],
-            &["report", "out", "--issue"],
-            &["report", "--rounds", "out/ledger"],
+        for (args, code) in [
+            (&["report", "out"][..], 0),
+            (&["report", "out", "--issue"], 0),
+            (&["report", "--rounds", "out/ledger"], 100),
         ] {
             let output = self.joinder(args);
-            assert_eq!(output.code, Some(0), "{args:?}: {}", output.text);
+            assert_eq!(output.code, Some(code), "{args:?}: {}", output.text);
             printed += &output.text;
         }
         printed

@@ -62,6 +62,49 @@ fn a_merge_of_runs_notices_a_missing_part_and_missing_rounds() {
 }
 
 #[test]
+fn a_merge_of_runs_exits_as_one_run_of_its_rounds_would() {
+    let dir = project_with_script("true");
+    joinder_in(&dir, "run a.yaml --ledger passed");
+    joinder_in(&dir, "run a.yaml --repeat 2 --part 1/2 --ledger half");
+    let passed = fs::read_to_string(dir.path().join("passed")).unwrap();
+    let known_bug = json!([{"check": "work", "saw": "a known bug"}]);
+    for (name, key, value) in [
+        ("failed", "outcome", json!("failed")),
+        ("inconclusive", "outcome", json!("inconclusive")),
+        ("known", "known", known_bug),
+        ("third", "round", json!(3)),
+    ] {
+        let mut round: Value = serde_json::from_str(&passed).unwrap();
+        round["run"] = json!(name);
+        round[key] = value;
+        fs::write(dir.path().join(name), format!("{round}\n")).unwrap();
+    }
+    fs::write(dir.path().join("torn"), &passed[..passed.len() / 2]).unwrap();
+
+    for (ledgers, codes) in [
+        ("known", [0, 0, 0]),
+        ("failed", [100, 100, 100]),
+        ("inconclusive", [102, 0, 100]),
+        ("inconclusive failed half", [100, 100, 100]),
+        ("half", [102, 102, 100]),
+        ("third", [102, 102, 100]),
+        ("torn", [102, 102, 100]),
+    ] {
+        let flags = ["", "--inconclusive pass", "--inconclusive fail"];
+        for (flag, code) in flags.into_iter().zip(codes) {
+            let output = joinder_in(&dir, &format!("report --rounds passed {ledgers} {flag}"));
+
+            assert_eq!(
+                output.status.code(),
+                Some(code),
+                "{ledgers} {flag}: {output:?}"
+            );
+            assert_contains(&stdout_of(&output), "| conclusive rounds |");
+        }
+    }
+}
+
+#[test]
 fn a_rerun_repeats_a_stopped_case_and_does_not_pass_cases_that_never_started() {
     for (files, code) in [("a.yaml", 0), ("a.yaml b.yaml", 102)] {
         // The first time, the task terminates the joinder that has started it.

@@ -175,7 +175,7 @@ fn ledgers_are_counted_also_after_todays_program_has_appended_to_them() {
     folder.write("new/passes.yaml", "version: 1\ntasks: [{cmd: 'true'}]");
     folder.joinder(&format!("run new/passes.yaml --ledger {}", LEDGERS[0]), 0);
 
-    let output = folder.joinder(&format!("report --rounds {}", LEDGERS.join(" ")), 0);
+    let output = folder.joinder(&format!("report --rounds {}", LEDGERS.join(" ")), 100);
 
     assert_eq!(output.stderr, "");
     assert!(

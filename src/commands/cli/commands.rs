@@ -7,8 +7,8 @@ use clap::{Parser, Subcommand};
 use super::agent::AgentArgs;
 use super::arg_parsers::parse_path;
 use super::args::{
-    ExecArgs, NameArgs, OutputArgs, OutputFormat, RunArgs, VarArgs, WatchArgs, WatchOutput,
-    WorkflowArgs,
+    CountAs, ExecArgs, NameArgs, OutputArgs, OutputFormat, RunArgs, VarArgs, WatchArgs,
+    WatchOutput, WorkflowArgs,
 };
 use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs};
 use super::create::CreateArgs;
@@ -129,7 +129,7 @@ pub(super) enum Command {
     },
     /// Show a run's result and regenerate its report, draft an issue, or merge repeated runs
     #[command(
-        after_help = "Recreates all files from events.jsonl and prints the path of the report page. The verdicts do not change.\n\nExamples:\n  joinder report _artifacts/latest -v\n  joinder report _artifacts/latest --issue\n  joinder report --rounds _artifacts/rounds.jsonl"
+        after_help = "Recreates all files from events.jsonl and prints the path of the report page. The verdicts do not change.\n\nExit codes of --rounds: 0 all have passed, 100 a round has failed, 102 a round is inconclusive or missing.\n\nExamples:\n  joinder report _artifacts/latest -v\n  joinder report _artifacts/latest --issue\n  joinder report --rounds _artifacts/rounds.jsonl"
     )]
     Report {
         /// Artifacts directory of a run, with events.jsonl in it
@@ -141,6 +141,9 @@ pub(super) enum Command {
         /// Merge the results files (ledgers) of `joinder run --repeat`, and print a Markdown table of rounds, failures and join times
         #[arg(long, visible_alias = "merge", value_name = "FILE", num_args = 1.., conflicts_with_all = ["dir", "issue"])]
         rounds: Vec<PathBuf>,
+        /// What an inconclusive round of --rounds counts as [default: exit code 102]
+        #[arg(long, value_name = "RESULT", conflicts_with = "dir")]
+        inconclusive: Option<CountAs>,
         /// List every verdict in the summary
         #[arg(long, short, conflicts_with_all = ["issue", "rounds"])]
         verbose: bool,

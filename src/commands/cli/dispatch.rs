@@ -6,6 +6,7 @@ use std::{io, panic};
 use anyhow::Context;
 use tokio::runtime::{self, Runtime};
 
+use super::args::inconclusive_policy;
 use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
 use super::get_workflows::get_workflows;
 use super::kinder::{action, e2e, test_workflow, variant};
@@ -140,12 +141,13 @@ async fn dispatch(mut command: Command, invoked_as: InvokedAs) -> CommandResult 
             dir,
             issue,
             rounds,
+            inconclusive,
             verbose,
         } => match dir {
             Some(dir) if issue => report::print_issue(&dir),
             Some(dir) => report::rebuild_report(&dir, verbose),
             // Without a run's folder, clap requires `--rounds`.
-            None => report::print_ledger_table(&rounds),
+            None => report::print_ledger_table(&rounds, inconclusive_policy(inconclusive)),
         },
         Command::Explain(args) => explain::explain(&args).await,
         Command::Watch(args) => watch::watch(&args).await,

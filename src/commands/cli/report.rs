@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use super::{CommandResult, EnvironmentError, Exit, stderr, stdout};
 use crate::explore;
 use crate::qualify::ComparisonFolder;
-use crate::runner::Replay;
-use joinder_model::ledger;
+use crate::runner::{Conclusion, InconclusivePolicy, Replay, decide_exit_code};
+use joinder_model::ledger::statistics::RoundOutcome;
+use joinder_model::ledger::{self, LedgerSummary};
 use joinder_model::record::{self, RecordError, events_file, find_run_of_case};
 
 /// Prints a table of the results in ledgers, the files in which `joinder run --repeat` writes one line for each run of a case.
-pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
+/// It merges the parts of a sharded job, so it exits as one run of all these rounds would.
+pub(super) fn print_ledger_table(ledgers: &[PathBuf], policy: InconclusivePolicy) -> CommandResult {
     let summary = ledger::merge_ledgers(ledgers)?;
     stderr::warn_each(&summary.warnings);
 
@@ -18,12 +20,18 @@ pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
         let message = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
         return Err(EnvironmentError(message.into()).into());
     }
-    let exit = stdout::print_document(&summary.table)?;
-    Ok(if summary.lacks_part {
-        Exit::Inconclusive
-    } else {
-        exit
-    })
+    stdout::print_document(&summary.table)?;
+    Ok(decide_exit_code(list_conclusions(&summary), policy).into())
+}
+
+/// A round in which only a known bug has appeared is recorded as passed.
+fn list_conclusions(summary: &LedgerSummary) -> impl Iterator<Item = Conclusion> {
+    let of_rounds = summary.outcomes.iter().map(|outcome| match outcome {
+        RoundOutcome::Passed => Conclusion::Passed,
+        RoundOutcome::Inconclusive => Conclusion::Inconclusive,
+        RoundOutcome::Failed => Conclusion::Failed,
+    });
+    of_rounds.chain(summary.lacks_rounds.then_some(Conclusion::Unfinished))
 }
 
 pub(super) fn print_issue(run: &Path) -> CommandResult {

@@ -5,5 +5,5 @@ mod skipped_lines;
 pub mod statistics;
 mod workflow_name;
 
-pub use file::{LedgerEntry, merge_ledgers};
+pub use file::{LedgerEntry, LedgerSummary, merge_ledgers};
 pub use workflow_name::short_name;

@@ -16,5 +16,5 @@ pub(crate) use check_path::CheckPath;
 pub use reader::{LedgerContents, read_ledgers};
 pub use round::LedgerEntry;
 pub use round::{Reason, RunPart};
-pub use table::merge_ledgers;
+pub use table::{LedgerSummary, merge_ledgers};
 pub use writer::LedgerWriter;

@@ -1,6 +1,6 @@
 //! Merges ledgers into a Markdown table, with the reasons of failures below it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -21,8 +21,10 @@ pub struct LedgerSummary {
     pub table: String,
     /// What was left out, and why.
     pub warnings: Vec<String>,
-    /// Whether a part of a split run is missing, or lacks rounds.
-    pub lacks_part: bool,
+    /// The outcomes that at least one round has.
+    pub outcomes: BTreeSet<RoundOutcome>,
+    /// Whether rounds are missing or unreadable, so that a failure may be hidden.
+    pub lacks_rounds: bool,
 }
 
 /// Reads ledgers, which are files with one line for each execution (round) of a case, and sums them up in one Markdown
@@ -40,22 +42,22 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
         format_table(&contents.entries)
     };
 
-    let missing_parts = describe_missing_parts(&contents.entries);
-    let lacks_part = !missing_parts.is_empty();
-    if lacks_part {
-        table = format!("**Incomplete:** {}.\n\n{table}", missing_parts.join("; "));
+    let mut gaps = describe_missing_parts(&contents.entries);
+    if !gaps.is_empty() {
+        table = format!("**Incomplete:** {}.\n\n{table}", gaps.join("; "));
     }
-    contents.warnings.extend(missing_parts);
     // An unreadable line leaves a gap too, and has its own warning.
     if !contents.is_incomplete {
-        contents
-            .warnings
-            .extend(describe_skipped_numbers(&contents.entries));
+        gaps.extend(describe_skipped_numbers(&contents.entries));
     }
+
+    let lacks_rounds = contents.is_incomplete || !gaps.is_empty();
+    contents.warnings.extend(gaps);
     Ok(LedgerSummary {
         table,
         warnings: contents.warnings,
-        lacks_part,
+        outcomes: contents.entries.iter().map(|round| round.outcome).collect(),
+        lacks_rounds,
     })
 }
 
