@@ -28,7 +28,7 @@ use crate::agent_client::AgentError;
 use joinder_containers::engine::api::Subnet;
 use joinder_containers::engine::{Container, ContainerEngine, EngineError, Image, label};
 use joinder_containers::image::lookup::local_images;
-use joinder_containers::image::{ImageError, ImageProvider};
+use joinder_containers::image::{ImageError, ImageProvider, keep_for_saved_cluster};
 use joinder_model::workflow::ClusterSpec;
 use joinder_system::clock::Stamp;
 use joinder_system::file::open_regular;
@@ -244,7 +244,7 @@ impl SavedCluster {
     ///
     /// The nodes are restarted to pack their files. The archives are removed from the nodes afterwards, even if saving failed.
     pub async fn write(
-        mut self,
+        &mut self,
         cluster: &Cluster,
         engine: &dyn ContainerEngine,
         dir: &Path,
@@ -322,6 +322,14 @@ impl SavedCluster {
             let _rebuilt_image = provider.unpacked_node_image(original_id).await?;
         }
         Ok(())
+    }
+
+    /// Gives the node image a name that belongs to this saved cluster, so that it outlasts its other names. Returns that name, which is
+    /// the same each time.
+    pub async fn keep_node_image(&self, engine: &dyn ContainerEngine) -> Result<String> {
+        let image = self.find_node_image(engine).await?;
+        let tag = format!("{}-{}", self.name, self.time.strftime("%Y%m%d-%H%M%S"));
+        Ok(keep_for_saved_cluster(engine, &image.id, &tag).await?)
     }
 
     /// Finds the saved cluster's node image in the engine, by its id or else by its name.
@@ -539,9 +547,16 @@ fn file_size(file: &Path) -> Result<u64> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use serde_json::json;
 
     use super::*;
+    use joinder_containers::engine::fake::FakeEngine;
+    use joinder_containers::image::lookup::local_images::list_built_node_images;
+    use joinder_containers::image::{KeptCopy, remove_unpacked_copies};
+
+    const SAVED_NAME: &str = "joinder/saved:a-20261225-000000";
 
     /// Writes the description of a cluster of one node, and reads the folder.
     fn read_with(dir: &Path, format: u32, index: u8, bytes: u64) -> Result<SavedCluster> {
@@ -552,6 +567,56 @@ mod tests {
         });
         fs::write(dir.join(DESCRIPTION_FILE), description.to_string()).expect("written");
         SavedCluster::read(dir)
+    }
+
+    /// An engine with one image, and a saved cluster that keeps it.
+    async fn keep_image(name: &str, labels: label::Labels) -> (FakeEngine, SavedCluster) {
+        let dir = tempfile::tempdir().expect("a folder");
+        fs::write(saved_file(dir.path(), 1), "").expect("written");
+        let saved = read_with(dir.path(), 1, 1, 0).expect("complete");
+        let engine = FakeEngine::new(Arc::new(()));
+        engine.add_image(name, labels, []);
+
+        assert_eq!(saved.keep_node_image(&engine).await.unwrap(), SAVED_NAME);
+        (engine, saved)
+    }
+
+    #[tokio::test]
+    async fn a_removed_node_image_stays_for_forks_but_not_for_new_clusters() {
+        let labels = label::from_pairs([
+            (label::IMAGE, "node"),
+            (label::CREATED, "1970-01-01T00:00:00Z"),
+        ]);
+        let (engine, saved) = keep_image("my/node:1", labels).await;
+        let image_of_fork = async || saved.plan_fork(&engine).await.map(|plan| plan.images.node);
+        assert_eq!(image_of_fork().await.unwrap(), "my/node:1");
+        assert_eq!(list_built_node_images(&engine).await.unwrap().len(), 1);
+
+        engine.remove_image("my/node:1").await.unwrap();
+        assert_eq!(image_of_fork().await.unwrap(), SAVED_NAME);
+        assert_eq!(list_built_node_images(&engine).await.unwrap(), []);
+
+        engine.remove_image(SAVED_NAME).await.unwrap();
+        assert_eq!(engine.list_images(&[]).await.unwrap(), []);
+    }
+
+    #[tokio::test]
+    async fn an_unpacked_copy_is_only_removed_once_no_saved_cluster_keeps_it() {
+        const COPY: &str = "joinder/unpacked:1";
+        let cache = tempfile::tempdir().expect("a folder");
+        let labels = label::from_pairs([(label::UNPACKED_FROM, "sha256:9")]);
+        let (engine, _saved) = keep_image(COPY, labels).await;
+
+        let removal = remove_unpacked_copies(&engine, cache.path()).await.unwrap();
+        let kept = KeptCopy {
+            name: COPY.into(),
+            saved_names: vec![SAVED_NAME.into()],
+        };
+        assert_eq!((removal.removed, removal.kept), (vec![], vec![kept]));
+
+        engine.remove_image(SAVED_NAME).await.unwrap();
+        let removal = remove_unpacked_copies(&engine, cache.path()).await.unwrap();
+        assert_eq!(removal.removed, [COPY]);
     }
 
     #[test]

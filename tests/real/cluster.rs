@@ -311,6 +311,22 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
     delete_and_assert_kubeconfigs_are_gone(&cluster, &artifacts, &secrets);
     assert_eq!(leftovers(cluster.name), [""; 0]);
     assert_fork_has_the_saved_state(&cluster, &saved_dir, &saved_state);
+    assert_image_is_kept_once_and_free_it(&cluster);
+}
+
+fn assert_image_is_kept_once_and_free_it(cluster: &KeptCluster) {
+    let prefix = format!("joinder/saved:{}-", cluster.name);
+    block_on(async {
+        let engine = engine().await;
+        let images = engine.list_images(&[]).await.expect("listed");
+        let mut names: Vec<String> = images.into_iter().flat_map(|image| image.tags).collect();
+        names.retain(|name| name.contains(&prefix));
+
+        for name in &names {
+            engine.remove_image(name).await.expect("removed");
+        }
+        assert_eq!(names.len(), 1, "{names:?}");
+    });
 }
 
 /// Starts a server on the worker, and asserts that pods on a control plane reach it by its Service's name and by its address.

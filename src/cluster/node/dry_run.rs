@@ -274,6 +274,10 @@ impl ContainerEngine for DryRunEngine {
         unsupported()
     }
 
+    async fn tag_image(&self, _: &str, _: &str, _: &str) -> Result<()> {
+        unsupported()
+    }
+
     async fn remove_image(&self, _: &str) -> Result<()> {
         unsupported()
     }

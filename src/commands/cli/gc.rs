@@ -4,7 +4,7 @@ use super::signals::open_engine_client;
 use super::{CommandResult, Signals, stderr};
 use crate::runner::REMOVAL_TIMEOUT;
 use joinder_cluster::{GarbageReport, UncertainRun};
-use joinder_containers::image::remove_unpacked_copies;
+use joinder_containers::image::{KeptCopy, remove_unpacked_copies};
 use joinder_system::env;
 use joinder_system::shell::quoted;
 
@@ -18,6 +18,7 @@ pub(super) async fn collect_garbage(removes_unpacked_images: bool) -> CommandRes
             .await;
     let mut report = signals.set_exit_code_on_error(result)?;
 
+    let mut kept_copies = Vec::new();
     if removes_unpacked_images {
         let result = remove_unpacked_copies(engine.as_ref(), &env::cache_dir()).await;
         let copies = signals.set_exit_code_on_error(result)?;
@@ -30,9 +31,13 @@ pub(super) async fn collect_garbage(removes_unpacked_images: bool) -> CommandRes
                 .iter()
                 .map(|error| format!("an unpacked image: {error}")),
         );
+        kept_copies = copies.kept;
     }
 
     stderr::print(&describe_report(&report));
+    for copy in &kept_copies {
+        stderr::print(&describe_kept_copy(copy));
+    }
     Ok(stderr::report_leftovers(&report.left))
 }
 
@@ -53,6 +58,14 @@ fn describe_report(report: &GarbageReport) -> String {
     let mut paragraphs = vec![result];
     paragraphs.extend(report.uncertain.iter().map(describe_uncertain));
     paragraphs.join("\n")
+}
+
+fn describe_kept_copy(copy: &KeptCopy) -> String {
+    format!(
+        "left alone: image {}, which a saved cluster needs\n  if you will not fork it again:\n    docker rmi {} && joinder gc --unpacked-images",
+        copy.name,
+        copy.saved_names.join(" ")
+    )
 }
 
 fn describe_uncertain(uncertain: &UncertainRun) -> String {

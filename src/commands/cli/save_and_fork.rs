@@ -28,7 +28,7 @@ use joinder_tasks::plan::{ClusterFlags, set_pod_subnets};
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "All nodes are restarted, as after a power failure. The directory contains the cluster's keys and Secrets.\n\nExamples:\n  joinder save ./three-nodes\n  joinder save --name b ./b-with-my-operator"
+    after_help = "All nodes are restarted, as after a power failure. The directory contains the cluster's keys and Secrets. The node image is kept under a name in joinder/saved, until you remove that with `docker rmi`.\n\nExamples:\n  joinder save ./three-nodes\n  joinder save --name b ./b-with-my-operator"
 )]
 pub(super) struct SaveArgs {
     #[command(flatten)]
@@ -67,7 +67,7 @@ pub(super) async fn save(args: &SaveArgs) -> CommandResult {
     let signals = Signals::listen();
     let engine = open_engine_client(&signals).await?;
     let cluster = attach_cluster(&engine, name).await?;
-    let description = SavedCluster::describe(&cluster, engine.as_ref()).await?;
+    let mut description = SavedCluster::describe(&cluster, engine.as_ref()).await?;
 
     let temp_folder =
         create_temp_folder_beside(&args.dir).with_context(|| format!("cannot create {dir}"))?;
@@ -79,7 +79,13 @@ pub(super) async fn save(args: &SaveArgs) -> CommandResult {
         .await;
     signals.set_exit_code_on_error(result)?;
     std::fs::rename(&temp_folder, &args.dir).with_context(|| format!("cannot create {dir}"))?;
+    let image = description.keep_node_image(engine.as_ref()).await.with_context(|| {
+        format!("{dir} is saved, but its node image cannot be kept for it; `joinder fork` tries that again")
+    })?;
 
+    stderr::print(&format!(
+        "the node image is kept for forks; when you delete {dir}, free it with: docker rmi {image}"
+    ));
     stderr::print(&format!(
         "cluster {name} is saved and runs again. To return to this state:\n"
     ));
@@ -111,6 +117,8 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
     let engine = open_engine_client(&signals).await?;
     let provider = ImageProvider::new(engine.as_ref(), &signals.stop, &stderr::print)?;
     saved.restore_node_image(&provider).await?;
+    // The directory may come from another machine, or from a joinder that gave the image no name.
+    saved.keep_node_image(engine.as_ref()).await?;
     let ForkPlan {
         mut topology,
         images,

@@ -358,6 +358,9 @@ pub trait ContainerEngine: Send + Sync {
         on_progress: &mut (dyn FnMut(PullProgress) + Send),
     ) -> Result<()>;
 
+    /// Gives the image with this name or id one more name, `repository:tag`.
+    async fn tag_image(&self, image: &str, repository: &str, tag: &str) -> Result<()>;
+
     /// Removes an image's name; the last name also removes the image.
     async fn remove_image(&self, name: &str) -> Result<()>;
 }

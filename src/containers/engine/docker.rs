@@ -432,6 +432,14 @@ impl ContainerEngine for DockerEngine {
         self.pull_with_login(name, on_progress).await
     }
 
+    async fn tag_image(&self, image: &str, repository: &str, tag: &str) -> Result<()> {
+        let options = query::TagImageOptions {
+            repo: Some(repository.to_owned()),
+            tag: Some(tag.to_owned()),
+        };
+        Ok(self.api.tag_image(image, Some(options)).await?)
+    }
+
     async fn remove_image(&self, name: &str) -> Result<()> {
         let options = query::RemoveImageOptions {
             // Fail if a container uses the image.

@@ -464,7 +464,7 @@ impl ContainerEngine for FakeEngine {
 
     async fn inspect_image(&self, name: &str) -> Result<Option<Image>> {
         self.call("inspect image", name, |state, name| {
-            Ok(state.images.get(name).map(|image| image.info.clone()))
+            Ok(state.find_image(name).map(|image| image.info.clone()))
         })
         .await
     }
@@ -500,9 +500,17 @@ impl ContainerEngine for FakeEngine {
         self.call("pull image", name, State::pull_image).await
     }
 
+    async fn tag_image(&self, image: &str, repository: &str, tag: &str) -> Result<()> {
+        let new_name = format!("{repository}:{tag}");
+        self.call("tag image", image, move |state, image| {
+            state.tag_image(image, new_name)
+        })
+        .await
+    }
+
     async fn remove_image(&self, name: &str) -> Result<()> {
         self.call("remove image", name, |state, name| {
-            state.images.remove(name);
+            state.remove_image(name);
             Ok(())
         })
         .await
@@ -566,6 +574,12 @@ struct EarlyExit {
 struct FakeImage {
     info: Image,
     files: Files,
+}
+
+impl FakeImage {
+    fn is_called(&self, name_or_id: &str) -> bool {
+        self.info.id == name_or_id || self.info.tags.iter().any(|tag| tag == name_or_id)
+    }
 }
 
 struct FakeVolume {
@@ -732,9 +746,10 @@ impl State {
 
     fn create_container(&mut self, spec: ContainerSpec) -> Reply<()> {
         let name = spec.name.clone();
-        let Some(image) = self.images.get(&spec.image) else {
+        let Some(image) = self.find_image(&spec.image) else {
             return Err(Refusal::no_such("image", &spec.image));
         };
+        let files = image.files.clone();
         if self.containers.contains_key(&name) {
             let message = format!(
                 "Conflict. The container name \"/{name}\" is already in use by container \"0a1b\""
@@ -760,7 +775,7 @@ impl State {
             self.volumes.insert(volume.info.name.clone(), volume);
         }
 
-        let mut container = FakeContainer::new(spec, image.files.clone());
+        let mut container = FakeContainer::new(spec, files);
         container.info.id = format!("fake-container-{}", self.calls.len());
         self.containers.insert(name, container);
         Ok(())
@@ -918,6 +933,35 @@ impl State {
         };
         self.images
             .insert(name.to_owned(), FakeImage { info, files });
+    }
+
+    fn find_image(&self, name_or_id: &str) -> Option<&FakeImage> {
+        self.images
+            .values()
+            .find(|image| image.is_called(name_or_id))
+    }
+
+    fn tag_image(&mut self, name_or_id: &str, new_name: String) -> Reply<()> {
+        let Some(image) = self
+            .images
+            .values_mut()
+            .find(|image| image.is_called(name_or_id))
+        else {
+            return Err(Refusal::no_such("image", name_or_id));
+        };
+        if !image.is_called(&new_name) {
+            image.info.tags.push(new_name);
+            image.info.tags.sort();
+        }
+        Ok(())
+    }
+
+    /// Removes a name, and the image with its last one.
+    fn remove_image(&mut self, name: &str) {
+        self.images.retain(|_first_name, image| {
+            image.info.tags.retain(|tag| tag != name);
+            !image.info.tags.is_empty()
+        });
     }
 
     fn pull_image(&mut self, name: &str) -> Reply<()> {

@@ -237,6 +237,11 @@ impl ContainerEngine for TimeoutEngine {
         call_with_timeout(TRANSFER_TIMEOUT, "pull image", name, call).await
     }
 
+    async fn tag_image(&self, image: &str, repository: &str, tag: &str) -> Result<()> {
+        let call = self.inner.tag_image(image, repository, tag);
+        call_with_timeout(LIFECYCLE_TIMEOUT, "tag image", image, call).await
+    }
+
     async fn remove_image(&self, name: &str) -> Result<()> {
         let call = self.inner.remove_image(name);
         call_with_timeout(LIFECYCLE_TIMEOUT, "remove image", name, call).await

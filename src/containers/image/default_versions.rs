@@ -22,6 +22,8 @@ pub(super) const RELEASE_REPOSITORY: &str = "joinder/release";
 pub(super) const RELEASE_ETCD_REPOSITORY: &str = "joinder/release-etcd";
 /// For copies of node images like kind's in which the components' images are unpacked.
 pub(super) const UNPACKED_REPOSITORY: &str = "joinder/unpacked";
+/// For the names that keep the node images of saved clusters.
+pub(super) const SAVED_REPOSITORY: &str = "joinder/saved";
 /// For node images with Cluster API's managers.
 pub(super) const CLUSTER_API_REPOSITORY: &str = "joinder/cluster-api";
 

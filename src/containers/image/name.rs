@@ -36,6 +36,14 @@ pub(super) fn is_local_name(name: &str) -> bool {
     path.unwrap_or(name).starts_with("joinder/")
 }
 
+/// Whether a name is in this repository of images that are built here. Podman puts a registry before such names.
+pub(super) fn is_in_local_repository(name: &str, local_repository: &str) -> bool {
+    let name = name
+        .trim_start_matches("localhost/")
+        .trim_start_matches("docker.io/");
+    repository(name) == local_repository
+}
+
 /// The version in a name such as `kindest/node:v1.36.4`.
 pub(super) fn version_in_tag(name: &str) -> Option<Version> {
     let (_repository, tag) = split_tag(without_digest(name));

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use super::build::cache_key;
 use super::default_versions::UNPACKED_REPOSITORY;
+use super::name::is_in_local_repository;
+use super::saved_images::is_saved_name;
 use crate::engine::{ContainerEngine, EngineError, label};
 
 const HISTORY_DIR: &str = "unpacked";
@@ -61,9 +63,18 @@ pub struct CopyRemoval {
     pub removed: Vec<String>,
     /// The copies that the engine has refused to remove, for example because a cluster uses them.
     pub refusals: Vec<EngineError>,
+    pub kept: Vec<KeptCopy>,
 }
 
-/// Removes the unpacked copies of all node images, and forgets that those images have been used.
+/// A copy that saved clusters need.
+#[derive(Debug, PartialEq, Eq)]
+pub struct KeptCopy {
+    pub name: String,
+    /// The names by which they keep it.
+    pub saved_names: Vec<String>,
+}
+
+/// Removes the unpacked copies of all node images that no saved cluster needs, and forgets that those images have been used.
 ///
 /// # Errors
 /// If the engine cannot list its images.
@@ -74,14 +85,21 @@ pub async fn remove_unpacked_copies(
     let images = engine
         .list_images(&[label::UNPACKED_FROM.to_owned()])
         .await?;
-    // An image that the user has built from a copy inherits its label.
-    let names = images
-        .into_iter()
-        .flat_map(|image| image.tags)
-        .filter(|name| is_name_of_copy(name));
 
     let mut removal = CopyRemoval::default();
-    for name in names {
+    for image in images {
+        let (saved_names, other_names): (Vec<String>, Vec<String>) =
+            image.tags.into_iter().partition(|name| is_saved_name(name));
+        // An image that the user has built from a copy inherits its label.
+        let name_of_copy = other_names
+            .into_iter()
+            .find(|name| is_in_local_repository(name, UNPACKED_REPOSITORY));
+        let Some(name) = name_of_copy else { continue };
+
+        if !saved_names.is_empty() {
+            removal.kept.push(KeptCopy { name, saved_names });
+            continue;
+        }
         match engine.remove_image(&name).await {
             Ok(()) => removal.removed.push(name),
             Err(error) => removal.refusals.push(error),
@@ -90,13 +108,4 @@ pub async fn remove_unpacked_copies(
     // If the history stays, the next copy is only built one cluster earlier.
     let _ = fs::remove_dir_all(cache_dir.join(HISTORY_DIR));
     Ok(removal)
-}
-
-/// Podman puts a registry before the names of local images.
-fn is_name_of_copy(name: &str) -> bool {
-    let name = name
-        .trim_start_matches("localhost/")
-        .trim_start_matches("docker.io/");
-    name.split_once(':')
-        .is_some_and(|(repository, _tag)| repository == UNPACKED_REPOSITORY)
 }

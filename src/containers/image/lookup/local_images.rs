@@ -13,6 +13,7 @@ use crate::image::default_versions::{
 };
 use crate::image::error::{EngineContext, ImageError};
 use crate::image::name::{derived_node_image_name, is_local_name, repository, version_in_tag};
+use crate::image::saved_images::{is_only_for_saved_clusters, is_saved_name};
 use crate::image::session::Session;
 use crate::image::version::{Version, VersionRequest};
 
@@ -289,9 +290,11 @@ pub async fn list_built_node_images(
     list_built_images(engine, &[kind_filter(NODE_IMAGE_KIND)]).await
 }
 
-/// The name for creating containers from an image: its first tag, or its id.
+/// The name for creating containers from an image: its first tag, or its id. The name of a saved cluster is only used if the image has no
+/// other tag.
 pub fn image_reference(image: &Image) -> &str {
-    image.tags.first().unwrap_or(&image.id)
+    let preferred_tag = image.tags.iter().min_by_key(|name| is_saved_name(name));
+    preferred_tag.unwrap_or(&image.id)
 }
 
 /// Lists the images that `joinder build` has built and that match the label `filters`, newest first. Images that have
@@ -307,14 +310,17 @@ pub(crate) async fn list_built_images(
     Ok(images)
 }
 
+/// Lists the images that new clusters may get. One that only saved clusters name was replaced or removed.
 async fn list_images(
     engine: &dyn ContainerEngine,
     filters: &[String],
 ) -> Result<Vec<Image>, ImageError> {
-    engine
+    let mut images = engine
         .list_images(filters)
         .await
-        .engine_context("look for images")
+        .engine_context("look for images")?;
+    images.retain(|image| !is_only_for_saved_clusters(image));
+    Ok(images)
 }
 
 /// The label filter for joinder's images of one kind: node images, or images of etcd.

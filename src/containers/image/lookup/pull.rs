@@ -8,6 +8,7 @@ use crate::engine::{ContainerEngine, EngineError, EngineErrorKind, Image, PullPr
 use crate::image::error::{EngineContext, ImageError};
 use crate::image::host;
 use crate::image::name::{is_local_name, without_digest};
+use crate::image::saved_images::is_only_for_saved_clusters;
 use crate::image::session::Session;
 use joinder_system::size::human_size;
 use joinder_system::wait::pause;
@@ -50,7 +51,7 @@ pub(crate) async fn pull_if_missing(session: Session<'_>, name: &str) -> Result<
 
 /// Looks in the engine for the image with this name or id. It is an error if the image is for another processor.
 ///
-/// An image that was pulled by its digest has no tag, so the result gets `name` as its tag.
+/// An image that was pulled by its digest has no tag of its own, so the result gets `name` as its tag.
 pub(crate) async fn find_image(
     engine: &dyn ContainerEngine,
     name: &str,
@@ -63,7 +64,7 @@ pub(crate) async fn find_image(
         return Ok(None);
     };
 
-    if image.tags.is_empty() {
+    if image.tags.is_empty() || is_only_for_saved_clusters(&image) {
         image.tags.push(name.to_owned());
     }
     check_architecture(&image, name)?;
@@ -162,6 +163,7 @@ mod tests {
     use super::*;
     use crate::engine::fake::{FailingCalls, FailureMode, FakeEngine};
     use crate::engine::label::Labels;
+    use crate::image::lookup::local_images::image_reference;
     use joinder_system::stop::Stop;
 
     fn image_for(arch: &str) -> Image {
@@ -192,6 +194,16 @@ mod tests {
             error.starts_with("a:1 is an image for s390x, but joinder runs on "),
             "{error}"
         );
+    }
+
+    #[tokio::test]
+    async fn an_image_without_a_tag_is_not_called_after_a_saved_cluster() {
+        let engine = FakeEngine::new(Arc::new(()));
+        engine.add_image("joinder/saved:a", Labels::new(), []);
+
+        let image = find_image(&engine, "sha256:0").await.unwrap();
+
+        assert_eq!(image_reference(&image.unwrap()), "sha256:0");
     }
 
     #[tokio::test(start_paused = true)]
