@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{CommandResult, EnvironmentError, Exit, stderr, stdout};
+use super::{CommandResult, EnvironmentError, stderr, stdout};
 use crate::explore;
 use crate::qualify::ComparisonFolder;
 use crate::runner::{Conclusion, InconclusivePolicy, Replay, decide_exit_code};
