@@ -9,7 +9,7 @@ use super::create_options::CreateOptions;
 use super::external_etcd::ExternalEtcd;
 use super::host_port::free_ports;
 use super::load_balancer::LoadBalancer;
-use super::name_clash::check_names_are_free;
+use super::name_clash::{NameReservation, check_names_are_free};
 use super::node::{self, Node, NodeError};
 use super::pod_subnet::PodRanges;
 use super::provision::{Provisioner, wait_for_node_tasks};
@@ -17,7 +17,7 @@ use super::running_cluster::{Cluster, Secrets, etcd_tag};
 use super::topology::{PlannedNode, Topology};
 use super::{etcd_only, network, version_skew};
 use joinder_agent::pki::{Authority, PkiError};
-use joinder_containers::engine::{EngineError, label};
+use joinder_containers::engine::label;
 use joinder_model::event::Operation;
 use joinder_system::clock::Stamp;
 
@@ -29,7 +29,9 @@ pub async fn create(options: &CreateOptions<'_>) -> Result<Cluster, CreateError>
     let topology = options.topology;
     let began = Stamp::now();
 
-    let cluster = create_with_nodes(options, &topology.nodes).await?;
+    let cluster = create_with_nodes(options, &topology.nodes)
+        .await
+        .inspect_err(|error| error.abort_if_environment_is_unusable(options.stop))?;
     options
         .events
         .publish_operation(Operation::CreateNodes, &topology.name, began);
@@ -47,7 +49,9 @@ impl PartialCluster {
     pub async fn create(options: &CreateOptions<'_>) -> Result<Self, CreateError> {
         let began = Stamp::now();
         let only_first_node = &options.topology.nodes[..1];
-        let cluster = create_with_nodes(options, only_first_node).await?;
+        let cluster = create_with_nodes(options, only_first_node)
+            .await
+            .inspect_err(|error| error.abort_if_environment_is_unusable(options.stop))?;
         Ok(Self { cluster, began })
     }
 
@@ -80,11 +84,10 @@ async fn create_with_nodes(
 ) -> Result<Cluster, CreateError> {
     let topology = options.topology;
 
-    check_names_are_free(topology, options.engine.as_ref()).await?;
+    let network = create_network_if_names_are_free(options).await?;
     check_agent_can_run(options).await?;
 
     let secrets = Secrets::random().map_err(CreateError::Random)?;
-    let network = create_network(options).await?;
     let etcd_authority = create_etcd_authority(topology)?;
     let no_existing_ranges = PodRanges::new();
     let pod_ranges = topology.pod_ranges(Some(network.subnet), &no_existing_ranges)?;
@@ -145,25 +148,31 @@ async fn check_agent_can_run(options: &CreateOptions<'_>) -> Result<(), NodeErro
         return Ok(());
     }
 
-    let result = node::check_agent_starts(
+    node::check_agent_starts(
         options.engine.as_ref(),
         &options.images.node,
         options.overrides,
         options.labels(),
         &options.stop.soft,
     )
-    .await;
-
-    // Any further cluster would lack the libraries too, so the whole command is aborted.
-    if let Err(NodeError::Linking(error)) = &result {
-        options.stop.abort.request(error);
-    }
-    result
+    .await
 }
 
-async fn create_network(options: &CreateOptions<'_>) -> Result<ClusterNetwork, EngineError> {
+async fn create_network_if_names_are_free(
+    options: &CreateOptions<'_>,
+) -> Result<ClusterNetwork, CreateError> {
+    let engine = options.engine.as_ref();
+    let topology = options.topology;
     let labels = label::with_role(options.labels(), "network");
-    network::create(options.engine.as_ref(), options.topology, labels).await
+
+    let reservation = NameReservation::acquire(&topology.name, &labels, engine).await?;
+    let network = async {
+        check_names_are_free(topology, engine).await?;
+        Ok(network::create(engine, topology, labels).await?)
+    }
+    .await;
+    reservation.release(engine).await?;
+    network
 }
 
 /// Creates the CA for an external etcd, or for etcd without Kubernetes. Returns `None` for other clusters, where kubeadm makes etcd's certificates.

@@ -8,6 +8,8 @@ use super::node::NodeError;
 use super::pod_subnet::PodSubnetError;
 use joinder_agent::pki::PkiError;
 use joinder_containers::engine::EngineError;
+use joinder_system::stop::Stop;
+use joinder_system::wait::WaitError;
 
 /// Why a cluster could not be created. What was already made still exists: `remove_by_labels` removes it by its run label.
 #[derive(Debug, Error)]
@@ -37,4 +39,31 @@ pub enum CreateError {
     NoFreePort(#[source] io::Error),
     #[error("creating the cluster was stopped")]
     Stopped,
+}
+
+impl CreateError {
+    /// Ends the whole command without a verdict if the engine or the machine cannot provide the nodes, because that says nothing
+    /// about kubeadm or etcd. An error after a stop may come from that stop.
+    pub(super) fn abort_if_environment_is_unusable(&self, stop: &Stop) {
+        let is_unusable = matches!(
+            self,
+            Self::ClusterExists { .. }
+                | Self::NetworkExists { .. }
+                | Self::ContainerExists { .. }
+                | Self::Engine(_)
+                | Self::NoFreePort(_)
+                | Self::Node(
+                    NodeError::Engine(_)
+                        | NodeError::Clock(_)
+                        | NodeError::Linking(_)
+                        | NodeError::Boot {
+                            wait: WaitError::Never { .. },
+                            ..
+                        }
+                )
+        );
+        if is_unusable && !stop.soft.is_cancelled() {
+            stop.abort.request(self);
+        }
+    }
 }

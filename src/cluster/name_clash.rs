@@ -1,12 +1,45 @@
-//! Checks that the names of a new cluster are free.
+//! Checks that the names of a new cluster are free, and keeps other runs from taking them meanwhile.
 
 use super::addresses::second_network_name;
 use super::create_error::CreateError;
 use super::topology::Topology;
 use joinder_containers::engine::label::{self, Labels};
 use joinder_containers::engine::ownership::owner_liveness;
-use joinder_containers::engine::{Container, ContainerEngine};
+use joinder_containers::engine::{Container, ContainerEngine, EngineError};
 use joinder_system::owner::Liveness;
+
+/// The right to check a cluster's names and to create its network, which then stands for the cluster.
+///
+/// It is a volume, because all joinders that share an engine see that, and the engine gives its name to only one of them. It has
+/// the cluster's labels, so the clean-up removes it if it is not released.
+pub(super) struct NameReservation {
+    volume: String,
+}
+
+impl NameReservation {
+    /// Fails if another run is just creating a cluster of this name.
+    pub(super) async fn acquire(
+        cluster_name: &str,
+        labels: &Labels,
+        engine: &dyn ContainerEngine,
+    ) -> Result<Self, CreateError> {
+        let name = format!("{cluster_name}-name-reservation");
+        let volume = engine.get_or_create_volume(&name, labels).await?;
+
+        if volume.labels.get(label::RUN) != labels.get(label::RUN) {
+            let no_containers = [];
+            return Err(CreateError::ClusterExists {
+                name: cluster_name.to_owned(),
+                creator: describe_creator(&volume.labels, &no_containers),
+            });
+        }
+        Ok(Self { volume: name })
+    }
+
+    pub(super) async fn release(self, engine: &dyn ContainerEngine) -> Result<(), EngineError> {
+        engine.remove_volume(&self.volume).await
+    }
+}
 
 /// Checks that no existing cluster, network or container has a name that the new cluster needs.
 ///

@@ -215,6 +215,7 @@ mod tests {
 
     fn network(subnet: &str) -> Network {
         Network {
+            id: "1".into(),
             name: "x".into(),
             labels: Labels::new(),
             subnet: Some(subnet.to_owned()),

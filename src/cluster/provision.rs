@@ -18,7 +18,7 @@ use super::host_port::{HostPort, free_ports};
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
 use super::load_balancer::LoadBalancer;
 use super::network_files::network_files;
-use super::node::{Node, NodeError, NodeFile, NodePlan, Role, disk_files, path};
+use super::node::{Node, NodeFile, NodePlan, Role, disk_files, path};
 use super::node_settings::MergedNodeSettings;
 use super::pod_routes::pod_network;
 use super::pod_subnet::{PodRanges, PodSubnets};
@@ -397,8 +397,15 @@ struct NodeJob {
 }
 
 impl NodeJob {
+    async fn run(self) -> Result<StartedNode, CreateError> {
+        let stop = self.stop.clone();
+        self.create_and_boot()
+            .await
+            .inspect_err(|error| error.abort_if_environment_is_unusable(&stop))
+    }
+
     /// Creates and starts the node's container, waits until it has booted, and publishes how long both took.
-    async fn run(mut self) -> Result<StartedNode, CreateError> {
+    async fn create_and_boot(mut self) -> Result<StartedNode, CreateError> {
         let creation_began = Stamp::now();
         // this temporary folder must exist until its programs are copied into the container
         let _programs_dir = self.add_programs_of_other_version().await?;
@@ -408,7 +415,7 @@ impl NodeJob {
         let boot_began = Stamp::now();
         self.events
             .publish_operation(Operation::CreateNode, &self.plan.name, creation_began);
-        let mut node = self.boot().await?;
+        let mut node = Node::boot(&self.plan, &self.engine, &self.stop.soft).await?;
         self.events
             .publish_operation(Operation::Boot, &self.plan.name, boot_began);
 
@@ -475,15 +482,5 @@ impl NodeJob {
         if self.plan.role != Role::Etcd {
             self.plan.container.ports = [(self.api_port, self.host_port.number)].into();
         }
-    }
-
-    /// Waits until the node has booted. If its clock differs from this process's, no measured time would be right, so the whole command is
-    /// aborted.
-    async fn boot(&self) -> Result<Node, NodeError> {
-        let result = Node::boot(&self.plan, &self.engine, &self.stop.soft).await;
-        if let Err(NodeError::Clock(mismatch)) = &result {
-            self.stop.abort.request(mismatch);
-        }
-        result
     }
 }

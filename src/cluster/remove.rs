@@ -247,7 +247,7 @@ impl Removal<'_> {
             self.queue_kubeconfig_for_removal(&network.labels);
             removals.push(Outcome::await_call(
                 describe_network(network),
-                self.engine.remove_network(&network.name),
+                self.engine.remove_network(&network.id),
             ));
         }
         join_all(removals).await

@@ -15,6 +15,7 @@ use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
 use crate::assertions::assert_contains;
+use crate::docker_responses::created_volume;
 
 /// Its standard base64 has `+` and `/` at any offset, so it shows whether the URL-safe alphabet is used.
 const PASSWORD: &str = "s3cret~~~???>>>";
@@ -167,6 +168,7 @@ fn serve(mut stream: &UnixStream, info: &Value, requests: &Mutex<Vec<Request>>) 
             json!({"Options": {"com.docker.network.driver.mtu": "1380", "other": "1"}}),
         ),
         path if path.ends_with("/networks/create") => (201, json!({"Id": "1", "Warning": ""})),
+        path if path.ends_with("/volumes/create") => (201, created_volume(&request.body)),
         path if path.ends_with("/images/mine/json") => (
             200,
             json!({"Id": "sha256:1", "RepoTags": ["mine:1"], "Config": {"Labels": {"io.joinder.kubernetes": "v1.36.3", "io.joinder.etcd": "3.6.16"}}}),

@@ -6,6 +6,8 @@ mod cluster_options;
 mod command_line;
 mod commands;
 mod config_files;
+#[path = "../common/docker_responses.rs"]
+mod docker_responses;
 mod engine_choice;
 mod explain;
 #[path = "../common/files.rs"]

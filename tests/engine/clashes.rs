@@ -48,12 +48,9 @@ async fn the_name_of_a_cluster_that_is_there_is_refused_and_the_cluster_stays() 
 
     let kept = rig.run_and_retain(&standard_plan("one", "serial")).await;
     let run = rig.run_as("r2", &standard_plan("one", "parallel")).await;
-    run.assert_first_failure("create");
-    assert!(
-        run.failure_reason()
-            .starts_with("cluster \"one\" already exists, run r1 of a joinder that still runs"),
-        "{}",
-        run.failure_reason()
+    assert_contains(
+        run.assert_aborted(),
+        "cluster \"one\" already exists, run r1 of a joinder that still runs",
     );
     run.assert_nothing_left();
     assert_eq!(
@@ -61,6 +58,23 @@ async fn the_name_of_a_cluster_that_is_there_is_refused_and_the_cluster_stays() 
             .objects_with_labels(&["io.joinder.run=r1".into()]),
         kept.leftovers
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn of_two_runs_that_start_with_one_name_one_is_refused_before_it_creates_a_network() {
+    let rig = Rig::new();
+    let plan = standard_plan("one", "serial");
+
+    let runs = tokio::join!(rig.run_as("r1", &plan), rig.run_as("r2", &plan));
+
+    let mut runs = <[FinishedRun; 2]>::from(runs);
+    runs.sort_by_key(|run| run.abort_reason.is_some());
+    runs[0].assert_passed();
+    assert_contains(runs[1].assert_aborted(), "choose another --name");
+    let calls = rig.engine.calls();
+    let creations = calls.iter().filter(|call| call.action == "create network");
+    assert_eq!(creations.count(), 1);
+    assert_eq!(rig.engine.objects_with_labels(&[]), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -77,8 +91,8 @@ async fn a_foreign_network_of_the_clusters_name_is_refused_and_stays() {
 
     let run = rig.run(&standard_plan("one", "parallel")).await;
 
-    assert_contains(&run.failure_reason(), "network");
-    assert_contains(&run.failure_reason(), "choose another --name");
+    assert_contains(run.assert_aborted(), "network");
+    assert_contains(run.assert_aborted(), "choose another --name");
     assert_eq!(rig.engine.objects_with_labels(&[]), ["network one"]);
 }
 
@@ -109,7 +123,7 @@ async fn the_next_free_subnet_is_taken_and_one_of_the_users_own_is_not_replaced(
     );
     let run = rig.run_as("r2", &with_fixed_subnet).await;
     assert_contains(
-        &run.failure_reason(),
+        run.assert_aborted(),
         "wanted 10.213.0.0/24; in use: other 10.213.0.0/24",
     );
     assert_eq!(rig.engine.objects_with_labels(&[]), ["network other"]);
@@ -144,7 +158,7 @@ async fn a_port_that_was_taken_meanwhile_is_replaced() {
         );
         let run = rig.run(&standard_plan("one", "parallel")).await;
         assert_contains(
-            &run.failure_reason(),
+            run.assert_aborted(),
             &format!("cannot start container {target}"),
         );
         run.assert_nothing_left();

@@ -20,6 +20,7 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use crate::assertions::assert_contains;
+use crate::docker_responses::created_volume;
 
 /// The method of a request, the end of its path, and the status and body of the answer.
 type Answer = (&'static str, &'static str, u16, &'static str);
@@ -100,8 +101,8 @@ impl ScriptedEngine {
     }
 }
 
-/// Reads an HTTP request with its body, and returns its method and its path without the query.
-fn read_request(reader: &mut impl BufRead) -> Option<(String, String)> {
+/// Reads an HTTP request with its body, and returns its method, its path without the query, and that body.
+fn read_request(reader: &mut impl BufRead) -> Option<(String, String, Vec<u8>)> {
     let mut request_line = String::new();
     reader.read_line(&mut request_line).ok()?;
     let mut words = request_line.split(' ');
@@ -120,9 +121,10 @@ fn read_request(reader: &mut impl BufRead) -> Option<(String, String)> {
             body_length = value.trim().parse().unwrap_or(0);
         }
     }
-    let _ = reader.read_exact(&mut vec![0; body_length]);
+    let mut body = vec![0; body_length];
+    let _ = reader.read_exact(&mut body);
 
-    Some((method.to_owned(), path.to_owned()))
+    Some((method.to_owned(), path.to_owned(), body))
 }
 
 /// The status and body of the script's first answer to this request, or Docker's 404.
@@ -138,10 +140,16 @@ fn find_answer(script: &[Answer], method: &str, path: &str) -> (u16, &'static st
 /// Answers one request; the connection is not used again.
 fn serve_one_request(mut stream: &UnixStream, script: &[Answer]) {
     let mut reader = BufReader::new(stream);
-    let Some((method, path)) = read_request(&mut reader) else {
+    let Some((method, path, request_body)) = read_request(&mut reader) else {
         return;
     };
-    let (status, body) = find_answer(script, &method, &path);
+    let (status, body) = if path.ends_with("/volumes/create") {
+        let request = serde_json::from_slice(&request_body).expect("JSON");
+        (201, created_volume(&request).to_string())
+    } else {
+        let (status, body) = find_answer(script, &method, &path);
+        (status, body.to_owned())
+    };
 
     if status == NEVER_ENDS {
         let _ = write!(
@@ -438,7 +446,7 @@ fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
 }
 
 #[test]
-fn a_full_disk_fails_the_creation_in_the_engines_words_and_leaves_nothing() {
+fn an_engine_that_cannot_create_a_node_is_exit_4_in_the_engines_words() {
     const MINE: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.36.3","io.joinder.etcd":"3.6.16"}}}"#;
     const SPACE: &str =
         r#"{"message":"mkdir /var/lib/docker/overlay2/ab: no space left on device"}"#;
@@ -459,7 +467,7 @@ fn a_full_disk_fails_the_creation_in_the_engines_words_and_leaves_nothing() {
 
     assert_eq!(
         output.status.code(),
-        Some(100),
+        Some(4),
         "{}",
         combined_output(&output)
     );

@@ -170,7 +170,7 @@ async fn every_call_fails_once_in_each_way() {
             assert!(!run.result.has_leftovers, "{case}");
             assert!(run.reported_leftovers().is_empty(), "{case}");
             assert_eq!(
-                run.result.first_failure.is_some(),
+                run.has_failed_or_aborted(),
                 index < deletion_start,
                 "{case}"
             );

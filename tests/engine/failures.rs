@@ -82,7 +82,7 @@ async fn fail_each_call_once(order: &str) {
             assert!(run.reported_leftovers().is_empty(), "{case}");
             // A call that fails during the deletion is tried again; an earlier one fails the run.
             assert_eq!(
-                run.result.first_failure.is_some(),
+                run.has_failed_or_aborted(),
                 index < deletion_start,
                 "{case}"
             );
@@ -106,7 +106,7 @@ async fn a_call_that_is_carried_out_after_its_deadline_leaves_nothing() {
 
         let run = rig.run(&standard_plan("one", "parallel")).await;
 
-        assert!(run.result.first_failure.is_some(), "{call:?}");
+        assert!(run.has_failed_or_aborted(), "{call:?}");
         assert!(!run.result.has_leftovers, "{call:?}");
         assert_eq!(run.leftovers, [""; 0], "{call:?}");
     }
@@ -159,7 +159,7 @@ async fn an_engine_that_goes_away_for_good_ends_the_run_and_is_named() {
 
             let case = format!("from call {first_failing}, {mode:?}: {:?}", run.result);
             assert!(run.result.has_leftovers, "{case}");
-            assert!(run.result.first_failure.is_some(), "{case}");
+            assert!(run.has_failed_or_aborted(), "{case}");
             let reported = run.reported_leftovers();
             assert!(
                 reported

@@ -113,7 +113,7 @@ async fn no_kubelet_is_restarted_during_a_fault() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_dies_during_init_is_the_reason_of_the_failure_and_nothing_is_left() {
+async fn a_node_that_dies_while_booting_during_init_ends_the_run_and_nothing_is_left() {
     let rig = Rig::new();
     rig.engine
         .exit_on_start("one-control-plane-3", 255, "no cgroup");
@@ -121,8 +121,7 @@ async fn a_node_that_dies_during_init_is_the_reason_of_the_failure_and_nothing_i
 
     let run = rig.run(&plan(text)).await;
 
-    run.assert_first_failure("init");
-    assert_contains(&run.failure_reason(), "no cgroup");
+    assert_contains(run.assert_aborted(), "no cgroup");
     run.assert_nothing_left();
 }
 

@@ -307,7 +307,7 @@ async fn every_call_of_a_scale_fails_once_and_leaves_nothing() {
             assert!(run.leftovers.is_empty(), "{case}");
             assert!(!run.result.has_leftovers, "{case}");
             if index < removal_start {
-                assert!(run.result.first_failure.is_some(), "{case}");
+                assert!(run.has_failed_or_aborted(), "{case}");
             } else if mode == REFUSE {
                 // A removal that is refused is tried again.
                 assert_eq!(run.result.first_failure, None, "{case}");

@@ -9,6 +9,8 @@ mod assertions;
 mod clashes;
 mod clock;
 mod docker_errors;
+#[path = "../common/docker_responses.rs"]
+mod docker_responses;
 mod etcd_alone;
 mod event_order;
 mod exit_codes;

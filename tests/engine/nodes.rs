@@ -17,8 +17,8 @@ async fn a_node_that_dies_while_booting_is_reported_with_its_last_lines() {
 
     let run = rig.run(&standard_plan("one", "parallel")).await;
 
-    run.assert_first_failure("create");
-    insta::assert_snapshot!(run.failure_reason());
+    insta::assert_snapshot!(run.assert_aborted());
+    assert_contains(&run.messages(), "systemd: no cgroup");
     run.assert_nothing_left();
 }
 

@@ -620,7 +620,7 @@ fn assert_fork_has_the_saved_state(cluster: &KeptCluster, saved_dir: &str, state
 }
 
 /// Starts `joinder run --fast` in the background.
-fn spawn_workflow(file: &str, cluster: &str, artifacts: &Path) -> Child {
+pub(crate) fn spawn_workflow(file: &str, cluster: &str, artifacts: &Path) -> Child {
     joinder(&["run", file, "--fast", "--name", cluster, "--artifacts"])
         .arg(artifacts)
         .spawn()

@@ -27,6 +27,7 @@ mod own_config;
 mod partition;
 mod published_images;
 mod qualify;
+mod same_name;
 mod slow_network;
 mod steps;
 mod variant;

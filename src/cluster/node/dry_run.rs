@@ -14,6 +14,7 @@ use tokio::io::{AsyncBufReadExt, BufReader, DuplexStream, Lines, duplex};
 
 use super::path::KUBEADM_CONFIG;
 use joinder_containers::engine::api::Pipe;
+use joinder_containers::engine::label::Labels;
 use joinder_containers::engine::{
     Container, ContainerEngine, ContainerSpec, EngineError, EngineErrorKind, EngineInfo, Exec,
     Image, Network, NetworkSpec, OutputChunk, PullProgress, Tar, Volume,
@@ -239,6 +240,10 @@ impl ContainerEngine for DryRunEngine {
     }
 
     async fn remove_network(&self, _: &str) -> Result<()> {
+        unsupported()
+    }
+
+    async fn get_or_create_volume(&self, _: &str, _: &Labels) -> Result<Volume> {
         unsupported()
     }
 

@@ -158,6 +158,7 @@ pub(super) fn avoid_subnets_of<'a>(
 fn planned_network(plan: &Plan) -> Option<Network> {
     let subnet = plan.topology.subnet?;
     Some(Network {
+        id: String::new(),
         name: plan.topology.name.clone(),
         labels: Labels::new(),
         subnet: Some(subnet.ipv4_range().to_string()),

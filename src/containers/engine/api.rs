@@ -210,6 +210,8 @@ impl fmt::Display for Subnet {
 /// An existing network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Network {
+    /// Docker before 25 lets two networks have the same name.
+    pub id: String,
     pub name: String,
     pub labels: Labels,
     /// Its first IPv4 subnet in CIDR form.
@@ -329,7 +331,11 @@ pub trait ContainerEngine: Send + Sync {
     /// Creates a network. Fails with [`super::EngineErrorKind::SubnetTaken`] if its subnet overlaps with another one.
     async fn create_network(&self, spec: &NetworkSpec) -> Result<()>;
 
-    async fn remove_network(&self, name: &str) -> Result<()>;
+    /// Removes the network with this ID or name.
+    async fn remove_network(&self, id: &str) -> Result<()>;
+
+    /// Creates a volume unless one has this name, in one atomic step. Returns the volume that has the name now.
+    async fn get_or_create_volume(&self, name: &str, labels: &Labels) -> Result<Volume>;
 
     /// Volumes with all these labels.
     async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>>;

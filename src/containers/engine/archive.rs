@@ -118,13 +118,14 @@ impl TarBuilder {
     }
 
     /// Adds an entry for each folder above the relative `path`, unless the archive already has one. Top-level folders
-    /// other than `/kind` are skipped.
+    /// other than `/kind` and `/kinder` are skipped.
     fn add_parent_dirs(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
             let dir = &path[..end];
             let is_top_level = !dir.contains('/');
-            // An entry for a standard folder such as `/etc` would reset its mode. `/kind` is not a standard folder.
-            if is_top_level && dir != "kind" {
+            // An entry for a standard folder such as `/etc` would reset its mode. The other two may not exist yet, and
+            // Docker 29.7.0 does not create them.
+            if is_top_level && !matches!(dir, "kind" | "kinder") {
                 continue;
             }
             self.add_dir_if_missing(dir)?;
@@ -278,6 +279,7 @@ mod tests {
             .add_file("/etc/cni/net.d/20.conflist", 0o644, b"{}")
             .unwrap();
         archive.add_symlink("/kind/a", "/usr/bin/a").unwrap();
+        archive.add_file("/kinder/patches/b", 0o644, b"").unwrap();
 
         let bytes = archive.finish().unwrap().into_bytes().unwrap();
 
@@ -289,7 +291,10 @@ mod tests {
                 "etc/cni/net.d/10-pods.conflist",
                 "etc/cni/net.d/20.conflist",
                 "kind/",
-                "kind/a"
+                "kind/a",
+                "kinder/",
+                "kinder/patches/",
+                "kinder/patches/b"
             ]
         );
     }

@@ -31,6 +31,7 @@ use super::api::{
 };
 use super::archive::Tar;
 use super::error::{EngineError, EngineErrorKind, Result};
+use super::label::Labels;
 use classify_error::{ignore_not_found, with_action};
 use endpoint::CONNECT_ACTION;
 pub use endpoint::Endpoint;
@@ -336,8 +337,13 @@ impl ContainerEngine for DockerEngine {
         Ok(())
     }
 
-    async fn remove_network(&self, name: &str) -> Result<()> {
-        ignore_not_found(self.api.remove_network(name).await)
+    async fn remove_network(&self, id: &str) -> Result<()> {
+        ignore_not_found(self.api.remove_network(id).await)
+    }
+
+    async fn get_or_create_volume(&self, name: &str, labels: &Labels) -> Result<Volume> {
+        let body = request::volume_body(name, labels);
+        Ok(self.api.create_volume(body).await?.into())
     }
 
     async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {

@@ -442,6 +442,14 @@ impl ContainerEngine for FakeEngine {
             .await
     }
 
+    async fn get_or_create_volume(&self, name: &str, labels: &Labels) -> Result<Volume> {
+        let labels = labels.clone();
+        self.call("create volume", name, |state, name| {
+            Ok(state.get_or_create_volume(name, labels))
+        })
+        .await
+    }
+
     async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
         let labels = labels.to_vec();
         self.call("list volumes", "", move |state, _| {
@@ -584,7 +592,7 @@ impl FakeImage {
 
 struct FakeVolume {
     info: Volume,
-    /// The container that it belongs to.
+    /// The container that it belongs to; empty if there is none.
     container: String,
 }
 
@@ -855,6 +863,7 @@ impl State {
             .values()
             .filter(|spec| matches_filters(&spec.labels, filters))
             .map(|spec| Network {
+                id: spec.name.clone(),
                 name: spec.name.clone(),
                 labels: spec.labels.clone(),
                 subnet: Some(spec.subnet.to_string()),
@@ -893,6 +902,18 @@ impl State {
 
         self.networks.remove(name);
         Ok(())
+    }
+
+    fn get_or_create_volume(&mut self, name: &str, labels: Labels) -> Volume {
+        let new_volume = FakeVolume {
+            info: Volume {
+                name: name.to_owned(),
+                labels,
+            },
+            container: String::new(),
+        };
+        let volume = self.volumes.entry(name.to_owned()).or_insert(new_volume);
+        volume.info.clone()
     }
 
     fn list_volumes(&self, filters: &[String]) -> Vec<Volume> {

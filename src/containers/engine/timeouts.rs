@@ -14,6 +14,7 @@ use super::api::{
 };
 use super::archive::Tar;
 use super::error::{EngineError, EngineErrorKind, Result};
+use super::label::Labels;
 use joinder_system::clock::human_duration;
 use joinder_system::wait::{extend_by_patience, timeout};
 
@@ -64,12 +65,12 @@ impl TimeoutEngine {
 
     /// Makes a call that creates something, and counts it in `unanswered_creations` until the engine answers. If the call times out
     /// or this future is dropped, it stays counted, because the engine may still create the object.
-    async fn track_creation(
+    async fn track_creation<T>(
         &self,
         action: &'static str,
         target: &str,
-        call: impl Future<Output = Result<()>>,
-    ) -> Result<()> {
+        call: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
         self.unanswered_creations.fetch_add(1, Ordering::Relaxed);
         let result = call_with_timeout(LIFECYCLE_TIMEOUT, action, target, call).await;
 
@@ -187,9 +188,14 @@ impl ContainerEngine for TimeoutEngine {
             .await
     }
 
-    async fn remove_network(&self, name: &str) -> Result<()> {
-        let call = self.inner.remove_network(name);
-        call_with_timeout(LIFECYCLE_TIMEOUT, "remove network", name, call).await
+    async fn remove_network(&self, id: &str) -> Result<()> {
+        let call = self.inner.remove_network(id);
+        call_with_timeout(LIFECYCLE_TIMEOUT, "remove network", id, call).await
+    }
+
+    async fn get_or_create_volume(&self, name: &str, labels: &Labels) -> Result<Volume> {
+        let call = self.inner.get_or_create_volume(name, labels);
+        self.track_creation("create volume", name, call).await
     }
 
     async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {

@@ -9,6 +9,8 @@ use joinder_model::event::{CheckId, Event, EventRecord, Judgement, Outcome};
 /// The result and the events of a run.
 pub(crate) struct FinishedRun {
     pub(crate) result: CaseResult,
+    /// Why the environment is unusable, if the run has ended for that.
+    pub(crate) abort_reason: Option<String>,
     pub(crate) events: Vec<Event>,
     /// The same events with their numbers and times.
     pub(crate) records: Vec<EventRecord>,
@@ -42,6 +44,18 @@ impl FinishedRun {
             "{}",
             self.summary()
         );
+    }
+
+    /// Asserts that the run has ended without a verdict because its environment is unusable, and returns the reason.
+    #[track_caller]
+    pub(crate) fn assert_aborted(&self) -> &str {
+        self.assert_no_failure();
+        let reason = self.abort_reason.as_deref();
+        reason.unwrap_or_else(|| panic!("it was not aborted: {}", self.summary()))
+    }
+
+    pub(crate) fn has_failed_or_aborted(&self) -> bool {
+        self.result.first_failure.is_some() || self.abort_reason.is_some()
     }
 
     /// Asserts that the engine has nothing of this run any more.

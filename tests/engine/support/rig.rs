@@ -237,6 +237,7 @@ impl Rig {
         let run_label = format!("{}={}", label::RUN, options.run_id);
         FinishedRun {
             result,
+            abort_reason: options.stop.abort.reason().map(str::to_owned),
             events,
             records,
             duration,

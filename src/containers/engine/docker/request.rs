@@ -7,6 +7,7 @@ use bollard::models::{
     ContainerCreateBody, DeviceMapping, EndpointIpamConfig, EndpointSettings, HostConfig,
     HostConfigCgroupnsModeEnum, Ipam, IpamConfig, Mount, MountType, MountVolumeOptions,
     NetworkConnectRequest, NetworkCreateRequest, NetworkingConfig, PortBinding, PortMap,
+    VolumeCreateRequest,
 };
 
 use crate::engine::api::{ContainerSpec, NetworkAttachment, NetworkSpec};
@@ -49,6 +50,14 @@ pub(super) fn network_body(
         internal: spec.is_internal.then_some(true),
         labels: Some(label_map(&spec.labels)),
         options,
+        ..Default::default()
+    }
+}
+
+pub(super) fn volume_body(name: &str, labels: &Labels) -> VolumeCreateRequest {
+    VolumeCreateRequest {
+        name: Some(name.to_owned()),
+        labels: Some(label_map(labels)),
         ..Default::default()
     }
 }

@@ -167,6 +167,7 @@ fn active_address(endpoint: &EndpointSettings) -> Option<Ipv4Addr> {
 impl From<models::Network> for Network {
     fn from(network: models::Network) -> Self {
         Self {
+            id: network.id.unwrap_or_default(),
             name: network.name.unwrap_or_default(),
             labels: sorted_labels(network.labels),
             subnet: network.ipam.and_then(first_ipv4_subnet),
