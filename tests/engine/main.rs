@@ -8,6 +8,7 @@ mod agent_versions;
 mod assertions;
 mod clashes;
 mod clock;
+mod commands;
 mod docker_errors;
 #[path = "../common/docker_responses.rs"]
 mod docker_responses;

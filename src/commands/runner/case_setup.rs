@@ -204,9 +204,7 @@ impl ContextBuilder<'_> {
 
     /// Warns if this machine may be too small for the nodes of a case.
     pub(crate) fn warn_of_low_capacity(&self, context: &CaseContext) {
-        // Only a case that creates nodes has an image.
-        let creates_nodes = !context.images.node.is_empty();
-        if !creates_nodes || context.topology.is_etcd_only() {
+        if !context.creates_nodes() || context.topology.is_etcd_only() {
             return;
         }
 

@@ -19,14 +19,12 @@ use super::{
 use crate::expect::KnownBad;
 use crate::fault::Fault;
 use crate::invariant::{Invariant, Invariants};
-use crate::step::{Cmd, kubernetes_minor};
+use crate::step::kubernetes_minor;
 use joinder_cluster::Topology;
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_containers::image::version::VersionRequest;
 use joinder_model::workflow::file::{Problem, Sources, YamlNode, decode};
-use joinder_model::workflow::{
-    ARTIFACTS_PLACEHOLDER, ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar,
-};
+use joinder_model::workflow::{ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar};
 
 /// A workflow of joinder: which cluster is created, what is done to it, and what is expected.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -142,16 +140,7 @@ pub(super) fn plan_case(
     }
     warn_of_other_version_in_image(&workflow.cluster, &topology.spec, &mut findings);
     warn_of_lost_upgrade(&workflow, &topology.spec, &mut findings);
-    let sets_kubeconfig = inputs
-        .env
-        .iter()
-        .any(|(name, value)| name == "KUBECONFIG" && !value.is_empty());
-    warn_of_local_commands(
-        &workflow.tasks,
-        &KeyPath::default(),
-        sets_kubeconfig,
-        &mut findings,
-    );
+    warn_of_unexpanded_variables(&workflow.tasks, &KeyPath::default(), &mut findings);
     cluster_checks::warn_of_missing_mount_sources(&mut topology);
     cluster_checks::warn_of_shared_hostnames(&mut topology);
 
@@ -280,36 +269,13 @@ fn warn_of_lost_upgrade(workflow: &Workflow, planned: &ClusterSpec, findings: &m
     }
 }
 
-fn warn_of_local_commands(
-    tasks: &[Task],
-    parent: &KeyPath,
-    sets_kubeconfig: bool,
-    findings: &mut Findings<'_>,
-) {
+fn warn_of_unexpanded_variables(tasks: &[Task], parent: &KeyPath, findings: &mut Findings<'_>) {
     for (index, task) in tasks.iter().enumerate() {
         let path = parent.key("tasks").index(index);
         if let Step::Cmd(cmd) = &task.step {
-            if !sets_kubeconfig {
-                warn_of_foreign_cluster(cmd, &path.key("cmd"), findings);
-            }
             cmd.warn_of_unexpanded_variables(&path.key("args"), findings);
         }
-        warn_of_local_commands(
-            task.group_tasks(),
-            &path.key("group"),
-            sets_kubeconfig,
-            findings,
-        );
-    }
-}
-
-fn warn_of_foreign_cluster(cmd: &Cmd, path: &KeyPath, findings: &mut Findings<'_>) {
-    if let Some(client) = cmd.find_client_without_kubeconfig() {
-        let message = format!(
-            "this {client} names no kubeconfig, so it reaches your own cluster; for the test cluster, give it the argument \
-             \"--kubeconfig={ARTIFACTS_PLACEHOLDER}/kubeconfig\""
-        );
-        findings.warn(path, message);
+        warn_of_unexpanded_variables(task.group_tasks(), &path.key("group"), findings);
     }
 }
 

@@ -1,6 +1,6 @@
 //! What all steps of a case share: its settings, the engine, and the cluster.
 
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,6 +63,17 @@ pub struct CaseContext {
 impl CaseContext {
     pub fn cluster(&self) -> Result<Arc<Cluster>> {
         self.cluster.clone().ok_or(StepError::NoCluster)
+    }
+
+    /// Only a case that creates nodes has an image.
+    pub fn creates_nodes(&self) -> bool {
+        !self.images.node.is_empty()
+    }
+
+    /// The absolute path of the cluster's kubeconfig, once a step has written it.
+    pub(super) fn saved_kubeconfig(&self) -> Option<PathBuf> {
+        let path = absolute(self.kubeconfig.as_ref()?).ok()?;
+        (self.cluster.is_some() && path.is_file()).then_some(path)
     }
 
     pub fn artifacts_dir(&self) -> Option<&Path> {

@@ -1,13 +1,16 @@
 //! `cmd`: runs a program on this machine.
 
+use std::io;
 use std::path::{PathBuf, absolute};
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::command_env::CommandEnv;
+use super::command_kubeconfig::CommandKubeconfig;
 use super::command_output::OutputPublisher;
-use super::shell_words::{LocalCall, Words, assigns, split_commands};
+use super::shell_words::{Words, split_commands};
 use super::{CaseContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext};
 use crate::fault::{EtcdMethod, StepActivity};
 use joinder_cluster::Topology;
@@ -18,29 +21,20 @@ use joinder_system::shell;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
-const CLUSTER_CLIENTS: [&str; 2] = ["kubectl", "helm"];
-/// These of their commands contact no cluster.
-const OFFLINE_COMMANDS: [&str; 6] = [
-    "kustomize",
-    "lint",
-    "template",
-    "repo",
-    "dependency",
-    "package",
-];
 
 /// Runs a command on the machine where joinder runs.
 ///
 /// ```yaml
 /// - name: list the pods
-///   cmd: bash
-///   args: [-c, 'kubectl --kubeconfig "$ARTIFACTS/kubeconfig" get pods -A']
+///   cmd: kubectl
+///   args: [get, pods, -A]
 /// ```
 ///
 /// The command has joinder's environment, the `env` of the file, and `ARTIFACTS`: the directory of the case's artifacts. `{{ .env.ARTIFACTS
 /// }}` is the same directory. There is no shell and no standard input. The output goes to `task-NN-NAME-log.txt` in the artifacts.
 ///
-/// Without `--kubeconfig`, `kubectl` and `helm` reach **your own cluster**; joinder warns of that.
+/// If the workflow creates nodes, `KUBECONFIG` leads to the test cluster, also before `init`, unless the file's `env` sets it. Otherwise
+/// the command keeps your `KUBECONFIG`.
 ///
 /// Fails with any exit code except 0. Processes that the command leaves in the background are killed, with a warning.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -85,7 +79,11 @@ impl RunStep for Cmd {
     }
 
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
-        self.run_with_env(context, task, &context.env).await
+        if context.creates_nodes() {
+            Box::pin(self.run_against_test_cluster(context, task)).await
+        } else {
+            self.run_with_env(context, task, &context.env).await
+        }
     }
 }
 
@@ -104,18 +102,27 @@ impl Cmd {
         split_commands(self.words())
     }
 
-    /// `kubectl` or `helm`, if the command calls it on this machine without naming a kubeconfig.
-    pub(crate) fn find_client_without_kubeconfig(&self) -> Option<String> {
-        let exports_kubeconfig = |words: &Words| {
-            words.iter().any(|word| word == "export") && assigns(words, "KUBECONFIG")
-        };
+    async fn run_against_test_cluster(
+        &self,
+        context: &CaseContext,
+        task: &TaskContext<'_>,
+    ) -> Result<()> {
+        let file_error =
+            |error: io::Error| StepError::failed("cannot write the command's kubeconfig", error);
+        let mut env = CommandEnv::new(context).map_err(file_error)?;
 
-        self.simple_commands()
-            .iter()
-            .take_while(|words| !exports_kubeconfig(words))
-            .filter_map(|words| LocalCall::find(words, &CLUSTER_CLIENTS))
-            .find(reaches_default_cluster)
-            .map(|call| call.program.to_owned())
+        // This file outlasts the task, and so does a command's change to it, such as that of the namespace.
+        if let Some(path) = context.saved_kubeconfig() {
+            env.use_kubeconfig(&path, context);
+            return self.run_with_env(context, task, env.variables()).await;
+        }
+
+        let mut kubeconfig = CommandKubeconfig::write(env.dir(), context)
+            .await
+            .map_err(file_error)?;
+        env.use_kubeconfig(&kubeconfig.path, context);
+        let command = self.run_with_env(context, task, env.variables());
+        kubeconfig.keep_current_during(context, command).await
     }
 
     /// Runs the program on this machine, and publishes each line of its output as an event, without secrets. Warns of processes
@@ -172,20 +179,6 @@ impl Cmd {
         }
         program
     }
-}
-
-fn reaches_default_cluster(call: &LocalCall<'_>) -> bool {
-    let names_kubeconfig = assigns(call.launcher, "KUBECONFIG")
-        || call
-            .arguments
-            .iter()
-            .any(|word| word.starts_with("--kubeconfig"));
-    let needs_cluster = match call.arguments {
-        [] => false,
-        [command, flag, ..] if command == "version" => !flag.starts_with("--client"),
-        [command, ..] => !OFFLINE_COMMANDS.contains(&command.as_str()),
-    };
-    needs_cluster && !names_kubeconfig
 }
 
 /// Tells a program the folder for artifacts, which was not known yet when the workflow was planned. The folder replaces its placeholder

@@ -6,6 +6,8 @@ mod capi;
 mod case_context;
 mod certs;
 mod cmd;
+mod command_env;
+mod command_kubeconfig;
 mod command_output;
 mod condition;
 mod copy;

@@ -90,7 +90,6 @@ fn end_word(word: &mut String, command: &mut Words) {
 pub(super) struct LocalCall<'a> {
     /// What comes before it, such as `sudo` or assignments.
     pub(super) launcher: &'a [String],
-    pub(super) program: &'a str,
     pub(super) arguments: &'a [String],
 }
 
@@ -103,7 +102,6 @@ impl<'a> LocalCall<'a> {
             .position(|name| programs.contains(&name))?;
         Some(Self {
             launcher: &words[..index],
-            program: program_name(&words[index]),
             arguments: &words[index + 1..],
         })
     }
@@ -113,14 +111,6 @@ impl<'a> LocalCall<'a> {
         let mut programs = self.launcher.iter().map(|word| program_name(word));
         programs.any(|program| SHELLS.contains(&program))
     }
-}
-
-/// Whether one of the words gives the variable a value.
-pub(super) fn assigns(words: &[String], variable: &str) -> bool {
-    words
-        .iter()
-        .filter_map(|word| word.split_once('='))
-        .any(|(name, value)| name == variable && !value.is_empty())
 }
 
 pub(crate) fn program_name(word: &str) -> &str {

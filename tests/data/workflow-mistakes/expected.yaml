@@ -95,12 +95,6 @@
   has: '(?s)FILE:11: `voters` expects 3.*only 2.*FILE:12: `ready` expects 4.*only 3'
   exitCode: 0
 
-- files: [traps.yaml]
-  command: lint
-  answer: All reach the cluster of the user.
-  has: '(?s)FILE:13: this kubectl names no kubeconfig.*FILE:14: this helm.*FILE:15: this kubectl.*FILE:16: this kubectl'
-  exitCode: 0
-
 - files: [unexpanded.yaml]
   command: lint
   answer: The programs would get the names of the variables.

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use futures_util::future::{Either, select};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
@@ -176,18 +175,13 @@ impl Install {
         task: &TaskContext<'_>,
         handover: &mut Handover,
     ) -> Result<()> {
-        let cluster = context.cluster()?;
         let command = self.command();
-        let installer = Box::pin(command.run_with_env(context, task, &handover.env));
-        let updates = Box::pin(handover.kubeconfig.keep_current(&cluster));
+        let installer = command.run_with_env(context, task, handover.env.variables());
+        let result = handover
+            .kubeconfig
+            .keep_current_during(context, installer)
+            .await;
 
-        let result = match select(installer, updates).await {
-            Either::Left((result, _)) => result,
-            Either::Right((error, installer)) => {
-                context.events.warn(error.to_string());
-                installer.await
-            }
-        };
         if mentions_ansible(&command) && !handover.ansible_guard.was_loaded() {
             context.events.warn(UNGUARDED_NOTE);
         }

@@ -5,7 +5,6 @@ mod ansible_guard;
 mod handover;
 mod install_step;
 mod inventory;
-mod kubeconfig;
 mod ssh;
 
 pub use install_step::Install;

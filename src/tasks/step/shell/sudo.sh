@@ -1,5 +1,5 @@
 #!/bin/sh
-# Comes first on an installer's PATH. sudo drops the variables that keep Ansible, kubectl and Helm on the test cluster.
+# Comes first on the PATH of a task's command. sudo drops the variables that keep Ansible, kubectl and Helm on the test cluster.
 PATH=$(printf %s "$PATH" | tr : '\n' | grep -vFx "${0%/*}" | paste -sd : -)
 
 for argument; do
