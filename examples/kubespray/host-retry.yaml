@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: A join fails early, and Kubespray's retry must keep the data of the etcd on that node
-cluster: {forInstaller: true, controlPlanes: 3, endpoint: first-node, offline: true}
+cluster: {forInstaller: true, controlPlanes: 3, endpoint: first-node}
 tasks:
 - name: install
   timeout: 30m

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: Kubespray installs three control-plane nodes with etcd as a service on them
-cluster: {forInstaller: true, controlPlanes: 3, endpoint: first-node, offline: true}
+cluster: {forInstaller: true, controlPlanes: 3, endpoint: first-node}
 tasks:
 - name: install
   timeout: 30m

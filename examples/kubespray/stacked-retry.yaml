@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: A join fails after its member's promotion, and Kubespray's retry must keep the quorum
-cluster: {forInstaller: true, controlPlanes: 2, endpoint: first-node, offline: true}
+cluster: {forInstaller: true, controlPlanes: 2, endpoint: first-node}
 tasks:
 - name: install
   timeout: 30m

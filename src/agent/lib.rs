@@ -26,6 +26,7 @@ mod kubelet_log;
 mod load;
 mod load_balancer;
 mod main_loop;
+mod name_server;
 pub mod node_layout;
 mod node_registration;
 mod node_sampler;
@@ -51,6 +52,7 @@ pub use inspect::{
 pub use load::{LoadClient, LoadSpec};
 pub use load_balancer::{BACKENDS_FILE, HealthCheck, run_load_balancer};
 pub use main_loop::serve;
+pub use name_server::{REFUSED_NAME_PREFIX, run_name_server};
 pub use node_registration::is_node_ready;
 pub use protocol::{Call, CallResult, NO_CALL_ID, Reply, Request, write_message};
 pub use proxy::{ApiServers, AuthorityFiles, CallAction, CallFault, CallStage};

@@ -36,6 +36,7 @@ pub mod node;
 mod node_objects;
 mod node_settings;
 pub mod observe;
+mod offline;
 mod pod_routes;
 mod pod_subnet;
 pub mod probe_deployment;

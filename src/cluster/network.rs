@@ -99,7 +99,7 @@ pub(super) async fn create(
         subnet: topology.subnet.unwrap_or(nth_subnet(0)),
         has_ipv6: topology.network.ip_family.has_ipv6(),
         // Nodes of etcd alone lack the privileges for a firewall, and need neither a default route nor published ports.
-        is_internal: topology.spec.offline && topology.is_etcd_only(),
+        is_internal: topology.spec.is_offline() && topology.is_etcd_only(),
         labels,
     };
     let subnet = match topology.subnet {

@@ -4,10 +4,6 @@ use super::addresses::{ClusterNetwork, Host};
 use super::node::{NodeFile, path};
 use joinder_model::workflow::{Endpoint, IpVersion};
 
-const VIRTUAL_ADDRESS_UNIT_PATH: &str = "/etc/systemd/system/joinder-virtual-address.service";
-const VIRTUAL_ADDRESS_DROP_IN_PATH: &str =
-    "/etc/systemd/system/multi-user.target.d/joinder-virtual-address.conf";
-
 /// Returns the files with which a node sets up its default route and the virtual address, if its network needs them.
 pub(super) fn network_files(network: &ClusterNetwork, node: Host) -> Vec<NodeFile> {
     let mut files = Vec::new();
@@ -36,8 +32,7 @@ fn default_gateways_file(network: &ClusterNetwork) -> Option<NodeFile> {
     Some(NodeFile::new(path::DEFAULT_GATEWAYS, 0o644, lines.concat()))
 }
 
-/// Builds the systemd service with which a node takes part in serving the cluster's virtual address, and the drop-in
-/// that starts the service at boot.
+/// Builds the systemd service with which a node takes part in serving the cluster's virtual address.
 fn virtual_address_files(network: &ClusterNetwork, node: Host) -> [NodeFile; 2] {
     // The virtual address is the control plane's endpoint, at which clients reach an API server.
     let virtual_address = network.address(Host::ENDPOINT);
@@ -45,10 +40,17 @@ fn virtual_address_files(network: &ClusterNetwork, node: Host) -> [NodeFile; 2] 
     let unit = include_str!("../../images/node/joinder-virtual-address.service")
         .replace("@VIRTUAL@", &virtual_address.to_string())
         .replace("@NODE@", &node_address.to_string());
-    let drop_in = "[Unit]\nWants=joinder-virtual-address.service\n";
+    service_files("joinder-virtual-address", unit)
+}
+
+/// The unit of a systemd service, and the drop-in that starts it at boot.
+pub(super) fn service_files(name: &str, unit: String) -> [NodeFile; 2] {
+    let unit_path = format!("/etc/systemd/system/{name}.service");
+    let drop_in_path = format!("/etc/systemd/system/multi-user.target.d/{name}.conf");
+    let drop_in = format!("[Unit]\nWants={name}.service\n");
 
     [
-        NodeFile::new(VIRTUAL_ADDRESS_UNIT_PATH, 0o644, unit),
-        NodeFile::new(VIRTUAL_ADDRESS_DROP_IN_PATH, 0o644, drop_in),
+        NodeFile::new(&unit_path, 0o644, unit),
+        NodeFile::new(&drop_in_path, 0o644, drop_in),
     ]
 }

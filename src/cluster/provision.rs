@@ -3,7 +3,7 @@
 //! Each node has its cluster's settings in a label, from which `scale` and `fork` make more nodes.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use tempfile::TempDir;
@@ -13,13 +13,14 @@ use super::addresses::{ClusterNetwork, Host};
 use super::create_error::CreateError;
 use super::create_options::CreateOptions;
 use super::etcd_only;
-use super::firewall::{cluster_subnets_rules, offline_rules};
+use super::firewall::cluster_subnets_rules;
 use super::host_port::{HostPort, free_ports};
 use super::inventory::{EXTERNAL_ETCD_ROLE, LOAD_BALANCER_ROLE, external_etcd_url};
 use super::load_balancer::LoadBalancer;
 use super::network_files::network_files;
 use super::node::{Node, NodeFile, NodePlan, Role, disk_files, path};
 use super::node_settings::MergedNodeSettings;
+use super::offline::{OFFLINE_NAME_SERVER, offline_files};
 use super::pod_routes::pod_network;
 use super::pod_subnet::{PodRanges, PodSubnets};
 use super::topology::PlannedNode;
@@ -32,10 +33,6 @@ use joinder_model::state::Bus;
 use joinder_model::workflow::IpVersion;
 use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
-
-/// The engine answers for the names of containers, and may pass other queries on from its own machine, where no rule of a node applies.
-/// Given this name server, it passes them to the node itself, in which nothing listens.
-const OFFLINE_NAME_SERVER: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 pub(super) struct StartedNode {
     pub(super) node: Arc<Node>,
@@ -152,13 +149,18 @@ impl<'a> Provisioner<'a> {
         let settings_in_workflow = &self.options.topology.spec.nodes;
         let settings = MergedNodeSettings::for_node(settings_in_workflow, &node.name, node.role);
         let files = self.node_files(node, &settings)?;
+        let pod_name_server = if self.is_offline() {
+            address
+        } else {
+            Host::GATEWAY.address(self.network.subnet, IpVersion::V4)
+        };
 
         Ok(NodePlan {
             name: node.name.clone(),
             role: node.role,
             index: node.index,
             address,
-            gateway: Host::GATEWAY.address(self.network.subnet, IpVersion::V4),
+            pod_name_server,
             pods: pod_network(node.index, self.network.subnet, self.pod_ranges),
             container: self.node_container(node, settings),
             overrides: self.options.overrides.clone(),
@@ -175,7 +177,7 @@ impl<'a> Provisioner<'a> {
         let mut files = settings.node_files();
         files.extend(network_files(self.network, node.host()));
         if node.role != Role::Etcd {
-            files.extend(self.firewall_files());
+            files.extend(self.firewall_files(node.host()));
         }
         let has_separate_disks = self.options.topology.spec.disks
             && matches!(node.role, Role::ControlPlane | Role::EtcdHost);
@@ -193,16 +195,16 @@ impl<'a> Provisioner<'a> {
         Ok(files)
     }
 
-    fn firewall_files(&self) -> Vec<NodeFile> {
+    fn firewall_files(&self, node: Host) -> Vec<NodeFile> {
         let mut files = vec![cluster_subnets_rules(self.network, self.pod_subnets)];
         if self.is_offline() {
-            files.push(offline_rules(self.network));
+            files.extend(offline_files(self.network, node));
         }
         files
     }
 
     fn is_offline(&self) -> bool {
-        self.options.topology.spec.offline
+        self.options.topology.spec.is_offline()
     }
 
     /// Returns the settings that connect a container to the cluster's own network, with the fixed addresses of `host`.

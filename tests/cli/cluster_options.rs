@@ -62,6 +62,60 @@ fn a_relative_volume_begins_in_the_current_directory() {
 }
 
 #[test]
+fn the_nodes_of_a_workflow_are_offline_unless_the_user_opens_them() {
+    let dir = project_with_script("true");
+    let open = "{version: 2, cluster: {offline: false}, tasks: [{name: init, init: {}}]}";
+    fs::write(dir.path().join("open.yaml"), open).unwrap();
+
+    for (variable, command_line, is_offline) in [
+        ("", "run join/learners", true),
+        ("", "run etcd/grow", true),
+        ("", "explore join", true),
+        ("", "run join/learners --online", false),
+        ("1", "run join/learners --online", false),
+        ("", "explore join --online", false),
+        ("", "run open.yaml", false),
+        ("", "run open.yaml --offline", true),
+        ("1", "run open.yaml", true),
+        ("", "run a.yaml", false),
+        ("", "create cluster", false),
+        ("", "create cluster --offline", true),
+    ] {
+        let args: Vec<&str> = command_line.split(' ').chain(["--dry-run"]).collect();
+        let output = command(&args)
+            .current_dir(&dir)
+            .env("JOINDER_OFFLINE", variable)
+            .output()
+            .unwrap();
+
+        assert_exit_code(&output, 0);
+        let plan = stdout_of(&output);
+        assert_eq!(
+            plan.contains("offline:"),
+            is_offline,
+            "{command_line}: {plan}"
+        );
+    }
+}
+
+#[test]
+fn only_a_flag_decides_on_the_clusters_that_commands_create() {
+    let dir = project_with_script("echo $JOINDER_OFFLINE. >>seen");
+
+    for (variable, args) in [
+        ("", &["run", "a.yaml"][..]),
+        ("1", &["run", "a.yaml", "--online"]),
+    ] {
+        let mut joinder = command(args);
+        joinder.current_dir(&dir).env("JOINDER_OFFLINE", variable);
+        assert_exit_code(&joinder.output().unwrap(), 0);
+    }
+
+    let seen = fs::read_to_string(dir.path().join("seen")).unwrap();
+    assert_eq!(seen, ".\n0.\n");
+}
+
+#[test]
 fn offline_reaches_the_commands_of_a_workflow_and_its_rerun() {
     let dir = project_with_script("echo $JOINDER_OFFLINE >>seen; false");
 

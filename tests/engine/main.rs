@@ -29,6 +29,7 @@ mod load;
 mod missing_evidence;
 mod node_names;
 mod nodes;
+mod offline;
 mod pod_subnets;
 mod repair;
 mod secrets;

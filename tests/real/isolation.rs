@@ -125,7 +125,7 @@ fn traffic_to_pods_and_services_never_leaves_but_other_traffic_does() {
     let _subnets = SUBNETS.lock().unwrap_or_else(PoisonError::into_inner);
     let _room = capacity::reserve(1);
     let _guard = HostGuard::install();
-    let cluster = start_cluster("real-online", ONE_NODE, &[]);
+    let cluster = start_cluster("real-online", ONE_NODE, &["--online"]);
     // The engine's resolver may have passed on queries, which an online node is allowed to make.
     let escaped_at_start = count_escaped_packets();
 
@@ -147,7 +147,7 @@ fn a_healthy_offline_cluster_gets_no_cause_lets_nothing_out_and_serves_the_host(
     let _room = capacity::reserve(1);
     let _guard = HostGuard::install();
     let workflow = std::fs::read_to_string("workflows/repairs/healthy.yaml").expect("read");
-    let cluster = start_cluster("real-offline", &workflow, &["--offline"]);
+    let cluster = start_cluster("real-offline", &workflow, &[]);
     // CoreDNS must run on the node from which packets are sent.
     cluster.run_script(
         "kubectl wait --for=condition=Ready nodes --all --timeout=2m
@@ -169,15 +169,47 @@ fn a_healthy_offline_cluster_gets_no_cause_lets_nothing_out_and_serves_the_host(
 fn assert_queries_for_outside_names_stay_in_the_node(cluster: &KeptCluster) {
     cluster.run_script("iptables --insert INPUT -d 127.0.0.1 -p udp --dport 53");
 
-    let lookup = cluster.exec("cp1", &["getent", "hosts", "outside.example"]);
+    // 2 means that the name is unknown, and 124 that nothing has answered.
+    let lookup = cluster.exec(
+        "cp1",
+        &["timeout", "4", "getent", "hosts", "outside.example"],
+    );
 
-    assert!(!lookup.status.success(), "{}", combined_output(&lookup));
+    assert_exit_code(&lookup, 2);
     let rule = cluster.run_script("iptables-save --counters | grep 'INPUT -d 127.0.0.1/32'");
     assert!(!rule.starts_with("[0:"), "{rule}");
     cluster.run_script(&format!(
         "getent hosts {0}-control-plane-1.{0}",
         cluster.name
     ));
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn a_failure_names_what_was_refused_and_a_command_reaches_the_test_cluster() {
+    let _room = capacity::reserve(1);
+    let folder = tempfile::tempdir().expect("a folder");
+
+    let output = joinder(&[
+        "run",
+        "tests/data/network/refused.yaml",
+        "--fast",
+        "--artifacts",
+    ])
+    .arg(folder.path())
+    .env_remove("JOINDER_OFFLINE")
+    .output()
+    .expect("joinder starts");
+
+    assert_exit_code(&output, 100);
+    let text = combined_output(&output);
+    let summary = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_contains(&summary, "FAIL download:");
+    assert_contains(
+        &summary,
+        "control-plane-1 was refused access to mirror.example, registry.example, from-pod.example and 1 more",
+    );
+    assert_contains(&summary, "--online");
 }
 
 fn assert_published_port_responds(cluster: &KeptCluster) {

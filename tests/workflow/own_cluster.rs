@@ -181,9 +181,9 @@ fn a_cluster_gets_the_subnet_that_its_templates_were_given() {
 }
 
 #[test]
-fn documents_inside_a_workflow_keep_their_addresses_and_get_a_warning() {
+fn documents_inside_a_workflow_keep_their_addresses_and_get_a_warning_if_nodes_are_online() {
     let plan = plan(
-        "{kubeadm: '{kind: ClusterConfiguration, controlPlaneEndpoint: 203.0.113.5}'}",
+        "{offline: false, kubeadm: '{kind: ClusterConfiguration, controlPlaneEndpoint: 203.0.113.5}'}",
         INIT,
     );
 

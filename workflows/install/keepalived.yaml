@@ -11,7 +11,6 @@ cluster:
   controlPlanes: 3
   endpoint: own
   ports: {endpoint: 8443}
-  offline: true
 tasks:
 - {name: create, create: {}}
 - {name: read the release, copy: {from: "cp1:/etc/os-release", to: "{{ .vars.downloads }}/{{ .cluster.cp1.name }}/"}}

@@ -41,7 +41,8 @@ pub struct NodePlan {
     /// Position in the cluster, from 1.
     pub index: u8,
     pub address: IpAddr,
-    pub gateway: IpAddr,
+    /// Where CoreDNS sends queries for names outside the cluster.
+    pub pod_name_server: IpAddr,
     pub pods: PodNetwork,
     /// Image, network, labels and ports; permissions and mounts are added here.
     pub container: ContainerSpec,
@@ -87,7 +88,7 @@ impl NodePlan {
             Role::ControlPlane | Role::Worker | Role::EtcdHost => {
                 initial_files::kubernetes_node_archive(
                     self.index,
-                    self.gateway,
+                    self.pod_name_server,
                     &self.pods,
                     &self.overrides,
                     &self.files,

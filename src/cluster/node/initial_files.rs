@@ -67,14 +67,14 @@ impl NodeFile {
 /// pods' network, and the programs that replace those of the image.
 pub(super) fn kubernetes_node_archive(
     node_index: u8,
-    gateway: IpAddr,
+    pod_name_server: IpAddr,
     pods: &PodNetwork,
     overrides: &FileOverrides,
     extra_files: &[NodeFile],
 ) -> io::Result<Tar> {
     let mut archive = base_archive(overrides, extra_files)?;
 
-    add_pod_resolv_conf(&mut archive, gateway)?;
+    add_pod_resolv_conf(&mut archive, pod_name_server)?;
     add_boot_scripts(&mut archive)?;
     archive.add_file(
         path::ETCDCTL_WRAPPER,
@@ -137,10 +137,9 @@ fn add_boot_scripts(archive: &mut TarBuilder) -> io::Result<()> {
     archive.add_file(path::PREPARE_SCRIPT, 0o755, prepare)
 }
 
-/// Makes the gateway the name server of pods. They must not inherit Docker's name server 127.0.0.11: CoreDNS would
-/// forward to itself and stop with "Loop detected".
-fn add_pod_resolv_conf(archive: &mut TarBuilder, gateway: IpAddr) -> io::Result<()> {
-    let resolv_conf = format!("nameserver {gateway}\n");
+/// Pods must not inherit Docker's name server 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".
+fn add_pod_resolv_conf(archive: &mut TarBuilder, name_server: IpAddr) -> io::Result<()> {
+    let resolv_conf = format!("nameserver {name_server}\n");
     archive.add_file(path::POD_RESOLV_CONF, 0o644, resolv_conf.as_bytes())
 }
 

@@ -32,6 +32,9 @@ pub(super) struct AgentArgs {
     /// The node's own address
     #[arg(long, value_name = "ADDRESS", requires = "virtual_address")]
     node_address: Option<Ipv4Addr>,
+    /// Answer DNS queries on these addresses, and resolve no name
+    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
+    name_server: Vec<IpAddr>,
     /// Slow down the network of this node, or undo that
     #[arg(long, value_name = "JSON", value_parser = |json: &str| serde_json::from_str::<TrafficCommand>(json))]
     traffic: Option<TrafficCommand>,
@@ -50,8 +53,8 @@ impl AgentArgs {
     }
 }
 
-/// Runs `joinder agent` in the role that the flags select: a load balancer, the holder of a virtual address, or an
-/// idle init process. Without these flags, it serves requests that arrive on standard input.
+/// Runs `joinder agent` in the role that the flags select: a load balancer, the holder of a virtual address, a name
+/// server, or an idle init process. Without these flags, it serves requests that arrive on standard input.
 pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
     if let Some(command) = &args.traffic {
         return run_traffic_command(command);
@@ -71,6 +74,8 @@ pub(super) async fn run_agent(args: &AgentArgs) -> CommandResult {
             node_address,
         })
         .await
+    } else if !args.name_server.is_empty() {
+        joinder_agent::run_name_server(&args.name_server).await
     } else if args.idle {
         joinder_agent::run_init_process().await
     } else {

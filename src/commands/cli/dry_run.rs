@@ -98,7 +98,7 @@ fn write_cluster_settings(plan: &Plan, text: &mut String) {
     if plan.cluster.fast {
         let _ = writeln!(text, "  fast: {FAST_MODE_SUMMARY}");
     }
-    if plan.cluster.offline {
+    if plan.cluster.is_offline() {
         let _ = writeln!(text, "  offline: nodes reach only their own networks");
     }
     if let Some(etcd) = &plan.topology.etcd_only {

@@ -142,7 +142,7 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     }
     stderr::warn_each(&preview.explored.main_task().describe_omitted_checks());
     if matches!(placement, Placement::StartsPods) {
-        return explore_on_pods(args, &preview, &cluster).await;
+        return explore_on_pods(args, preview, &cluster).await;
     }
     if args.dry_run {
         return stdout::print_text(&describe_search(args, &preview.explored.plan, &cluster));
@@ -208,6 +208,9 @@ async fn explore_here(
             folder = open_folder_for_new_images(args, &fingerprint, &images)?;
         }
         folder.record_images(explored_task, images)?;
+    }
+    for job in &mut jobs {
+        job.keep_connectivity_of(&folder);
     }
     // The process that merges the results of pods only knows the version as the user has written it.
     if !is_in_pod {
@@ -321,7 +324,7 @@ async fn update_compared_version(
 /// that they have found. With `--dry-run`, only prints the Job's manifest.
 async fn explore_on_pods(
     args: &ExploreArgs,
-    preview: &LoadedJob,
+    mut preview: LoadedJob,
     cluster: &ClusterOptions,
 ) -> CommandResult {
     let request = describe_kubernetes_job(args, cluster)?;
@@ -343,15 +346,17 @@ async fn explore_on_pods(
     args.placement
         .check_inputs_are_not_overwritten(&path, ledger)?;
 
+    let folder = SearchFolder::open(&path, &fingerprint)?;
+    preview.keep_connectivity_of(&folder);
     let search_options = SearchOptions {
         // Only the count matters here: the number of pods is needed to estimate the remaining time.
         part: Part {
             index: 0,
             count: request.part_count,
         },
-        ..args.search_options(preview, cluster, &NoExecutor, &signals)
+        ..args.search_options(&preview, cluster, &NoExecutor, &signals)
     };
-    let mut search = Search::new(&search_options, SearchFolder::open(&path, &fingerprint)?);
+    let mut search = Search::new(&search_options, folder);
     search.reopen_undecided_trials()?;
 
     let result = collect_into_folder(request, &path, &mut search, &signals.stop).await;
@@ -394,6 +399,22 @@ fn describe_kubernetes_job(
 struct LoadedJob {
     explored: ExploredWorkflow,
     compared_release: Option<ComparedRelease>,
+}
+
+impl LoadedJob {
+    /// Results with online and with offline nodes are not mixed in one search.
+    fn keep_connectivity_of(&mut self, folder: &SearchFolder) {
+        if !folder.has_begun_online() {
+            return;
+        }
+        let compared_tasks = self
+            .compared_release
+            .iter_mut()
+            .flat_map(|release| &mut release.tasks);
+        for task in self.explored.tasks.iter_mut().chain(compared_tasks) {
+            task.default_to_online();
+        }
+    }
 }
 
 /// The version of `--against`, and the explored tasks as planned with it.

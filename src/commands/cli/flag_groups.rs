@@ -35,6 +35,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "etcd-on",
             "volume",
             "patience",
+            "online",
             "offline",
             "fast",
             "fast-upgrades",

@@ -433,10 +433,15 @@ fn arguments_for_pods() -> Result<Vec<String>, UsageError> {
     }
 
     // A pod does not get this process's environment.
-    let offline = "--offline".to_owned();
-    if ClusterFlags::from_env().offline && !arguments.contains(&offline) {
+    let has_flag = arguments
+        .iter()
+        .any(|word| word == "--offline" || word == "--online");
+    if ClusterFlags::from_env().offline.is_some() && !has_flag {
         let end_of_flags = arguments.iter().position(|argument| argument == "--");
-        arguments.insert(end_of_flags.unwrap_or(arguments.len()), offline);
+        arguments.insert(
+            end_of_flags.unwrap_or(arguments.len()),
+            "--offline".to_owned(),
+        );
     }
     Ok(arguments)
 }

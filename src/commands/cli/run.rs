@@ -324,7 +324,8 @@ fn run_options(
     earlier_run: Option<&FailedCases>,
 ) -> Result<RunOptions, LoadError> {
     let mut cluster = args.cluster_options();
-    cluster.offline |= earlier_run.is_some_and(rerun::was_offline);
+    cluster.connectivity.offline |=
+        !cluster.connectivity.online && earlier_run.is_some_and(rerun::was_offline);
 
     let mut options = RunOptions {
         plan_options: PlanOptions {

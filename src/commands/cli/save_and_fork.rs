@@ -124,7 +124,7 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
         images,
     } = saved.plan_fork(engine.as_ref()).await?;
     // These two decide the firewall, unless the saved nodes bring their own.
-    topology.spec.offline |= ClusterFlags::from_env().offline;
+    topology.spec.offline = ClusterFlags::from_env().offline.or(topology.spec.offline);
     if let Err(error) = set_pod_subnets(&mut topology) {
         stderr::warn(format!(
             "traffic to pods and Services may leave the fork's network: {error}"

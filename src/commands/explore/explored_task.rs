@@ -79,6 +79,18 @@ impl Subject {
         json!([self.settings, self.setup, self.task]).to_string()
     }
 
+    pub(super) fn is_offline(&self) -> bool {
+        self.settings["cluster"]["offline"] != false
+    }
+
+    /// Puts the nodes online, unless the workflow or a flag has decided that.
+    pub(crate) fn default_to_online(&mut self) {
+        let offline = &mut self.settings["cluster"]["offline"];
+        if offline.is_null() {
+            *offline = json!(false);
+        }
+    }
+
     pub(crate) fn describe_omitted_checks(&self) -> Vec<String> {
         self.expected.describe_omissions()
     }

@@ -76,6 +76,11 @@ impl SearchFolder {
         })
     }
 
+    /// Whether the search has begun with online nodes, so that it has to go on with them.
+    pub(crate) fn has_begun_online(&self) -> bool {
+        self.journal.has_online_baseline
+    }
+
     /// Whether the folder has results of `subject` that come from other images than these.
     pub fn has_other_images(&self, subject: &Subject, images: &ResolvedImages) -> bool {
         self.journal.has_other_images(&subject.name, images)

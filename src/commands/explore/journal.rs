@@ -33,6 +33,9 @@ pub(super) enum Entry {
     Recorded {
         subject: String,
         baseline: Box<Baseline>,
+        /// Up to joinder 0.7.0, the journal does not say that, and nodes were online unless the workflow said otherwise.
+        #[serde(default)]
+        is_offline: bool,
     },
     Tried {
         trial: Trial,
@@ -158,6 +161,7 @@ pub(super) struct Journal {
     first_images: Option<ResolvedImages>,
     pub(super) current_images: Option<ResolvedImages>,
     pub(super) baselines: BTreeMap<String, Baseline>,
+    pub(super) has_online_baseline: bool,
     /// In the order in which they ran.
     pub(super) attempts: Vec<(Trial, Attempt)>,
     pub(super) shared_failures: Vec<SharedFailure>,
@@ -190,7 +194,14 @@ impl Journal {
                 }
                 self.current_images = Some(images);
             }
-            Entry::Recorded { subject, baseline } => self.add_baseline(subject, *baseline),
+            Entry::Recorded {
+                subject,
+                baseline,
+                is_offline,
+            } => {
+                self.has_online_baseline |= !is_offline;
+                self.add_baseline(subject, *baseline);
+            }
             Entry::Tried { trial, attempt } => {
                 if let TrialResult::Suspect { symptom } = &attempt.result {
                     self.remember_loss(&trial, symptom, &attempt.run);

@@ -403,6 +403,7 @@ fn a_failure_without_a_fault_counts_in_whichever_pod_it_was() {
         journal.apply(Entry::Recorded {
             subject: "join".to_owned(),
             baseline,
+            is_offline: true,
         });
     }
 

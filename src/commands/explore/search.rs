@@ -242,6 +242,7 @@ impl<'a> Search<'a> {
         self.folder.append(&Entry::Recorded {
             subject: baseline_name.to_owned(),
             baseline,
+            is_offline: subject.is_offline(),
         })
     }
 

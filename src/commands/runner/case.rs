@@ -74,6 +74,12 @@ pub async fn run_case(
     let SequenceEnd { may_have_nodes } = watch
         .watch_during(Box::pin(sequence.run_all(context)))
         .await;
+    // Without this, the reports would show a stopped task and no reason.
+    if let Some(reason) = stop.abort.reason() {
+        context
+            .events
+            .warn(format!("the run cannot go on: {reason}"));
+    }
     heal_remaining_faults(context, stop, &case).await;
 
     let mut facts = case.facts.into_inner();
@@ -419,6 +425,15 @@ async fn save_diagnostics(context: &CaseContext, stop: &Stop) {
         Box::pin(cluster.inspect_unavailable_components(case_began.unwrap_or_default()));
     if let Some(Some(event)) = stop.soft.run_until_cancelled(inspection).await {
         context.events.publish(event);
+    }
+    if context.topology.spec.is_offline()
+        && let Some(refused) = stop
+            .soft
+            .run_until_cancelled(cluster.list_refused_traffic())
+            .await
+        && !refused.is_empty()
+    {
+        context.events.publish(Event::TrafficRefused { refused });
     }
     if let Some(folder) = &context.node_logs_dir {
         export_logs(cluster, folder, &context.events, stop).await;

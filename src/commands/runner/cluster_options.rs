@@ -57,9 +57,8 @@ pub struct ClusterOptions {
     /// On a slow machine, multiply all timeouts by N, including those of kubeadm and etcd
     #[arg(long, value_name = "N", value_parser = parse_patience)]
     pub(crate) patience: Option<u32>,
-    /// Let nodes and pods reach only the cluster's own networks, and resolve no external names; `JOINDER_OFFLINE=1` does the same
-    #[arg(long)]
-    pub(crate) offline: bool,
+    #[command(flatten)]
+    pub(crate) connectivity: Connectivity,
 
     // `run` has flags for these too. Other commands decide on some of them by themselves.
     #[arg(skip)]
@@ -78,6 +77,27 @@ pub struct ClusterOptions {
     pub(crate) etcd_version: Option<String>,
     #[arg(skip)]
     pub(crate) enforcement: Enforcement,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
+pub(crate) struct Connectivity {
+    /// Let nodes and pods reach what this machine reaches; by default, those of a workflow reach only their own networks
+    #[arg(long, conflicts_with = "offline")]
+    pub(crate) online: bool,
+    /// Let nodes and pods reach only their own networks, also those of `create cluster` and of kinder's workflows; `JOINDER_OFFLINE=1` does the same
+    #[arg(long)]
+    pub(crate) offline: bool,
+}
+
+impl Connectivity {
+    /// `None` if neither a flag nor the environment says whether the nodes are offline.
+    fn offline_setting(self) -> Option<bool> {
+        if self.online || self.offline {
+            Some(self.offline)
+        } else {
+            ClusterFlags::from_env().offline
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
@@ -122,7 +142,7 @@ impl ClusterOptions {
             etcd_on,
             volume,
             patience,
-            offline: _,
+            connectivity,
             name,
             kubernetes,
             upgrade_image,
@@ -148,6 +168,7 @@ impl ClusterOptions {
             Flag::with_values("--patience", patience),
             Flag::switch("--fast", *fast),
             Flag::switch("--fast-upgrades", *fast_upgrades),
+            Flag::switch("--online", connectivity.online),
             Flag::switch("--offline", self.is_offline()),
             Flag::switch(ENFORCE_FLAG, enforcement.is_on()),
         ]
@@ -172,7 +193,7 @@ impl ClusterOptions {
                 endpoint: self.endpoint,
                 ip_family: self.ip_family,
                 external_etcd: self.etcd_on,
-                offline: self.is_offline(),
+                offline: self.connectivity.offline_setting(),
             },
             ..base_plan_options(vars)
         })
@@ -188,7 +209,7 @@ impl ClusterOptions {
             endpoint: None,
             ip_family: None,
             etcd_on: None,
-            offline: false,
+            connectivity: Connectivity::default(),
             ..self.clone()
         }
     }
@@ -261,12 +282,13 @@ impl ClusterOptions {
         Ok(format!("{:x}", hasher.finalize()))
     }
 
+    /// Whether the user has asked for that. A workflow's default does not count.
     pub(crate) fn is_offline(&self) -> bool {
-        self.offline || ClusterFlags::from_env().offline
+        self.connectivity.offline_setting() == Some(true)
     }
 
-    /// Describes each change to the workflow's `cluster` in a few words, as in `config kubeadm.yaml`. `--offline` is left out, so
-    /// that rounds with and without it are counted together.
+    /// Describes each change to the workflow's `cluster` in a few words, as in `config kubeadm.yaml`. `--offline` and `--online` are
+    /// left out, so that rounds with and without them are counted together.
     fn describe_changes(&self) -> Vec<String> {
         let mut changes = Vec::new();
         if let Some(name) = self.config.as_deref().and_then(Path::file_name) {

@@ -85,16 +85,20 @@ pub(crate) fn load_workflows(
 
     check_variables(options, &files)?;
     // If joinder's own environment has the variable, commands inherit it.
-    if options.cluster.offline && !env::is_enabled(OFFLINE_VARIABLE) {
-        pass_offline_to_commands(&mut files);
+    if let Some(is_offline) = options.cluster.offline
+        && is_offline != env::is_enabled(OFFLINE_VARIABLE)
+    {
+        pass_offline_to_commands(is_offline, &mut files);
     }
     Ok(files)
 }
 
-/// Makes `--offline` apply to the clusters that `cmd` tasks create, which is how kinder's workflows get theirs.
-fn pass_offline_to_commands(files: &mut [WorkflowFile]) {
+/// Makes `--offline` or `--online` apply to the clusters that `cmd` tasks create, which is how kinder's workflows get theirs.
+fn pass_offline_to_commands(is_offline: bool, files: &mut [WorkflowFile]) {
+    let value = if is_offline { "1" } else { "0" };
     for plan in files.iter_mut().flat_map(|file| &mut file.contents.plans) {
-        plan.env.push((OFFLINE_VARIABLE.to_owned(), "1".to_owned()));
+        plan.env
+            .push((OFFLINE_VARIABLE.to_owned(), value.to_owned()));
     }
 }
 

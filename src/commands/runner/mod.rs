@@ -45,6 +45,8 @@ mod watched_cluster;
 
 pub use case::run_case;
 pub use cluster_options::ClusterOptions;
+#[cfg(test)]
+pub(crate) use cluster_options::Connectivity;
 pub use conclusion::ResultCode;
 pub use decision::CaseResult;
 pub use executor::{Executor, OnEvent};

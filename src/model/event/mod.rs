@@ -22,6 +22,7 @@ mod observation;
 pub mod old_text;
 mod operation;
 mod probe;
+mod refused_traffic;
 mod saved_logs;
 mod secrets;
 pub mod snapshot;
@@ -53,6 +54,7 @@ pub use observation::{EtcdMetrics, describe_members, parse_address, second_addre
 pub use observation::{EtcdSample, Member, MemberId, MemberStatus, ResourceUsage, ThrottlingQuota};
 pub use operation::Operation;
 pub use probe::{ProbeFailure, ProbeProblems, ProbeResult};
+pub use refused_traffic::RefusedTraffic;
 pub use saved_logs::{LOGS_DIRECTORY, LoggedError, SavedLogs};
 pub use types::{Event, EventRecord, MemberMilestone};
 pub use upstream::etcd::EtcdLogMessage;

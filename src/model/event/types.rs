@@ -10,7 +10,8 @@ use super::upstream::kubeadm_args::KubeadmArgs;
 use super::{
     CasePlan, CheckId, ClientCall, Collected, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
     Inspection, Judgement, KubeadmCall, MemberId, NodeChange, Notice, Operation, Outcome,
-    ProbeResult, ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan, ThrottlingQuota, WatchNotice,
+    ProbeResult, RefusedTraffic, ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan,
+    ThrottlingQuota, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 
@@ -259,6 +260,10 @@ pub enum Event {
         /// What the nodes knew then. Records before joinder 0.6 lack it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         facts: Option<Box<FailureFacts>>,
+    },
+    /// What offline nodes were refused until the first failure of a case.
+    TrafficRefused {
+        refused: Vec<RefusedTraffic>,
     },
     /// The nodes' logs were saved, right after the first failure of a case.
     LogsSaved {

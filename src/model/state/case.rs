@@ -11,7 +11,7 @@ use super::{
 use crate::event::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use crate::event::{
     Event, EventRecord, Evidence, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Operation,
-    SavedLogs, TaskPlan, UsedImage, Verdict, WatchNotice,
+    RefusedTraffic, SavedLogs, TaskPlan, UsedImage, Verdict, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 
@@ -82,6 +82,8 @@ pub struct Case {
     pub saved_logs: Option<SavedLogs>,
     /// When these three were collected. Without `failFast`, that can be long after a violation.
     pub inspection_time: Option<Stamp>,
+    /// What offline nodes were refused until the first failure.
+    pub refused_traffic: Vec<RefusedTraffic>,
     /// How many other clusters have run next to its own; `None` if that is not known.
     pub neighbours: Option<usize>,
     pub starvation: Starvation,
@@ -375,6 +377,7 @@ impl Case {
                     facts: facts.clone(),
                 });
             }
+            Event::TrafficRefused { refused } => self.refused_traffic.clone_from(refused),
             Event::LogsSaved { logs } => {
                 self.saved_logs = Some(logs.clone());
                 self.inspection_time.get_or_insert(entry.time);

@@ -41,6 +41,8 @@ pub struct Account {
     pub status: Vec<String>,
     /// The errors in the logs that are new since the cluster was last healthy.
     pub logged: Vec<String>,
+    /// What offline nodes were refused, and how to allow it.
+    pub offline: Vec<String>,
     pub cause: Vec<String>,
     pub evidence: Vec<String>,
     /// The names of the other failures.
@@ -103,6 +105,7 @@ impl Account {
             layout.add_wrapped("status", &[self.status.join("; ")]);
         }
         layout.add_quotes(&self.logged);
+        layout.add_wrapped("offline", &self.offline);
         layout.add_wrapped("cause", &self.cause);
         layout.add_wrapped("evidence", &self.evidence);
         layout.add_cut("also", join_unless_empty(&self.also));

@@ -9,6 +9,7 @@ use super::failures::{
     Failure, find_failed_commands, find_interrupted_failure, has_timed_out, includes_node,
     list_failures, list_known_failures,
 };
+use super::refused_traffic::describe_refused_traffic;
 use super::sentence::{
     Sentence, commands_in_headline, describe_failed_check, describe_failed_step, mention_phase,
     name_command,
@@ -138,6 +139,7 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
         add_output(&mut account, case, task);
     }
     account.logged = quote_new_errors(case);
+    account.offline = describe_refused_traffic(case);
     let diagnoses = diagnose_failure(case, first, command, &nodes);
     add_cause(&mut account, case, first, command, &diagnoses);
 

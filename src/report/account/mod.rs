@@ -9,6 +9,7 @@ mod components;
 mod events;
 mod failures;
 mod old_ledger;
+mod refused_traffic;
 mod sentence;
 
 pub use build::{account_of, diagnoses_of_account};

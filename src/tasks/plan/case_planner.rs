@@ -169,6 +169,11 @@ pub(super) fn plan_case(
         line_warnings,
         config,
     };
+    if plan.creates_nodes() {
+        // This default is left out of `plan.workflow`, by which a stored search is found.
+        plan.topology.spec.offline.get_or_insert(true);
+        plan.cluster.offline = plan.topology.spec.offline;
+    }
     plan.watch = super::plan_cluster_watch(
         &plan,
         workflow.cluster.name.as_ref(),

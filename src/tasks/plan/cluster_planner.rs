@@ -134,13 +134,13 @@ fn ensure_subnet(spec: &mut ClusterSpec, draft: &mut Topology, options: &PlanOpt
     subnet
 }
 
-/// Overrides the settings in `spec` with those of the command line. Only `--etcd-version`, `--ip-family` and `--offline` apply to a cluster that
-/// consists of etcd alone.
+/// Overrides the settings in `spec` with those of the command line. Only `--etcd-version`, `--ip-family`, `--offline` and
+/// `--online` apply to a cluster that consists of etcd alone.
 fn apply_flags(spec: &mut ClusterSpec, inputs: &ClusterInputs<'_>) {
     let options = inputs.options;
     let flags = &options.cluster;
     spec.ip_family = flags.ip_family.or(spec.ip_family);
-    spec.offline |= flags.offline;
+    spec.offline = flags.offline.or(spec.offline);
     if flags.etcd_version.is_some() && (!inputs.has_etcd_variable || spec.etcd.version.is_none()) {
         spec.etcd.version.clone_from(&flags.etcd_version);
     }
@@ -247,14 +247,15 @@ fn parse_kubeadm_documents(spec: &ClusterSpec) -> KubeadmOverrides {
     KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).unwrap_or_default()
 }
 
-/// Returns a warning if the kubeadm documents in `spec` name hosts outside the test cluster.
+/// Returns a warning if the user has put the nodes online, and the kubeadm documents in `spec` name hosts outside the test cluster.
 ///
 /// The warning is only meant for documents that are written in the workflow itself, so call this before those of a
 /// configuration file are added to `spec`.
 fn outside_hosts_warning(spec: &ClusterSpec, topology: &Topology) -> Option<String> {
     let documents = concatenate_kubeadm_documents(spec);
     let hosts = Vec::from_iter(config_file::find_foreign_hosts(&documents, topology));
-    if hosts.is_empty() || spec.offline {
+    let is_opened = spec.offline == Some(false);
+    if hosts.is_empty() || !is_opened {
         return None;
     }
 

@@ -104,7 +104,7 @@ fn explain_config_file(path: &Path, format: Format) -> Problem {
     let path = path.display().to_string();
     Problem::without_position(format!("{path} is {}, not a workflow", format.describe())).with_help(
         format!(
-            "test joins with it: joinder run join/parallel --config {} --offline",
+            "test joins with it: joinder run join/parallel --config {}",
             quoted(&path)
         ),
     )

@@ -81,14 +81,15 @@ pub struct ClusterFlags {
     pub endpoint: Option<Endpoint>,
     pub ip_family: Option<IpFamily>,
     pub external_etcd: Option<EtcdPlacement>,
-    pub offline: bool,
+    /// `--offline` or `--online`.
+    pub offline: Option<bool>,
 }
 
 impl ClusterFlags {
     /// The flags that environment variables stand for.
     pub fn from_env() -> Self {
         Self {
-            offline: env::is_enabled(OFFLINE_VARIABLE),
+            offline: env::is_enabled(OFFLINE_VARIABLE).then_some(true),
             ..Self::default()
         }
     }

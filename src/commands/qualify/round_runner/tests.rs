@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::qualify::test_list::load_tests;
 use crate::qualify::{Exemption, KubeadmResult};
-use crate::runner::{Conclusion, OnEvent, assignments};
+use crate::runner::{Conclusion, Connectivity, OnEvent, assignments};
 use crate::split::Durations;
 use joinder_model::event::UsedImage;
 use joinder_system::append_log::AppendLog;
@@ -77,7 +77,10 @@ async fn qualify(directory: &TempDir, kubeadm: &str, budget: Duration) -> Qualif
     let cluster = ClusterOptions {
         kubeadm: Some(path),
         patience: Some(2),
-        offline: true,
+        connectivity: Connectivity {
+            online: false,
+            offline: true,
+        },
         ..ClusterOptions::default()
     };
     let mut tests = load_tests(None, &cluster, &Durations::default()).unwrap();
@@ -141,7 +144,7 @@ async fn a_failure_is_confirmed_on_both_sides_and_only_a_new_build_runs_again() 
         "{}",
         broken.page
     );
-    assert!(broken.runs.iter().all(|spec| spec.cluster.offline));
+    assert!(broken.runs.iter().all(|spec| spec.cluster.is_offline()));
 
     let unchanged = qualify(&directory, "failed", Duration::MAX).await;
     assert_eq!(unchanged.count_new_and_old_runs(), (0, 0));

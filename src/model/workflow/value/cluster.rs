@@ -40,9 +40,10 @@ pub struct ClusterSpec {
     pub ip_family: Option<IpFamily>,
     /// Connects each node to a second network, as `eth1`. Default: only `eth0`.
     pub second_interface: Option<SecondInterface>,
-    /// Nodes and pods reach nothing but the cluster's own networks, and resolve no external names, as with `--offline`.
+    /// Nodes and pods reach nothing but the cluster's own networks, and resolve no external names. `--online` and `--offline` override
+    /// it. Default: `true`.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub offline: bool,
+    pub offline: Option<bool>,
     /// The name of the node image, instead of choosing one by version.
     pub image: Option<String>,
     /// Nodes get SSH, Python and sudo, and [tolerate what installers do](../reference/installers.md#what-the-nodes-tolerate). joinder derives that image once.
@@ -81,6 +82,11 @@ impl ClusterSpec {
     /// Returns whether the cluster is etcd alone, without Kubernetes.
     pub fn is_etcd_only(&self) -> bool {
         self.etcd.members.is_some()
+    }
+
+    /// The planner writes a workflow's default into `offline`. Without a value, as in `create cluster`, the nodes are online.
+    pub fn is_offline(&self) -> bool {
+        self.offline == Some(true)
     }
 }
 

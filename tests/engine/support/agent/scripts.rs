@@ -105,6 +105,7 @@ const SILENT: &[&str] = &[
     source!("cluster/node/shell/place_staged.sh"),
     source!("cluster/shell/apply_probe_deployment.sh"),
     source!("cluster/shell/kubelet_uptime.sh"),
+    source!("cluster/shell/print_refused.sh"),
     source!("cluster/kubeadm/shell/print_if_kubelet_is_down.sh"),
     source!("tasks/fault/kind/shell/fill_disk_heal.sh"),
     source!("tasks/fault/kind/shell/fill_disk_inject.sh"),
