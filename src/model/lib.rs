@@ -7,6 +7,7 @@
 pub mod event;
 pub mod ledger;
 pub mod record;
+pub mod retired_keys;
 pub mod state;
 pub mod text;
 pub mod workflow;

@@ -63,10 +63,7 @@ async fn a_dead_cluster_fails_and_the_message_says_how_to_opt_out() {
             &[LOSE_QUORUM],
         ),
         (bug_of_other_version, &[LOSE_QUORUM]),
-        (
-            "invariants: {off: [write-gap], aliveAtEnd: true},",
-            &[LOSE_QUORUM],
-        ),
+        ("invariants: {off: [write-gap]},", &[LOSE_QUORUM]),
     ] {
         let run = run_after_join(&Rig::new(), keys, "", tasks).await;
 
@@ -121,11 +118,6 @@ async fn a_declared_outage_is_exempt() {
             "load: {off: true},",
             &[LOSE_QUORUM, KUBECTL_FAILS, WAIT],
             "declares an outage",
-        ),
-        (
-            "invariants: {off: [write-gap]},",
-            &[LOSE_QUORUM],
-            "write-gap",
         ),
         (
             "invariants: {off: [no-alarm]},",

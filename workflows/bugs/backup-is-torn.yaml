@@ -16,7 +16,7 @@ cluster:
   controlPlanes: 1
 load: {preload: 100MiB, rate: 100}
 # the copy and etcd share a disk
-invariants: {off: [write-gap], aliveAtEnd: true}
+invariants: {off: [write-gap]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known

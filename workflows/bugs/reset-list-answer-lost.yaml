@@ -14,7 +14,7 @@ cluster:
   controlPlanes: 2
   loadBalancer: false
 # nothing can be written once the quorum is gone: that is what this is about
-invariants: {off: [write-gap, stable-leader], aliveAtEnd: true}
+invariants: {off: [write-gap, stable-leader]}
 knownBad:
 - kubeadm:
     "1.32": ">=1.32.12"

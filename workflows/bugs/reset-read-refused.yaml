@@ -13,7 +13,7 @@ cluster:
   controlPlanes: 2
   loadBalancer: false
 # nothing can be written once the quorum is gone: that is what this is about
-invariants: {off: [write-gap, stable-leader], aliveAtEnd: true}
+invariants: {off: [write-gap, stable-leader]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known

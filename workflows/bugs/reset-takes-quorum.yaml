@@ -17,7 +17,7 @@ cluster:
   controlPlanes: 2
   loadBalancer: false
 # nothing can be written once the quorum is gone: that is what this is about
-invariants: {off: [cause, write-gap, stable-leader], aliveAtEnd: true}
+invariants: {off: [cause, write-gap, stable-leader]}
 tasks:
 - name: init
   timeout: 4m

@@ -16,7 +16,7 @@ cluster:
   loadBalancer: false
   timeouts: {etcdAPICall: 20s, tlsBootstrap: 30s}
 # what becomes of the member is what this is about
-invariants: {off: [started, cause, truthful, write-gap, stable-leader], aliveAtEnd: true}
+invariants: {off: [started, cause, truthful, write-gap, stable-leader]}
 tasks:
 - name: init
   timeout: 4m

@@ -8,7 +8,7 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 1
 # the only member waits for its disk, and may end when it is full
-invariants: {off: [write-gap, stable-leader], aliveAtEnd: true}
+invariants: {off: [write-gap, stable-leader]}
 tasks:
 - name: init
   timeout: 4m

@@ -5,7 +5,7 @@ cluster:
   kubernetes: "{{ resolve `default` }}"
   controlPlanes: 3
   endpoint: first-node
-invariants: {off: [started, truthful, write-gap, stable-leader], aliveAtEnd: true}
+invariants: {off: [started, truthful, write-gap, stable-leader]}
 tasks:
 - {name: init, timeout: 4m, init: {}}
 - {name: second, join: {nodes: cp2}}

@@ -14,7 +14,7 @@ cluster:
 # 40 a second make a young log grow by far more than a tenth while the node is reset; without, 9000 entries before hide it
 load: {rate: '{{ if eq .vars.row "own-learner-behind" }}40{{ else }}1{{ end }}'}
 # the learner that is not what the list says is what this is about, and what becomes of the writes
-invariants: {failFast: false, off: [started, cause, truthful, write-gap, stable-leader, learner-flag, same-list], aliveAtEnd: true}
+invariants: {failFast: false, off: [started, cause, truthful, write-gap, stable-leader, learner-flag, same-list]}
 tasks:
 - name: init
   timeout: 4m

@@ -11,7 +11,7 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 3
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
-invariants: {failFast: false, off: [started, cause, truthful, write-gap, stable-leader, learner-flag, same-list], aliveAtEnd: true}
+invariants: {failFast: false, off: [started, cause, truthful, write-gap, stable-leader, learner-flag, same-list]}
 tasks:
 - name: init
   timeout: 4m

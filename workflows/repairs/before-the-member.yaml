@@ -9,7 +9,7 @@ cluster:
   etcd:
     args: {quota-backend-bytes: 16777216}
 # the database is filled on purpose
-invariants: {off: [no-alarm, write-gap], aliveAtEnd: true}
+invariants: {off: [no-alarm, write-gap]}
 tasks:
 - {name: init, timeout: 4m, init: {}}
 - {name: tools, copy: {from: scripts/support/in-nodes/bin, to: "control-planes:/usr/local/"}}

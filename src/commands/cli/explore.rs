@@ -190,7 +190,8 @@ async fn explore_here(
     let engine = signals.set_exit_code_on_error(connection)?;
     // This hash of the inputs identifies the search, so that a later call finds its folder and continues it.
     let explored_task = preview.explored.main_task();
-    let fingerprint = compute_fingerprint(explored_task, &cluster, Some(&engine), &signals).await;
+    let fingerprint =
+        compute_fingerprint(args, explored_task, &cluster, Some(&engine), &signals).await;
     let fingerprint = signals.set_exit_code_on_error(fingerprint)?;
 
     let job_count = args
@@ -335,6 +336,7 @@ async fn explore_on_pods(
     let signals = Signals::listen();
     let local_engine = None;
     let fingerprint = compute_fingerprint(
+        args,
         preview.explored.main_task(),
         cluster,
         local_engine,
@@ -770,6 +772,7 @@ fn has_variable(vars: &[(String, String)], wanted: &str) -> bool {
 ///
 /// `engine` is `None` if the search runs in pods.
 async fn compute_fingerprint(
+    args: &ExploreArgs,
     subject: &Subject,
     cluster: &ClusterOptions,
     engine: Option<&ConnectedEngine>,
@@ -780,6 +783,13 @@ async fn compute_fingerprint(
         Some(name) => Some(identify_image(name, engine, signals).await?),
         None => None,
     };
+
+    for workflow in subject.fingerprints_with_retired_keys() {
+        let fingerprint = cluster.fingerprint(&workflow, image_id.as_deref())?;
+        if SearchFolder::has_search(&args.folder(&fingerprint), &fingerprint) {
+            return Ok(fingerprint);
+        }
+    }
     Ok(cluster.fingerprint(&subject.fingerprint(), image_id.as_deref())?)
 }
 

@@ -8,6 +8,7 @@ use super::error::ExploreError;
 use super::expectations::ExpectedResult;
 use crate::runner::suggest_name;
 use joinder_cluster::{FIRST_CONTROL_PLANE, Topology};
+use joinder_model::retired_keys::with_each_retired_key;
 use joinder_model::workflow::{EtcdPlacement, Selector};
 use joinder_tasks::plan::{Language, Plan, Step, Task};
 
@@ -76,7 +77,19 @@ impl Subject {
 
     /// Everything that the results depend on, as text.
     pub(crate) fn fingerprint(&self) -> String {
-        json!([self.settings, self.setup, self.task]).to_string()
+        self.fingerprint_with(&self.settings)
+    }
+
+    /// Those under which the same search is stored if its workflow had a key that is retired now.
+    pub(crate) fn fingerprints_with_retired_keys(&self) -> Vec<String> {
+        let variants = with_each_retired_key(&self.settings).into_iter();
+        variants
+            .map(|settings| self.fingerprint_with(&settings))
+            .collect()
+    }
+
+    fn fingerprint_with(&self, settings: &Value) -> String {
+        json!([settings, self.setup, self.task]).to_string()
     }
 
     pub(super) fn is_offline(&self) -> bool {

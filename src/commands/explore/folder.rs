@@ -61,6 +61,14 @@ impl SearchFolder {
         Ok(folder)
     }
 
+    /// Whether the folder at `path` has the journal of the search with this fingerprint. Nothing is created or locked.
+    pub(crate) fn has_search(path: &Path, fingerprint: &str) -> bool {
+        let journal = fs::read_to_string(path.join(JOURNAL_FILE)).unwrap_or_default();
+        journal.lines().any(|line| {
+            matches!(serde_json::from_str(line), Ok(Entry::Started { fingerprint: stored, .. }) if stored == fingerprint)
+        })
+    }
+
     /// Marks the journal as that of the search with this fingerprint. Fails if it has the results of another search.
     fn claim_for_search(&mut self, fingerprint: &str) -> Result<(), ExploreError> {
         if self.journal.fingerprint.as_deref() == Some(fingerprint) {

@@ -549,11 +549,7 @@ impl Subject {
             "invariants": {"failFast": false, "off": disabled},
             "tasks": Value::Array(tasks),
         });
-        let mut workflow = with_keys_set(self.settings.clone(), replaced_keys);
-        if let Some(alive_at_end) = self.settings.pointer("/invariants/aliveAtEnd") {
-            workflow["invariants"]["aliveAtEnd"] = alive_at_end.clone();
-        }
-        workflow
+        with_keys_set(self.settings.clone(), replaced_keys)
     }
 }
 

@@ -66,9 +66,6 @@ impl<'a> DeclaredOutage<'a> {
         if let Some(fault) = state.active_fault() {
             return Some(format!("the fault {fault:?} was active"));
         }
-        if invariants.accepts_violation_of(Invariant::WriteGap) && !invariants.alive_at_end {
-            return Some("the workflow does not require write-gap".into());
-        }
         if invariants.accepts_violation_of(Invariant::NoAlarm) && has_alarm(state) {
             return Some("etcd has an alarm, which the workflow accepts".into());
         }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::ClusterWatch;
+use crate::retired_keys::drop_retired_keys;
 
 /// What a fast cluster does differently, for reports.
 pub const FAST_MODE_SUMMARY: &str =
@@ -60,7 +61,14 @@ pub struct CasePlan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch: Option<ClusterWatch>,
     /// The workflow of this case, with imports, variables and matrix resolved. It can be read like a file and gives the same plan.
+    #[serde(deserialize_with = "without_retired_keys")]
     pub workflow: Value,
+}
+
+fn without_retired_keys<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    let mut workflow = Value::deserialize(deserializer)?;
+    drop_retired_keys(&mut workflow);
+    Ok(workflow)
 }
 
 impl CasePlan {

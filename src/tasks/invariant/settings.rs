@@ -21,9 +21,6 @@ pub struct Invariants {
     /// Invariants that must be violated at some time: the case fails if one of them holds.
     #[serde(default)]
     pub violated: Vec<Invariant>,
-    /// Check `alive-at-end` even though `write-gap` is off or expected to be violated.
-    #[serde(default)]
-    pub alive_at_end: bool,
 }
 
 impl Invariants {
@@ -33,7 +30,6 @@ impl Invariants {
             fail_fast: Some(false),
             off: Invariant::ALL.to_vec(),
             violated: Vec::new(),
-            alive_at_end: false,
         }
     }
 

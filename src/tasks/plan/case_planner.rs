@@ -18,7 +18,7 @@ use super::{
 };
 use crate::expect::KnownBad;
 use crate::fault::Fault;
-use crate::invariant::{Invariant, Invariants};
+use crate::invariant::Invariants;
 use crate::step::kubernetes_minor;
 use joinder_cluster::Topology;
 use joinder_cluster::kubeadm::version_rules::VersionError;
@@ -323,14 +323,6 @@ fn without_nulls(value: Value) -> Value {
 /// Reports each invariant that the workflow expects to be `violated`, but also switches `off`, so that it is never
 /// checked.
 fn check_violated_are_judged(invariants: &Invariants, findings: &mut Findings<'_>) {
-    if invariants.alive_at_end && invariants.accepts_violation_of(Invariant::AliveAtEnd) {
-        findings.report_with_help(
-            &KeyPath::default().key("invariants").key("aliveAtEnd"),
-            "`alive-at-end` is also in `off` or `violated`",
-            "remove one of the two",
-        );
-    }
-
     let path = KeyPath::default().key("invariants").key("violated");
     for (index, invariant) in invariants.violated.iter().enumerate() {
         if invariants.off.contains(invariant) {

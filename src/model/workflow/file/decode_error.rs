@@ -6,6 +6,7 @@ use serde::de::{self, Expected, Unexpected};
 use thiserror::Error;
 
 use super::{MapEntry, Position, Problem, YamlNode, closest_name};
+use crate::retired_keys::upgrade_step_for;
 
 /// Keys that are often not indented far enough, with the keys that they belong to.
 const PARENT_KEYS: [(&str, &str); 22] = [
@@ -108,6 +109,9 @@ impl DecodeError {
     }
 
     pub(super) fn for_unknown_key(key: &str, known: &[&'static str]) -> Self {
+        if let Some(upgrade_step) = upgrade_step_for(key) {
+            return Self::new(format!("the key `{key}` is retired")).with_help(upgrade_step);
+        }
         Self::new(format!("unknown key `{key}`")).with_help(advise_on_unknown_key(key, known))
     }
 

@@ -1,0 +1,3 @@
+version: 2
+invariants: {off: [write-gap], aliveAtEnd: true}
+tasks: [{name: init, init: {}}]
