@@ -215,9 +215,9 @@ fn classify_run_error(error: &RunError) -> Exit {
 
 fn classify_setup_error(error: &SetupError) -> Exit {
     match error {
-        SetupError::WrongUpgradeImage { .. } | SetupError::KubernetesProgramForEtcd { .. } => {
-            Exit::BadCommandLine
-        }
+        SetupError::WrongUpgradeImage { .. }
+        | SetupError::WrongImageForCase { .. }
+        | SetupError::KubernetesProgramForEtcd { .. } => Exit::BadCommandLine,
         SetupError::Pods(cause) => classify_pods_error(cause),
         SetupError::Artifacts(_)
         | SetupError::Cluster(_)

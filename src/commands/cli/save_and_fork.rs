@@ -126,8 +126,9 @@ pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResul
     // These two decide the firewall, unless the saved nodes bring their own.
     topology.spec.offline = ClusterFlags::from_env().offline.or(topology.spec.offline);
     if let Err(error) = set_pod_subnets(&mut topology) {
+        topology.spec.offline = Some(true);
         stderr::warn(format!(
-            "traffic to pods and Services may leave the fork's network: {error}"
+            "the fork is offline, because nothing else would keep traffic to its pods and Services in its network: {error}"
         ));
     }
     doctor::preflight(engine.as_ref(), &topology).await?;

@@ -6,7 +6,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::connect::connect_engine;
-use super::{CommandResult, EnvironmentError, Exit, Failure, stderr};
+use super::{CommandResult, EnvironmentError, Exit, Failure};
 use crate::runner::ConnectedEngine;
 use joinder_containers::engine::ContainerEngine;
 use joinder_system::signal::{CaughtSignal, SignalHandlers};
@@ -32,9 +32,10 @@ impl Signals {
             Ok(handlers) => {
                 listener.spawn(handlers.listen(stop.clone(), sender));
             }
-            Err(error) => stderr::warn(format!(
-                "cannot handle signals, so Ctrl-C will leave containers behind: {error}"
-            )),
+            // Ctrl-C would leave containers behind.
+            Err(error) => stop
+                .abort
+                .request(&EnvironmentError(format!("cannot handle signals: {error}"))),
         }
         Self {
             stop,

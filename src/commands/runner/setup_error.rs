@@ -50,6 +50,11 @@ pub(crate) enum SetupError {
         target: String,
     },
     #[error(
+        "the image {} has Kubernetes {}, so the case {case:?} would test another version; name another image, or select its version with --kubernetes",
+        image.name, image.kubernetes
+    )]
+    WrongImageForCase { image: Box<UsedImage>, case: String },
+    #[error(
         "{file} has the fault slowNetwork, which nodes cannot use here: {reason}\nhint: run `sudo modprobe sch_netem` on the engine's machine, or use `bandwidth`. The module may be in the package linux-modules-extra-$(uname -r) on Ubuntu, or kernel-modules-extra on Fedora and RHEL"
     )]
     NoNetem { file: String, reason: String },

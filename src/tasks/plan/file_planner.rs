@@ -461,19 +461,29 @@ impl MatrixPlanner<'_> {
         };
         let mut plan = plan_case(&root, inputs, case_problems)?;
         plan.line_warnings.extend_from_slice(&self.warnings);
-        self.warn_if_nodes_ignore_version(&mut plan);
+        case_problems.extend(self.check_version_reaches_nodes(&plan));
         Ok(plan)
     }
 
-    fn warn_if_nodes_ignore_version(&self, plan: &mut Plan) {
+    /// A version from the command line or the matrix would be reported as tested.
+    fn check_version_reaches_nodes(&self, plan: &Plan) -> Option<Problem> {
+        let is_asked_for = self.var_overrides.contains_key(VERSION_VAR)
+            || plan
+                .matrix_values
+                .iter()
+                .any(|(axis, _)| axis == VERSION_VAR);
         let upgrades = plan
             .all_tasks()
             .any(|task| matches!(task.step, Step::Upgrade(_) | Step::Capi(_)));
-        if self.variable_use.reads_version_only_in_tasks() && plan.creates_nodes() && !upgrades {
-            plan.topology.warnings.push(format!(
-                "only tasks read the variable `{VERSION_VAR}`, so the nodes do not get that version; use it in `cluster.kubernetes` too"
-            ));
-        }
+        let is_ignored =
+            self.variable_use.reads_version_only_in_tasks() && plan.creates_nodes() && !upgrades;
+
+        (is_asked_for && is_ignored).then(|| {
+            Problem::without_position(format!(
+                "only tasks read the variable `{VERSION_VAR}`, so the nodes would not get that version"
+            ))
+            .with_help("use it in `cluster.kubernetes` too")
+        })
     }
 
     /// Decides whether the version of Kubernetes comes from the workflow or from the file of `--config`. The file

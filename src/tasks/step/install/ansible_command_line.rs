@@ -46,9 +46,10 @@ pub(super) fn check_command_line(installer: &Cmd, path: &KeyPath, findings: &mut
 
 fn check_launcher(launcher: &[String], path: &KeyPath, findings: &mut Findings<'_>) {
     if replaces_plugin(launcher) {
-        findings.warn(
+        findings.report_with_help(
             path,
-            "this replaces the plugin that keeps Ansible on the test nodes; set ANSIBLE_VARS_PLUGINS in the workflow's `env`",
+            "this replaces the plugin that keeps Ansible on the test nodes",
+            "set ANSIBLE_VARS_PLUGINS in the workflow's `env`",
         );
     }
 
