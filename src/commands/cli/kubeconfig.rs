@@ -30,6 +30,9 @@ const LOCK_INTERVAL: Duration = Duration::from_millis(100);
 /// A kubeconfig has credentials, so only its owner may read it.
 const FILE_MODE: u32 = 0o600;
 
+/// The name of the extension that marks a cluster entry as joinder's. kubectl keeps extensions.
+const OWNER_EXTENSION: &str = "joinder";
+
 /// A list of named entries in a kubeconfig, as in `clusters: [{name: NAME, cluster: BODY}]`.
 struct EntryList {
     key: &'static str,
@@ -81,20 +84,65 @@ async fn read_admin_config(cluster_name: &str, server: ServerAddress) -> anyhow:
 }
 
 /// Removes the cluster, user and context named `context_name` from `file`, or by default from all kubeconfig files that kubectl
-/// reads.
+/// reads. Entries that joinder has not written stay, such as those of a cluster of kind.
 pub(super) async fn remove_entries(context_name: &str, file: Option<&Path>) -> anyhow::Result<()> {
     // Without HOME there is no file to change.
     let Ok(paths) = given_or_default_files(file) else {
         return Ok(());
     };
 
-    for path in paths.iter().filter(|path| path.is_file()) {
-        // This is checked without the lock: usually nothing has to change, and the user may not be allowed to lock.
-        if file_contains(path, context_name) {
+    // This is checked without the lock: usually nothing has to change, and the user may not be allowed to lock.
+    let mut owners = Vec::new();
+    for path in &paths {
+        if path.is_file() && file_contains(path, context_name) {
+            owners.push((path, find_owner(&read_config(path)?, context_name)));
+        }
+    }
+    if !owners.iter().any(|(_path, owner)| *owner == Owner::Joinder) {
+        return Ok(());
+    }
+
+    // A file without the entries may still name them as its current context.
+    for (path, owner) in owners {
+        if owner != Owner::Other {
             edit_file(path, |config| Ok(without_entries(config, context_name))).await?;
         }
     }
     Ok(())
+}
+
+/// Who has written the entries of one name in a kubeconfig.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Owner {
+    Nobody,
+    Joinder,
+    Other,
+}
+
+fn find_owner(config: &Value, name: &str) -> Owner {
+    let mut lists = [CLUSTERS, USERS, CONTEXTS].into_iter();
+    if lists.all(|list| find_body(config, &list, name).is_none()) {
+        return Owner::Nobody;
+    }
+
+    let cluster = find_body(config, &CLUSTERS, name).unwrap_or(&Value::Null);
+    let mut extensions = cluster["extensions"].as_array().into_iter().flatten();
+    let is_marked = extensions.any(|extension| extension["name"] == OWNER_EXTENSION);
+    // The entries of clusters from joinder 0.7.0 have no mark.
+    let server = cluster["server"].as_str().unwrap_or_default();
+    let is_local_joinder = name.starts_with("joinder-") && server.starts_with("https://127.0.0.1:");
+
+    if is_marked || is_local_joinder {
+        Owner::Joinder
+    } else {
+        Owner::Other
+    }
+}
+
+fn find_body<'a>(config: &'a Value, list: &EntryList, name: &str) -> Option<&'a Value> {
+    let mut entries = config[list.key].as_array()?.iter();
+    let entry = entries.find(|entry| entry["name"] == name)?;
+    Some(&entry[list.body_key])
 }
 
 fn file_contains(path: &Path, text: &str) -> bool {
@@ -253,9 +301,21 @@ fn parse_config(text: &str) -> anyhow::Result<Value> {
 }
 
 /// Copies the one cluster, user and context of kubeadm's `admin_config` into the user's `config`, all three renamed to `name`,
-/// and makes that context the current one.
+/// and makes that context the current one. Fails if another program has entries of that name for another cluster.
 fn merge(mut config: Value, admin_config: &Value, name: &str) -> anyhow::Result<Value> {
-    let cluster = body_of_only_entry(admin_config, &CLUSTERS)?;
+    const CA_KEY: &str = "certificate-authority-data";
+
+    let mut cluster = body_of_only_entry(admin_config, &CLUSTERS)?;
+    let is_same_cluster = find_body(&config, &CLUSTERS, name)
+        .is_some_and(|existing| existing[CA_KEY] == cluster[CA_KEY]);
+    if find_owner(&config, name) == Owner::Other && !is_same_cluster {
+        bail!(
+            "it has entries named {name} that joinder has not written; remove them, or name another file with --kubeconfig"
+        );
+    }
+
+    cluster["extensions"] =
+        json!([{"name": OWNER_EXTENSION, "extension": {"provider": "joinder"}}]);
     put_entry(&mut config, &CLUSTERS, name, &cluster)?;
 
     let user = body_of_only_entry(admin_config, &USERS)?;
@@ -410,6 +470,40 @@ mod tests {
             None,
             "another cluster's entries stay"
         );
+    }
+
+    #[tokio::test]
+    async fn entries_of_another_program_are_neither_replaced_nor_removed() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = dir.path().join("config");
+        let admin_config = parse_config(KUBEADM).expect("read");
+
+        for (name, server, is_own) in [
+            ("kind-kind", "https://127.0.0.1:1", false),
+            ("joinder-prod", "https://api.example:6443", false),
+            ("joinder-a", "https://127.0.0.1:1", true),
+        ] {
+            let config = json!({
+                "current-context": name,
+                "clusters": [{"name": name, "cluster": {"server": server}}],
+                "users": [{"name": name, "user": {"token": "made-up"}}],
+                "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
+            });
+            fs::write(&path, config.to_string()).expect("written");
+
+            remove_entries(name, Some(&path)).await.expect("no error");
+
+            let original = config.to_string();
+            assert_eq!(read(&path) != original, is_own, "{name}");
+            assert_eq!(merge(config, &admin_config, name).is_ok(), is_own, "{name}");
+        }
+
+        let own = merge(json!({}), &admin_config, "kind-kind").expect("merged");
+        write_config(&path, &own).expect("written");
+        remove_entries("kind-kind", Some(&path))
+            .await
+            .expect("removed");
+        assert!(!read(&path).contains("kind-kind"));
     }
 
     #[test]
