@@ -170,6 +170,8 @@ fn the_variable_for_offline_reaches_pods_unless_it_says_no() {
 #[test]
 fn an_option_that_cannot_have_its_effect_says_so() {
     let dir = project_with_script("true");
+    let workflow = "{version: 2, tasks: [{name: a, cmd: 'true'}]}";
+    fs::write(dir.path().join("no-nodes.yaml"), workflow).unwrap();
     for (arguments, code, message) in [
         (
             "join/serial --volume data:relative",
@@ -183,15 +185,31 @@ fn an_option_that_cannot_have_its_effect_says_so() {
         ),
         (
             "join/serial --kubernetes v1.37 --image node",
-            0,
-            "--kubernetes changes nothing",
+            2,
+            "no selected case would use --kubernetes",
         ),
         (
             "lifecycle/upgrade --kubelet /bin/true",
             0,
             "not that of --kubelet",
         ),
-        ("a.yaml --kubeadm /bin/true", 0, "--kubeadm changes nothing"),
+        (
+            "a.yaml --kubeadm /bin/true",
+            2,
+            "no selected case would use --kubeadm",
+        ),
+        (
+            "a.yaml --image node",
+            2,
+            "no selected case would use --image",
+        ),
+        ("no-nodes.yaml --etcd /bin/true", 2, "it creates no nodes"),
+        (
+            "a.yaml join/serial --kubeadm /bin/true",
+            0,
+            "--kubeadm changes nothing in a.yaml",
+        ),
+        ("a.yaml --fast", 0, "--fast changes nothing"),
     ] {
         let output = joinder_in(&dir, &format!("run {arguments} --dry-run"));
 

@@ -20,6 +20,7 @@ mod output_safety;
 mod own_files;
 mod patch_versions;
 mod pods;
+mod rerun;
 mod results;
 mod support;
 mod version_labels;

@@ -307,7 +307,7 @@ pub(super) struct RoundArgs {
     /// Seed for random choices; round R uses SEED + R - 1 [default: random, printed with the command that repeats the run]
     #[arg(long, allow_negative_numbers = true, value_parser = parse_seed)]
     pub(super) seed: Option<u64>,
-    /// Run the failed, inconclusive and stopped cases of an earlier run again, with the same seeds; DIR is that run's artifacts directory
+    /// Run the failed, inconclusive and stopped cases of an earlier run again, with the same seeds and cluster options; DIR is that run's artifacts directory
     #[arg(long, value_name = "DIR", conflicts_with_all = ["files", "cases", "partition", "seed", "on"])]
     pub(super) rerun_failed: Option<PathBuf>,
 }

@@ -1,91 +1,136 @@
-//! Warnings about flags of `joinder run` that do less than the user may expect.
+//! Flags of `joinder run` that a workflow ignores.
 
 use std::collections::BTreeSet;
 
 use super::args::RunArgs;
-use super::stderr;
-use crate::runner::is_kinder_workflow;
+use super::{UsageError, stderr};
+use crate::runner::{ClusterOptions, is_kinder_workflow};
 use joinder_tasks::plan::{Plan, Step};
+
+/// A run without these only takes longer.
+const SHORTCUT_FLAGS: [&str; 2] = ["--fast", "--fast-upgrades"];
+
+/// The options that have an effect on a case.
+pub(super) struct UsedOptions {
+    pub(super) options: ClusterOptions,
+    /// Why the others have none.
+    reason: &'static str,
+}
+
+impl UsedOptions {
+    pub(super) fn of(plan: &Plan, all: &ClusterOptions) -> Self {
+        let mut options = all.clone();
+        let reason = if is_kinder_workflow(plan) {
+            remove_options_for_nodes(&mut options);
+            remove_options_for_kubernetes(&mut options);
+            options.ip_family = None;
+            options.etcd_on = None;
+            options.etcd_version = None;
+            "it is in kinder's language, and only runs commands"
+        } else if !plan.creates_nodes() {
+            // The other options may still reach its commands, through templates.
+            remove_options_for_nodes(&mut options);
+            "it creates no nodes"
+        } else if plan.topology.is_etcd_only() {
+            remove_options_for_kubernetes(&mut options);
+            "its cluster is etcd alone"
+        } else {
+            if options.image.is_some() && options.config.is_none() && !installs_release(plan) {
+                options.kubernetes = None;
+            }
+            "--image has its own version"
+        };
+        Self { options, reason }
+    }
+
+    fn has_flag(&self, name: &str) -> bool {
+        given_flags(&self.options).any(|given| given == name)
+    }
+}
+
+fn remove_options_for_nodes(options: &mut ClusterOptions) {
+    *options = ClusterOptions {
+        config: None,
+        ..options.without_own_build()
+    };
+}
+
+fn remove_options_for_kubernetes(options: &mut ClusterOptions) {
+    options.config = None;
+    options.endpoint = None;
+    options.kubernetes = None;
+    options.volume.clear();
+    options.fast = false;
+    options.fast_upgrades = false;
+}
+
+fn given_flags(options: &ClusterOptions) -> impl Iterator<Item = &'static str> + use<> {
+    let flags = options.flags().into_iter();
+    flags.filter_map(|flag| flag.is_given().then_some(flag.name))
+}
+
+fn installs_release(plan: &Plan) -> bool {
+    plan.all_tasks()
+        .any(|task| matches!(&task.step, Step::Upgrade(upgrade) if upgrade.installs_release()))
+}
+
+/// Refuses a flag of the command line, `given`, that all `plans` ignore, because their pass would say nothing about it.
+/// `options` also has the flags that a rerun takes from its record.
+pub(super) fn check_flags_have_effect(
+    given: &ClusterOptions,
+    options: &ClusterOptions,
+    plans: &[&Plan],
+) -> Result<(), UsageError> {
+    let Some(first_plan) = plans.first() else {
+        return Ok(());
+    };
+
+    for name in given_flags(given).filter(|name| !SHORTCUT_FLAGS.contains(name)) {
+        let uses_flag = |plan: &&Plan| UsedOptions::of(plan, options).has_flag(name);
+        if !plans.iter().any(uses_flag) {
+            return Err(UsageError(format!(
+                "no selected case would use {name}; leave it out, or run another workflow\nhint: it changes nothing in {}: {}",
+                first_plan.file,
+                UsedOptions::of(first_plan, options).reason
+            )));
+        }
+    }
+    Ok(())
+}
 
 /// Warns, once for each file, about flags that its workflow ignores.
 pub(super) fn warn_of_flags_without_effect(args: &RunArgs, plans: &[&Plan]) {
+    let options = args.cluster_options();
+
     let mut seen_files = BTreeSet::new();
     for plan in plans {
-        let is_new_file = seen_files.insert(&plan.file);
+        let file = &plan.file;
+        let is_new_file = seen_files.insert(file);
         if !is_new_file {
             continue;
         }
 
-        if is_kinder_workflow(plan) {
-            warn_of_flags_ignored_by_kinder_workflow(args, &plan.file);
-        } else if plan.topology.is_etcd_only() {
-            let ignored = [
-                "--config",
-                "--endpoint",
-                "--fast",
-                "--fast-upgrades",
-                "--kubernetes",
-                "--volume",
-            ];
-            warn_if_given(args, &ignored, &plan.file, "its cluster is etcd alone");
-        } else if plan
-            .all_tasks()
-            .any(|task| matches!(&task.step, Step::Upgrade(upgrade) if upgrade.installs_release()))
-        {
-            warn_of_programs_replaced_by_upgrade(args, &plan.file);
-        } else if args.cluster.shared.image.is_some() && args.cluster.shared.config.is_none() {
-            warn_if_given(
-                args,
-                &["--kubernetes"],
-                &plan.file,
-                "--image has its own version",
-            );
+        let used = UsedOptions::of(plan, &options);
+        for name in given_flags(&options).filter(|name| !used.has_flag(name)) {
+            stderr::warn(format!("{name} changes nothing in {file}: {}", used.reason));
+        }
+        if is_kinder_workflow(plan) && args.placement.asks_for_jobs() {
+            stderr::warn(format!(
+                "{file} runs one round at a time in spite of --jobs: it is in kinder's language, and names its clusters itself"
+            ));
+        }
+        if installs_release(plan) {
+            warn_of_programs_replaced_by_upgrade(&options, file);
         }
     }
 }
 
-fn warn_of_programs_replaced_by_upgrade(args: &RunArgs, file: &str) {
+fn warn_of_programs_replaced_by_upgrade(options: &ClusterOptions, file: &str) {
     // Whether kubeadm stays depends on its version, which the step finds out.
-    let programs = args.cluster.shared.replaced_programs();
+    let programs = options.replaced_programs();
     for (name, _path) in programs.filter(|(name, _path)| *name != "kubeadm") {
         stderr::warn(format!(
             "the upgrade in {file} installs the {name} of its node image, not that of --{name}; name your own image with --upgrade-image"
         ));
-    }
-}
-
-fn warn_of_flags_ignored_by_kinder_workflow(args: &RunArgs, file: &str) {
-    if args.placement.asks_for_jobs() {
-        stderr::warn(format!(
-            "{file} runs one round at a time in spite of --jobs: it is in kinder's language, and names its clusters itself"
-        ));
-    }
-
-    let ignored = [
-        "--config",
-        "--endpoint",
-        "--ip-family",
-        "--etcd-on",
-        "--image",
-        "--upgrade-image",
-        "--kubeadm",
-        "--kubelet",
-        "--etcd",
-        "--fast",
-        "--fast-upgrades",
-        "--kubernetes",
-        "--volume",
-    ];
-    let reason = "it is in kinder's language, and only runs commands";
-    warn_if_given(args, &ignored, file, reason);
-}
-
-/// Warns of each of `ignored_flags` that is on the command line. `reason` says why the workflow `file` ignores them.
-fn warn_if_given(args: &RunArgs, ignored_flags: &[&str], file: &str, reason: &str) {
-    for flag in args.cluster_options().flags() {
-        let name = flag.name;
-        if flag.is_given() && ignored_flags.contains(&name) {
-            stderr::warn(format!("{name} changes nothing in {file}: {reason}"));
-        }
     }
 }

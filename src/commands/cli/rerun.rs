@@ -1,10 +1,12 @@
 //! `--rerun-failed`: finds the failed cases of an earlier run, and plans them again.
 
+mod recorded_flags;
+mod shell_words;
+
 use std::path::Path;
 
 use anyhow::anyhow;
 
-use super::args::RunArgs;
 use super::{Exit, Failure, stderr};
 use crate::runner::{self, FailedCase, FailedCases, SeededCase, find_example, load_workflows};
 use joinder_model::text::make_printable;
@@ -12,8 +14,7 @@ use joinder_model::workflow::CaseFilter;
 use joinder_system::secret::{MASK, mask};
 use joinder_tasks::plan::{Plan, PlanOptions};
 
-/// The one flag that is taken over from the earlier run, because it protects the user's network.
-const OFFLINE_FLAG: &str = "--offline";
+pub(super) use recorded_flags::add_recorded_flags;
 
 /// For `--rerun-failed`: plans the `failed_cases` of the earlier run in `dir` again from their workflow files, with their
 /// seeds. `plan_options` are those of this command line.
@@ -21,13 +22,7 @@ pub(super) fn plan_failed_cases(
     failed_cases: &[FailedCase],
     dir: &Path,
     plan_options: &PlanOptions,
-    args: &RunArgs,
 ) -> Result<Vec<SeededCase>, Failure> {
-    // All cases of a run have the same flags, so the first one is enough.
-    if let Some(case) = failed_cases.first() {
-        warn_of_missing_flags(case, args);
-    }
-
     let mut cases = Vec::new();
     for (index, case) in failed_cases.iter().enumerate() {
         // Secrets are masked in the record, so cases that differ only in a secret look the same. Planning the first of
@@ -62,35 +57,6 @@ fn is_planned_with_earlier_case(case: &FailedCase, earlier_cases: &[FailedCase])
         && earlier_cases
             .iter()
             .any(|earlier| looks_the_same(earlier, case))
-}
-
-/// Warns if the earlier run's command had flags that change the nodes, such as `--image`, and this command lacks them.
-fn warn_of_missing_flags(case: &FailedCase, args: &RunArgs) {
-    let mut missing = Vec::new();
-    for flag in args.cluster_options().flags() {
-        if !flag.is_given() && flag.name != OFFLINE_FLAG && had_flag(case, flag.name) {
-            missing.push(flag.name);
-        }
-    }
-    if missing.is_empty() {
-        return;
-    }
-
-    missing.sort_unstable();
-    stderr::warn(format!(
-        "that run used {}, this one does not, so that failures may not occur again. Its command was\n  {}",
-        missing.join(" and "),
-        make_printable(&case.repeat_command)
-    ));
-}
-
-pub(super) fn was_offline(run: &FailedCases) -> bool {
-    run.cases.iter().any(|case| had_flag(case, OFFLINE_FLAG))
-}
-
-/// The record has the flags only as part of the command that repeats a case.
-fn had_flag(case: &FailedCase, flag: &str) -> bool {
-    case.repeat_command.split(' ').any(|word| word == flag)
 }
 
 fn has_masked_matrix_value(case: &FailedCase) -> bool {

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::args::{RunArgs, inconclusive_policy};
 use super::frontend::CliFrontend;
-use super::ignored_flags::warn_of_flags_without_effect;
+use super::ignored_flags::{UsedOptions, check_flags_have_effect, warn_of_flags_without_effect};
 use super::kinder::workflow_output::{self, KinderConsole};
 use super::placement::{JobCount, Placement, avoid_subnets_of, files_needed_by};
 use super::planned_addresses::{all_networks_if_subnet_is_taken, print_config_changes};
@@ -54,7 +54,15 @@ pub(super) enum OutputStyle {
 
 /// Runs `joinder run`: plans the selected cases of the workflows, and then lists them (`--list`), describes them (`--dry-run`),
 /// or runs them.
-pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
+pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
+    let rerun_dir = given.rounds.rerun_failed.as_deref();
+    let earlier_run = rerun_dir.map(rerun::read_failed_cases).transpose()?;
+    let args_of_rerun = earlier_run
+        .as_ref()
+        .map(|run| rerun::add_recorded_flags(given, run))
+        .transpose()?;
+    let args = args_of_rerun.as_ref().unwrap_or(given);
+
     set_patience_factor(args.cluster.shared.patience);
     let placement = args.placement.resolve()?;
     check_flags_suit_jobs_and_pods(args)?;
@@ -62,16 +70,8 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         args.vars.refuse_version_variable("--kubernetes")?;
     }
 
-    let rerun_dir = args.rounds.rerun_failed.as_deref();
-    let earlier_run = rerun_dir.map(rerun::read_failed_cases).transpose()?;
     let identity = identify_run(args, &placement)?;
-    let mut options = run_options(
-        args,
-        style,
-        &identity.run_id,
-        &placement,
-        earlier_run.as_ref(),
-    )?;
+    let mut options = run_options(args, style, &identity.run_id, &placement)?;
 
     let cases = plan_cases(
         args,
@@ -98,6 +98,12 @@ pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
         return Ok(Exit::Passed);
     }
 
+    // The cases of other parts count too.
+    check_flags_have_effect(
+        &given.cluster_options(),
+        &options.cluster,
+        &plans_of(&cases),
+    )?;
     warn_of_flags_without_effect(args, &plans);
     if options.cluster.enforcement.is_on() {
         check_each_plan_has_cluster(&plans)?;
@@ -321,11 +327,8 @@ fn run_options(
     style: OutputStyle,
     run_id: &str,
     placement: &Placement,
-    earlier_run: Option<&FailedCases>,
 ) -> Result<RunOptions, LoadError> {
-    let mut cluster = args.cluster_options();
-    cluster.connectivity.offline |=
-        !cluster.connectivity.online && earlier_run.is_some_and(rerun::was_offline);
+    let cluster = args.cluster_options();
 
     let mut options = RunOptions {
         plan_options: PlanOptions {
@@ -409,7 +412,7 @@ fn load_cases(
     if let Some(dir) = &args.rounds.rerun_failed
         && let Some(earlier_run) = earlier_run
     {
-        return rerun::plan_failed_cases(&earlier_run.cases, dir, plan_options, args);
+        return rerun::plan_failed_cases(&earlier_run.cases, dir, plan_options);
     }
 
     let plans = load_selected_cases(&args.files, plan_options, &args.select)?;
@@ -739,7 +742,7 @@ fn describe_case(options: &RunOptions, case: &ScheduledCase) -> RunSpec {
         vars: options.plan_options.vars.clone(),
         matrix_values: plan.matrix_values.clone(),
         seed: needs_seed.then_some(case.seed),
-        cluster: options.cluster.clone(),
+        cluster: UsedOptions::of(plan, &options.cluster).options,
     }
 }
 
