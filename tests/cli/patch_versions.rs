@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Output;
 
 use serde_json::json;
 use tempfile::TempDir;
@@ -13,8 +14,8 @@ use crate::support::{assert_exit_code, command, stderr_of, stdout_of};
 const COMMAND: &str = "v1.37 --against v1.35";
 const FOLDER: &str = "_artifacts/qualify-v1.37.3";
 
-/// All that a dry run in `dir` prints. The release server has patch releases that are newer than kind's images, or no labels at all.
-fn plan(dir: &TempDir, arguments: &str, has_labels: bool) -> String {
+/// The release server has patch releases that are newer than kind's images, or no labels at all.
+fn dry_run(dir: &TempDir, arguments: &str, has_labels: bool) -> Output {
     let labels = dir.path().join("server/release");
     fs::create_dir_all(&labels).expect("created");
     if has_labels {
@@ -22,13 +23,18 @@ fn plan(dir: &TempDir, arguments: &str, has_labels: bool) -> String {
         fs::write(labels.join("stable-1.35.txt"), "v1.35.13\n").expect("written");
     }
 
-    let output = command(&["qualify", "--dry-run"])
+    command(&["qualify", "--dry-run"])
         .args(arguments.split(' '))
         .env("JOINDER_RELEASES", dir.path().join("server"))
         .env_remove("JOINDER_OFFLINE")
         .current_dir(dir)
         .output()
-        .expect("joinder starts");
+        .expect("joinder starts")
+}
+
+/// All that a dry run in `dir` prints.
+fn plan(dir: &TempDir, arguments: &str, has_labels: bool) -> String {
+    let output = dry_run(dir, arguments, has_labels);
     assert_exit_code(&output, 0);
     stdout_of(&output) + &stderr_of(&output)
 }
@@ -82,15 +88,21 @@ fn a_patch_release_is_compared_with_the_one_before_it() {
 }
 
 #[test]
-fn a_comparison_with_a_later_patch_release_gets_a_warning() {
+fn a_later_patch_release_is_only_compared_with_if_it_is_named() {
     let dir = tempfile::tempdir().expect("a directory");
 
     for new in ["v1.37.0", "v1.37.0-rc.1"] {
-        let plan = plan(&dir, &format!("{new} --against v1.37"), true);
+        let output = dry_run(&dir, &format!("{new} --against v1.37"), true);
 
+        assert_exit_code(&output, 2);
         assert_contains(
-            &plan,
-            "warning: --against v1.37 means v1.37.5, which is newer",
+            &stderr_of(&output),
+            "--against v1.37 means v1.37.5, which is newer",
+        );
+        assert_compares(
+            &plan(&dir, &format!("{new} --against v1.37.5"), true),
+            new,
+            "v1.37.5",
         );
     }
 }
@@ -160,7 +172,7 @@ fn a_qualification_against_another_version_is_not_continued() {
 
 #[test]
 fn an_own_image_and_the_release_each_keep_their_version() {
-    for own_version in ["v1.37.0", "v1.37.4-rc.0.5+abcdef"] {
+    for (own_version, against) in [("v1.37.0", "v1.37.3"), ("v1.37.4-rc.0.5+abcdef", "v1.37")] {
         let dir = qualification(&[own_version, "v1.37.3"], |round| {
             round["workflow"] = json!("join/parallel");
             round["case"] = json!("");
@@ -169,9 +181,9 @@ fn an_own_image_and_the_release_each_keep_their_version() {
             }
         });
 
-        let arguments = "v1.37 --image my/node:fix --against v1.37 --artifacts .";
+        let arguments = format!("v1.37 --image my/node:fix --against {against} --artifacts .");
 
-        assert_compares(&plan(&dir, arguments, true), own_version, "v1.37.3");
+        assert_compares(&plan(&dir, &arguments, true), own_version, "v1.37.3");
     }
 }
 

@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use semver::Version;
 
-use super::arg_parsers::{Partition, parse_duration, parse_version};
+use super::arg_parsers::{parse_duration, parse_version};
 use super::args::{CountAs, inconclusive_policy};
 use super::placement::{Placement, PlacementArgs, is_stream};
 use super::qualify_kubeadm::QuickArgs;
@@ -25,7 +25,7 @@ kubeadm installs. If you call it again, it continues where it stopped. docs/guid
 
 --image, --kubeadm, --kubelet and --etcd name the build in question. The other options for clusters apply to both sides.
 
-Exit codes: 0 no new problem in the tests that have run, 100 a new problem, damage, or a change that is not accepted, 102 no test has finished, a test is inconclusive, a failure \
+Exit codes: 0 no new problem, 100 a new problem, damage, or a change that is not accepted, 102 the budget has ended first, a test is inconclusive, a failure \
 is unexplained in both versions or not compared yet, a ledger is damaged, the comparison of kubeadm is missing or incomplete, or with --merge a part is missing.
 
 Examples:
@@ -60,16 +60,13 @@ pub(super) struct QualifyArgs {
     /// Start no more tests after this time, which includes pulling and building images [default: run all tests]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(super) budget: Option<DurationSpec>,
-    /// Run only this part of the tests, as in 2/6, chosen by position; --part balances the parts
-    #[arg(long, value_name = "PART/PARTS", conflicts_with = "part", hide = true)]
-    partition: Option<Partition>,
     /// Folder for the page, the ledger and the logs [default: ./_artifacts/qualify-VERSION, or qualify-VERSION-custom with your own build]
     #[arg(long, value_name = "DIR")]
     pub(super) artifacts: Option<PathBuf>,
     /// Run nothing, and print the page of these ledgers, which other machines have written
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["partition", "part", "on", "artifacts", "dry_run", "list"])]
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["part", "on", "artifacts", "dry_run", "list"])]
     pub(super) merge: Vec<PathBuf>,
-    /// What an inconclusive or incomplete comparison counts as [default: exit code 102, but 0 if the budget has only kept tests from starting]
+    /// What an inconclusive or incomplete comparison counts as [default: exit code 102]
     #[arg(long, value_name = "RESULT")]
     inconclusive: Option<CountAs>,
     /// Print what would be compared and which tests have a result, and touch nothing
@@ -126,9 +123,6 @@ impl QualifyArgs {
     /// Of the processes that share the tests, only the first compares kubeadm without a cluster.
     pub(super) fn is_first_part(&self, placement: &Placement) -> bool {
         placement.part().is_none_or(|part| part.number() == 1)
-            && self
-                .partition
-                .is_none_or(|partition| !partition.select(vec![()]).is_empty())
     }
 
     /// Each test reads these files again, in a process of its own.
@@ -170,19 +164,13 @@ impl QualifyArgs {
 
         let mut tests = qualify::load_tests(versions, &self.cluster, &durations)?;
 
-        let is_work_divided = !matches!(role, Placement::Here)
-            || self.partition.is_some()
-            || self.placement.asks_for_jobs();
+        let is_work_divided = !matches!(role, Placement::Here) || self.placement.asks_for_jobs();
         if is_work_divided {
             // A test that compares durations needs a machine to itself. It is repeated less often, so that the others
             // wait less.
             qualify::limit_timed_rounds(&mut tests);
         }
-        // `--partition` selects tests by their position in the list.
-        if let Some(partition) = self.partition {
-            tests = partition.select(tests);
-        }
-        // `--part` and pods select them by their durations, so that all shares take about equally long.
+        // `--part` and pods select tests by their durations, so that all shares take about equally long.
         if let Some(part) = role.part() {
             tests = qualify::select_part(&tests, part);
         }

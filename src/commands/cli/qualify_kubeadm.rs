@@ -21,9 +21,8 @@ use crate::split::Durations;
 
 const DEFAULT_ACCEPTED_FILE: &str = "kubeadm-changes.diff";
 /// The flags that divide a qualification.
-const SHARING_FLAGS: [&str; 9] = [
+const SHARING_FLAGS: [&str; 8] = [
     "merge",
-    "partition",
     "part",
     "on",
     "parts",

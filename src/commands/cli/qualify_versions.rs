@@ -8,7 +8,7 @@ use super::arg_parsers::parse_version;
 use super::patch_release::{PatchSource, SideVersion, parse_exact};
 use super::placement::Placement;
 use super::qualify_args::QualifyArgs;
-use super::{Failure, stderr};
+use super::{Failure, UsageError};
 use crate::qualify::{
     Comparison, ComparisonFolder, VersionPair, has_tests_to_run, shows_full_qualification,
 };
@@ -69,10 +69,11 @@ impl<'a> VersionChooser<'a> {
         let old = old_side.choose(old_source).await?;
         let old_is_chosen = parse_exact(self.old).is_err();
         if old > new && old.minor == new.minor && old_is_chosen {
-            stderr::warn(format!(
-                "--against {} means v{old}, which is newer than v{new}, so its fixes will show as new problems; for an older release, name its exact version",
+            let message = format!(
+                "--against {} means v{old}, which is newer than v{new}, so its fixes would show as new problems; name the exact version to compare with",
                 self.old
-            ));
+            );
+            return Err(UsageError(message).into());
         }
         Ok([new, old])
     }

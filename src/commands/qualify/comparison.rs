@@ -24,8 +24,8 @@ pub(crate) struct Comparison {
     ledger: LedgerContents,
     /// The tests, by name, whose process has ended without a line in the ledger.
     attempts_without_result: BTreeSet<(String, Side)>,
-    /// Whether the ledgers are those of several parts. A missing result may then be lost, so no budget excuses it.
-    is_merged: bool,
+    /// Whether the ledgers are those of several parts. A missing result may then be lost.
+    pub(super) is_merged: bool,
     /// Whether merged ledgers have several builds under one name, so that the one in question is not known.
     pub(super) mixes_builds: bool,
     /// What the two builds of kubeadm write.

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use super::candidate::Side;
 use super::comparison::Comparison;
 use super::kubeadm_diff::DiffReport;
+use super::next_round::has_tests_to_run;
 use super::page_limits::Limits;
 use super::performance::Performance;
 use super::results::{RoundFailure, find_loss};
@@ -40,8 +41,13 @@ impl Page {
 
         let headline = writer.headline(&writer.new_name, &writer.old_name);
         let limits = Limits::new(comparison);
+        let open_work = writer.describe_open_work();
+        let mut conclusions = comparison.conclusions();
+        if !open_work.is_empty() {
+            conclusions.push(Conclusion::NotAttempted);
+        }
         let remarks = [
-            writer.describe_open_work(),
+            open_work,
             writer.describe_reach(),
             limits.warn_of_new_losses(),
         ]
@@ -66,7 +72,7 @@ impl Page {
         Self {
             markdown,
             headline: writer.headline(&new, &old) + &remarks,
-            conclusions: comparison.conclusions(),
+            conclusions,
         }
     }
 }
@@ -262,6 +268,9 @@ impl<'a> PageWriter<'a> {
             format!("{without_old_round} of {total} tests have not run with the old version")
         } else if comparison.kubeadm.conclusion() == Conclusion::NotAttempted {
             format!("all {total} tests have a result, but kubeadm was not compared")
+        } else if !comparison.is_merged && has_tests_to_run(comparison) {
+            // Parts repeat the timed test less often than one machine does.
+            format!("all {total} tests have a result, but some have yet to be repeated")
         } else {
             return String::new();
         };

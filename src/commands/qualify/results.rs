@@ -56,7 +56,7 @@ impl<'a> TestResults<'a> {
         self.passed + failed.count()
     }
 
-    /// For a test that has neither passed nor failed: a budget excuses it only if it was never attempted.
+    /// For a test that has neither passed nor failed.
     pub(super) fn conclude_without_result(&self) -> Conclusion {
         if self.inconclusive == 0 {
             Conclusion::NotAttempted

@@ -9,7 +9,7 @@ pub(crate) enum Conclusion {
     Known,
     /// It is not required of these versions, or of this part of the work.
     NotApplicable,
-    /// It was never attempted, and the budget excuses that.
+    /// It was never attempted, as when the budget has ended.
     NotAttempted,
     /// Something could not be removed.
     Leftovers,
@@ -58,9 +58,9 @@ pub(crate) fn decide_exit_code(
                 ResultCode::Failed
             }
             // `--inconclusive pass` is not meant for work that has broken off.
-            (Passed | Known | NotApplicable | NotAttempted, _)
-            | (Inconclusive | Missing, CountAsPassed) => ResultCode::Passed,
-            (Inconclusive | Missing | Unfinished, _) => ResultCode::Inconclusive,
+            (Passed | Known | NotApplicable, _)
+            | (NotAttempted | Inconclusive | Missing, CountAsPassed) => ResultCode::Passed,
+            (NotAttempted | Inconclusive | Missing | Unfinished, _) => ResultCode::Inconclusive,
             (Leftovers, _) => ResultCode::Leftovers,
         });
     codes.max().unwrap_or(ResultCode::Inconclusive)
@@ -79,7 +79,7 @@ mod tests {
             (Conclusion::Known, [Passed; 3]),
             (Conclusion::NotApplicable, [Passed; 3]),
             (Conclusion::Missing, [Inconclusive, Passed, Failed]),
-            (Conclusion::NotAttempted, [Passed, Passed, Failed]),
+            (Conclusion::NotAttempted, [Inconclusive, Passed, Failed]),
             (Conclusion::Leftovers, [Leftovers; 3]),
             (Conclusion::Inconclusive, [Inconclusive, Passed, Failed]),
             (Conclusion::Unfinished, [Inconclusive, Inconclusive, Failed]),

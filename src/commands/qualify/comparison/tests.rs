@@ -575,6 +575,18 @@ fn only_a_result_of_every_test_rules_out_a_new_problem() {
 
     rounds.push((UPGRADE, OLD, Passes));
     let page = page_of_rounds(&rounds);
+    assert_eq!(page.worst(), Conclusion::NotAttempted);
+    assert_contains(&page, "have not run with the old version");
+
+    rounds.extend([JOIN, BUG_ONE, BUG_TWO].map(|test| (test, OLD, Passes)));
+    let page = page_of_rounds(&rounds);
+    assert_eq!(page.worst(), Conclusion::NotAttempted);
+    assert_contains(&page, "some have yet to be repeated");
+
+    for _ in 1..MAX_TIMED_ROUNDS {
+        rounds.extend([(JOIN, NEW, Passes), (JOIN, OLD, Passes)]);
+    }
+    let page = page_of_rounds(&rounds);
     assert_eq!(page.worst(), Conclusion::Passed);
     assert_contains(&page, "**No new problem was found.**");
 }

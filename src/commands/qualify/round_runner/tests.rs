@@ -168,7 +168,11 @@ async fn a_round_without_a_result_is_inconclusive_and_not_repeated() {
     assert_eq!(result.count_new_and_old_runs().0, 1);
     assert_eq!(
         result.conclusions,
-        [Conclusion::Inconclusive, Conclusion::NotApplicable]
+        [
+            Conclusion::Inconclusive,
+            Conclusion::NotApplicable,
+            Conclusion::NotAttempted
+        ]
     );
 }
 
