@@ -4,7 +4,7 @@
 //! so that any later removal finds it. Its first line names the run, so that no other file is removed.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
@@ -15,6 +15,11 @@ use crate::agent_client::AgentError;
 use joinder_containers::engine::EngineErrorKind;
 use joinder_containers::engine::label::{KUBECONFIG, Labels, RUN};
 use joinder_system::file::write_atomic;
+
+/// The first line of a kubeconfig has the ID of its run between these.
+const MARKER_START: &str = "# written by joinder, run ";
+const MARKER_END: &str = "; removed with the cluster";
+const MAX_MARKER_BYTES: u64 = 256;
 
 /// Why the kubeconfig could not be written.
 #[derive(Debug, Error)]
@@ -113,12 +118,12 @@ fn explain_missing_file(mut error: NodeError) -> NodeError {
 
 /// The first line of a kubeconfig that this run has written.
 fn marker_line(run: &str) -> String {
-    format!("# written by joinder, run {run}; removed with the cluster")
+    format!("{MARKER_START}{run}{MARKER_END}")
 }
 
 /// A kubeconfig that is removed with its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct KubeconfigFile {
+pub struct KubeconfigFile {
     path: PathBuf,
     run: String,
 }
@@ -135,27 +140,63 @@ impl KubeconfigFile {
         format!("file {}", self.path.display())
     }
 
+    /// `None` unless joinder has written the file.
+    pub fn recognize(path: &Path) -> Option<Self> {
+        Some(Self {
+            path: path.to_owned(),
+            run: read_run_id(path).ok()??,
+        })
+    }
+
+    /// Frees the file's name for another run. The removal of the cluster still finds the file.
+    pub fn move_into_folder_of_run(&self) -> io::Result<()> {
+        let run_folder = self.path.with_file_name(&self.run);
+        fs::create_dir_all(&run_folder)?;
+        let name = self.path.file_name().unwrap_or_default();
+        fs::rename(&self.path, run_folder.join(name))
+    }
+
     /// Removes the file if its run has written it. Returns whether it was removed.
     pub(super) fn remove(&self) -> io::Result<bool> {
-        if !self.was_written_by_run()? {
-            return Ok(false);
+        for path in self.possible_paths() {
+            // Another run, or the user, may have replaced it.
+            if read_run_id(&path)?.as_ref() == Some(&self.run) {
+                fs::remove_file(path)?;
+                return Ok(true);
+            }
         }
-        fs::remove_file(&self.path)?;
-        Ok(true)
+        Ok(false)
     }
 
-    /// Whether the file exists and begins with the line that names its run. Another run, or the user, may have replaced it.
-    fn was_written_by_run(&self) -> io::Result<bool> {
-        let file = match fs::File::open(&self.path) {
-            Ok(file) => file,
-            Err(error) if is_missing(&error) => return Ok(false),
-            Err(error) => return Err(error),
-        };
-
-        let mut first_line = String::new();
-        let is_text = BufReader::new(file).read_line(&mut first_line).is_ok();
-        Ok(is_text && first_line.trim_end() == marker_line(&self.run))
+    /// A later run moves the file, or the folder of its case, into a subfolder that is named after the file's run.
+    fn possible_paths(&self) -> Vec<PathBuf> {
+        let mut paths = vec![self.path.clone()];
+        for artifacts in self.path.ancestors().skip(1).take(2) {
+            if let Ok(relative) = self.path.strip_prefix(artifacts) {
+                paths.push(artifacts.join(&self.run).join(relative));
+            }
+        }
+        paths
     }
+}
+
+/// The run that a kubeconfig's first line names; `None` if the file is missing, or lacks that line.
+fn read_run_id(path: &Path) -> io::Result<Option<String>> {
+    match fs::metadata(path) {
+        Ok(metadata) if metadata.is_file() => {}
+        Err(error) if !is_missing(&error) => return Err(error),
+        _ => return Ok(None),
+    }
+
+    let head = BufReader::new(fs::File::open(path)?.take(MAX_MARKER_BYTES));
+    let first_line = head.lines().next().and_then(Result::ok).unwrap_or_default();
+    let run = first_line
+        .strip_prefix(MARKER_START)
+        .and_then(|rest| rest.strip_suffix(MARKER_END));
+    // The ID becomes the name of a folder.
+    Ok(run
+        .filter(|run| !run.contains(['/', '.']))
+        .map(str::to_owned))
 }
 
 fn is_missing(error: &io::Error) -> bool {
@@ -191,5 +232,12 @@ mod tests {
             assert_eq!(path.exists(), !is_removed, "{text}");
         }
         assert_eq!(KubeconfigFile::from_labels(&Labels::new()), None);
+
+        fs::write(&path, marker_line("r1")).expect("written");
+        assert_eq!(KubeconfigFile::recognize(&path).as_ref(), Some(&file));
+        file.move_into_folder_of_run().expect("moved");
+        fs::write(&path, marker_line("r2")).expect("written");
+        assert!(file.remove().expect("read"), "it is found after a move");
+        assert!(path.exists() && !dir.path().join("r1/kubeconfig").exists());
     }
 }

@@ -80,7 +80,7 @@ pub use garbage::collect_garbage;
 pub use garbage::{GarbageReport, UncertainRun};
 pub use inventory::{ExistingCluster, advertised_address, list_clusters};
 pub use inventory::{InventoryError, attach, find_cluster};
-pub use kubeconfig::{KubeconfigError, ServerAddress};
+pub use kubeconfig::{KubeconfigError, KubeconfigFile, ServerAddress};
 pub use load_balancer::LoadBalancer;
 pub use name_clash::check_names_are_free;
 pub use network::{

@@ -8,14 +8,14 @@ use thiserror::Error;
 
 use super::account::{account_of, account_of_known_failure};
 use super::case_files::{
-    ReportFile, render_case_files, render_junit_file, render_junit_file_without_case,
+    ReportFile, list_reports, render_case_files, render_junit_file, render_junit_file_without_case,
     render_run_files,
 };
 use super::ci::junit;
 use super::task_logs::TaskLogs;
 use joinder_model::event::{Event, EventRecord};
 use joinder_model::ledger::file::{LedgerWriter, RunPart};
-use joinder_model::record::{FinishError, RecordWriter};
+use joinder_model::record::{EVENTS_FILE, FinishError, RecordWriter};
 use joinder_model::state::{Case, RunState};
 
 /// For a case with up to this many tasks, the JUnit file is rewritten at every change.
@@ -24,22 +24,32 @@ const MAX_TASKS_FOR_EVERY_WRITE: usize = 100;
 /// Why a run's artifacts are incomplete.
 #[derive(Debug, Error)]
 pub enum ArtifactsError {
-    #[error("{dir}: {source}")]
-    Write { dir: PathBuf, source: io::Error },
+    #[error("{path}: {source}")]
+    Write {
+        /// The file that could not be written, or the folder of a task's log.
+        path: PathBuf,
+        source: io::Error,
+    },
     #[error(transparent)]
     Record(#[from] FinishError),
 }
 
-/// Writes a run's artifacts. An error does not end the run; the first one is reported at its end.
+/// Writes a run's artifacts. After an error, it still writes what it can; the first one is reported at the end.
 pub struct ArtifactsWriter {
     dir: PathBuf,
     record: RecordWriter,
+    record_path: PathBuf,
     logs: TaskLogs,
-    ledger: Option<LedgerWriter>,
+    ledger: Option<Ledger>,
     junit_changes: usize,
     /// Whether the pages are left to the run that merges this one.
     will_be_merged: bool,
-    first_error: Option<io::Error>,
+    first_error: Option<ArtifactsError>,
+}
+
+struct Ledger {
+    path: PathBuf,
+    writer: LedgerWriter,
 }
 
 impl ArtifactsWriter {
@@ -64,6 +74,7 @@ impl ArtifactsWriter {
         Ok(Self {
             dir: dir.to_owned(),
             record,
+            record_path: record_dir.join(EVENTS_FILE),
             logs: TaskLogs::new(dir),
             ledger: None,
             junit_changes: 0,
@@ -86,17 +97,30 @@ impl ArtifactsWriter {
 
     /// From now on, also appends each round to this ledger.
     pub fn open_ledger(&mut self, path: &Path, part: Option<RunPart>) -> io::Result<()> {
-        let mut ledger = LedgerWriter::open(path).map_err(|error| with_path(&error, path))?;
-        ledger.part = part;
-        self.ledger = Some(ledger);
+        let mut writer = LedgerWriter::open(path).map_err(|error| with_path(&error, path))?;
+        writer.part = part;
+        self.ledger = Some(Ledger {
+            path: path.to_owned(),
+            writer,
+        });
         Ok(())
+    }
+
+    /// The pages, the trace and the JUnit file that joinder has written into `dir` itself.
+    pub fn list_reports(dir: &Path) -> Vec<PathBuf> {
+        list_reports(dir)
+    }
+
+    pub(super) fn first_error(&self) -> Option<&ArtifactsError> {
+        self.first_error.as_ref()
     }
 
     /// Appends an event to `events.jsonl`, and updates the files that depend on it. The event must
     /// already be applied to `run`.
     pub(super) fn write_event(&mut self, entry: &EventRecord, run: &RunState) {
-        let result = self.record.append(entry);
-        self.remember_error(result);
+        if let Err(error) = self.record.append(entry) {
+            self.remember_error(self.record_path.clone(), error);
+        }
 
         // One event can end a case and start the next. The ended case comes first, because both may
         // write into the same folder.
@@ -130,11 +154,8 @@ impl ArtifactsWriter {
         // Finish the file of events even if an earlier write has failed, but report the earlier error first.
         let event_log_result = self.record.finish();
 
-        if let Some(source) = self.first_error.take() {
-            return Err(ArtifactsError::Write {
-                dir: self.dir.clone(),
-                source,
-            });
+        if let Some(error) = self.first_error.take() {
+            return Err(error);
         }
         event_log_result?;
         Ok(self.dir.clone())
@@ -145,8 +166,10 @@ impl ArtifactsWriter {
     fn write_ended_case(&mut self, entry: &EventRecord, run: &RunState, case: &Case) {
         if let Some(ledger) = &mut self.ledger {
             let account = account_of(case).or_else(|| account_of_known_failure(case));
-            let result = ledger.append(run, case, account);
-            self.remember_error(result);
+            if let Err(error) = ledger.writer.append(run, case, account) {
+                let path = ledger.path.clone();
+                self.remember_error(path, error);
+            }
         }
 
         // A case that runs in parallel with others is later merged into the whole run, which then writes its files.
@@ -172,19 +195,21 @@ impl ArtifactsWriter {
             }
         }
 
-        let result = self.logs.apply(entry, case);
-        self.remember_error(result);
+        if let Err(error) = self.logs.apply(entry, case) {
+            self.remember_error(self.dir.join(&case.folder), error);
+        }
     }
 
     fn write_file(&mut self, file: ReportFile) {
-        let result = file.write_into(&self.dir);
-        self.remember_error(result);
+        let path = self.dir.join(&file.path);
+        if let Err(error) = file.write_into(&self.dir) {
+            self.remember_error(path, error);
+        }
     }
 
-    fn remember_error(&mut self, result: io::Result<()>) {
-        if let Err(error) = result {
-            self.first_error.get_or_insert(error);
-        }
+    fn remember_error(&mut self, path: PathBuf, source: io::Error) {
+        self.first_error
+            .get_or_insert(ArtifactsError::Write { path, source });
     }
 }
 

@@ -3,7 +3,7 @@
 //! `junit_runner.xml` is rewritten at each change, so it exists however joinder ends. A case with more than 100 tasks writes it
 //! less often.
 
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,9 +12,58 @@ use super::ci::junit;
 use super::{html, trace};
 use joinder_model::state::{Case, RunState};
 use joinder_system::clock::Stamp;
-use joinder_system::file::write_atomic;
+use joinder_system::file::{open_regular, write_atomic};
 
 pub(super) const READABLE_BY_ALL: u32 = 0o644;
+
+/// The name of each kind of report, and a text near its start by which joinder recognizes its own.
+const SIGNATURES: [(&str, &str); 4] = [
+    (html::CASE_PAGE_FILE, PAGE_SIGNATURE),
+    (html::INDEX_FILE, PAGE_SIGNATURE),
+    (trace::FILE_NAME, r#""otherData":{"case":"#),
+    (junit::FILE_NAME, "<testsuite failures="),
+];
+const PAGE_SIGNATURE: &str = "– joinder</title>";
+const MAX_SIGNATURE_OFFSET: u64 = 16 << 10;
+
+/// Where a report goes: to `path`, unless a user or a task has put a file there. Then `report.html` becomes
+/// `report.joinder.html`.
+pub(super) fn avoid_foreign_file(path: PathBuf) -> PathBuf {
+    if path.symlink_metadata().is_err() || is_own_report(&path) {
+        path
+    } else {
+        alternative_path(&path)
+    }
+}
+
+/// The reports that joinder has written into `dir` itself.
+pub(super) fn list_reports(dir: &Path) -> Vec<PathBuf> {
+    let mut reports = Vec::new();
+    for (name, _signature) in SIGNATURES {
+        let path = dir.join(name);
+        reports.extend(Some(alternative_path(&path)).filter(|other| other.is_file()));
+        if is_own_report(&path) {
+            reports.push(path);
+        }
+    }
+    reports
+}
+
+fn alternative_path(path: &Path) -> PathBuf {
+    let extension = path.extension().unwrap_or_default();
+    path.with_extension(format!("joinder.{}", extension.display()))
+}
+
+fn is_own_report(path: &Path) -> bool {
+    let mut head = Vec::new();
+    let is_readable = open_regular(path)
+        .and_then(|file| file.take(MAX_SIGNATURE_OFFSET).read_to_end(&mut head))
+        .is_ok();
+    let head = String::from_utf8_lossy(&head);
+
+    let mut kinds = SIGNATURES.iter();
+    is_readable && kinds.any(|(name, signature)| path.ends_with(name) && head.contains(signature))
+}
 
 pub(super) struct ReportFile {
     /// Relative to the run's folder.
@@ -32,7 +81,8 @@ impl ReportFile {
 
     /// Writes the file completely, or leaves the old one unchanged.
     pub(super) fn write_into(self, run_dir: &Path) -> io::Result<()> {
-        write_atomic(&run_dir.join(self.path), &self.content?, READABLE_BY_ALL)
+        let path = avoid_foreign_file(run_dir.join(self.path));
+        write_atomic(&path, &self.content?, READABLE_BY_ALL)
     }
 }
 

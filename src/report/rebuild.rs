@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::case_files::{ReportFile, render_case_files, render_run_files};
+use super::case_files::{ReportFile, avoid_foreign_file, render_case_files, render_run_files};
 use super::case_queries::has_several_cases;
 use super::html;
 use super::terminal::output_mode::View;
@@ -51,7 +51,7 @@ pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
     let artifacts_to_mention = None;
     let use_colour = false;
     Ok(RebuiltReport {
-        page: dir.join(first_page),
+        page: avoid_foreign_file(dir.join(first_page)),
         summary: render_summary(&run, artifacts_to_mention, View::Plain, use_colour),
         verbose_summary: render_summary(&run, artifacts_to_mention, View::Verbose, use_colour),
         warnings,

@@ -22,12 +22,17 @@ use joinder_model::state::RunState;
 use joinder_model::text::style::paint_lines;
 use joinder_system::clock::Stamp;
 use joinder_system::env;
+use joinder_system::stop::Abort;
 
 /// Time between two updates of the live view and checks for slow tasks.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The path of a run's artifacts, or why they are incomplete; `None` if it has none.
 pub type ArtifactsResult = Option<Result<PathBuf, ArtifactsError>>;
+
+#[derive(Debug, thiserror::Error)]
+#[error("the artifacts are incomplete: {0}")]
+struct WriteFailure<'a>(&'a ArtifactsError);
 
 pub struct Reporter {
     artifacts: Option<ArtifactsWriter>,
@@ -37,6 +42,7 @@ pub struct Reporter {
     slow_tasks: SlowTasks,
     /// Only set if the cases run at the same time, so that their lines must be held back.
     parallel_output: Option<MergedOutput>,
+    abort: Abort,
 }
 
 enum Output {
@@ -65,6 +71,7 @@ impl Reporter {
             run: RunState::default(),
             slow_tasks: SlowTasks::default(),
             parallel_output: None,
+            abort: Abort::default(),
         }
     }
 
@@ -81,6 +88,7 @@ impl Reporter {
             run: RunState::default(),
             slow_tasks: SlowTasks::default(),
             parallel_output: None,
+            abort: Abort::default(),
         }
     }
 
@@ -88,6 +96,14 @@ impl Reporter {
     pub fn for_merged_cases(self, activities: Activities) -> Self {
         Self {
             parallel_output: Some(MergedOutput::new(activities)),
+            ..self
+        }
+    }
+
+    /// Stops the command as soon as an artifact cannot be written, because its further results would be lost.
+    pub fn stopping_with(self, abort: &Abort) -> Self {
+        Self {
+            abort: abort.clone(),
             ..self
         }
     }
@@ -118,6 +134,9 @@ impl Reporter {
         self.run.apply(entry);
         if let Some(artifacts) = &mut self.artifacts {
             artifacts.write_event(entry, &self.run);
+            if let Some(error) = artifacts.first_error() {
+                self.abort.request(&WriteFailure(error));
+            }
         }
         let text = match &mut self.parallel_output {
             Some(parallel_output) => {

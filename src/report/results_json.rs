@@ -3,15 +3,31 @@
 use serde_json::{Value, json};
 
 use super::account::account_of;
+use super::artifacts::ArtifactsError;
 use joinder_diagnosis::diagnose_case;
 use joinder_model::state::{Case, CaseStatus, ExplainedVerdict, RunState, TaskRecord, TaskState};
 
 pub fn results_as_json(run: &RunState) -> Value {
-    run.cases().map(describe_case).collect()
+    run.cases()
+        .map(|case| describe_case(case, case.status()))
+        .collect()
 }
 
-fn describe_case(case: &Case) -> Value {
-    let result = match case.status() {
+impl ArtifactsError {
+    /// The results of the run that has had this error. A pass cannot be verified without its record.
+    pub fn results_as_json(&self, run: &RunState) -> Value {
+        let describe = |case: &Case| match case.status() {
+            CaseStatus::Passed | CaseStatus::PassedWithLeftovers => {
+                describe_case(case, CaseStatus::Inconclusive)
+            }
+            status => describe_case(case, status),
+        };
+        run.cases().map(describe).collect()
+    }
+}
+
+fn describe_case(case: &Case, status: CaseStatus) -> Value {
+    let result = match status {
         CaseStatus::Passed | CaseStatus::PassedWithLeftovers => "passed",
         CaseStatus::Failed => "failed",
         CaseStatus::Stopped => "stopped",

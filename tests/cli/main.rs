@@ -1,5 +1,6 @@
 //! The program from outside: its command line, its input and output, and its choice of an engine. Needs no engine.
 
+mod artifacts;
 #[path = "../common/assertions.rs"]
 mod assertions;
 mod cluster_options;

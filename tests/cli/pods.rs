@@ -223,7 +223,7 @@ fn the_same_command_attaches_again_after_a_kill_and_repeats_nothing() {
     let mut joinder = rig.start_and_hold();
     let second = rig.run();
     assert_exit_code(&second, 4);
-    assert_contains(&stderr_of(&second), "another joinder already collects");
+    assert_contains(&stderr_of(&second), "another joinder is writing to out");
 
     joinder.kill().unwrap();
     joinder.wait().unwrap();
@@ -404,6 +404,21 @@ fn pods_of_a_stock_image_get_the_running_binary() {
 
     assert_exit_code(&output, 0);
     assert_eq!(rig.rounds(), each_round_once("passed"));
+}
+
+#[test]
+fn a_job_that_cannot_be_deleted_is_a_leftover() {
+    let rig = Rig::new();
+    fs::rename(rig.path("bin/kubectl"), rig.path("bin/real")).unwrap();
+    let script =
+        "#!/bin/sh\ncase \"$*\" in *can-i*) ;; *'delete job'*) exit 1;; esac\nexec real \"$@\"\n";
+    rig.write("bin/kubectl", script);
+    fs::set_permissions(rig.path("bin/kubectl"), fs::Permissions::from_mode(0o755)).unwrap();
+
+    let output = rig.command().output().unwrap();
+
+    assert_exit_code(&output, 101);
+    assert_contains(&stderr_of(&output), "the Job may still exist");
 }
 
 #[test]

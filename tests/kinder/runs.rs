@@ -310,13 +310,12 @@ fn a_folder_that_cannot_be_written_to_is_reported_before_anything_runs() {
 #[test]
 fn a_log_that_cannot_be_written_is_no_success() {
     let rig = Rig::with_workflow(
-        "version: 1\ntasks: [{name: a, cmd: echo, args: [x]}, {name: b, cmd: touch, args: [cleaned], force: true}]\n",
+        "version: 1\ntasks: [{name: a, cmd: mkdir, args: [art/task-01-b-log.txt]}, {name: b, cmd: touch, args: [cleaned], force: true}]\n",
     );
-    rig.write("art/task-00-a-log.txt/in-the-way", "");
 
     let output = rig.test_workflow(&[]).assert_exit_code(1);
 
-    output.assert_stderr_contains("task-00-a-log.txt: Is a directory");
+    output.assert_stderr_contains("task-01-b-log.txt: Is a directory");
     output.assert_stdout_contains("FAIL! -- 2 tasks Passed | 0 Failed | 0 Skipped\n");
     assert!(rig.exists("cleaned"), "what can be done is done");
 }

@@ -174,10 +174,11 @@ impl KeptClusterRun<'_> {
         images: &ClusterImages,
     ) -> anyhow::Result<Recording> {
         let artifacts = match folder {
-            Some(folder) => Some(create_artifacts(folder)?),
+            Some(folder) => Some(create_artifacts(folder, &self.case)?),
             None => None,
         };
-        let reporter = Reporter::new(artifacts, self.display);
+        let reporter =
+            Reporter::new(artifacts, self.display).stopping_with(&self.signals.stop.abort);
         let recording = Recording::start(
             reporter,
             &self.events,
@@ -213,8 +214,9 @@ impl KeptClusterRun<'_> {
     }
 }
 
-fn create_artifacts(folder: &RunFolder) -> anyhow::Result<ArtifactsWriter> {
+fn create_artifacts(folder: &RunFolder, case: &ScheduledCase) -> anyhow::Result<ArtifactsWriter> {
     folder.create_root()?;
+    folder.claim(std::slice::from_ref(case))?;
     let artifacts = ArtifactsWriter::create(folder.path())?;
     folder.update_latest_link();
     Ok(artifacts)

@@ -59,6 +59,7 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     }
     args.placement
         .check_inputs_are_not_overwritten(folder.path(), Some(&folder.ledger_path()))?;
+    folder.check_for_foreign_files()?;
 
     // Add the results of earlier calls to the comparison, so that those tests are not repeated. A real run reads
     // them again later, so only a dry run prints the warnings from here.
@@ -307,6 +308,9 @@ async fn compare_on_pods(
     let mut conclusions = write_and_announce_page(&comparison, folder)?;
     if !collected.is_complete {
         conclusions.push(Conclusion::Unfinished);
+    }
+    if collected.has_leftovers {
+        conclusions.push(Conclusion::Leftovers);
     }
     Ok(signals.exit_code_or(args.exit_code(conclusions)))
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use serde_json::json;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::args::{RunArgs, inconclusive_policy};
@@ -141,7 +141,8 @@ pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
         Some(request) => command.execute_on_pods(request).await,
         None => command.execute_here(schedule, &identity).await,
     };
-    command.signals.set_exit_code_on_error(result)
+    // A run that has ended keeps its exit code, even if its last artifacts cannot be written.
+    result.or_else(|failure| command.signals.set_exit_code_on_error(Err(failure)))
 }
 
 /// Without a cluster, a job would pass although no invariant was judged.
@@ -612,13 +613,21 @@ impl RunCommand<'_> {
         // A case that could not be set up, for example for lack of an image, ends the run, but the reports are still completed.
         let setup_failure = ended_run.setup_error.map(Failure::from);
         let exit = self.exit_code(ended_run.summary, setup_failure.as_ref());
+        let abort_result = self.signals.check_not_aborted();
         let duration = Stamp::now().since(started);
         self.report_own_resource_use(&events, duration);
         let artifacts_error =
             finish_reports(ended_run.recording, kinder_console, exit, duration).await;
-        self.print_results(&events, run_id)?;
-        self.print_hints(ended_run.ledger.as_deref(), cluster_names);
+        self.print_results(&events, run_id, artifacts_error.as_ref())?;
+        let complete_ledger = ended_run.ledger.filter(|_| artifacts_error.is_none());
+        if let Some(ledger) = complete_ledger {
+            print_ledger_hint(&ledger);
+        }
+        if self.options.retain && abort_result.is_ok() {
+            print_retain_hints(cluster_names);
+        }
 
+        abort_result?;
         if let Some(failure) = setup_failure {
             return Err(failure);
         }
@@ -652,22 +661,17 @@ impl RunCommand<'_> {
     }
 
     /// Everything else that a run prints goes to standard error.
-    fn print_results(&self, events: &Bus, run_id: &str) -> CommandResult {
-        let results = || json!({"run": run_id, "cases": events.read_state(results_as_json)});
+    fn print_results(
+        &self,
+        events: &Bus,
+        run_id: &str,
+        artifacts_error: Option<&ArtifactsError>,
+    ) -> CommandResult {
+        let results = || describe_results(events, run_id, artifacts_error);
         match self.args.output {
             Some(OutputFormat::Json) => stdout::print_json(&results()),
             Some(OutputFormat::Yaml) => stdout::print_yaml(&results()),
             Some(OutputFormat::Name | OutputFormat::Table) | None => Ok(Exit::Passed),
-        }
-    }
-
-    /// Tells the user what the run has left: the file with the results of repeated cases (`ledger`), and clusters that were kept.
-    fn print_hints(&self, ledger: Option<&Path>, cluster_names: &BTreeSet<String>) {
-        if let Some(ledger) = ledger {
-            print_ledger_hint(ledger);
-        }
-        if self.options.retain && !self.signals.is_aborted() {
-            print_retain_hints(cluster_names);
         }
     }
 
@@ -731,6 +735,18 @@ async fn finish_reports(
         console.finish(duration, has_complete_record).await;
     }
     artifacts_error
+}
+
+/// The document of `-o json`. As in the summary, no case counts as passed if the artifacts are incomplete.
+fn describe_results(events: &Bus, run_id: &str, artifacts_error: Option<&ArtifactsError>) -> Value {
+    match artifacts_error {
+        Some(error) => json!({
+            "run": run_id,
+            "cases": events.read_state(|run| error.results_as_json(run)),
+            "error": format!("the artifacts are incomplete: {error}"),
+        }),
+        None => json!({"run": run_id, "cases": events.read_state(results_as_json)}),
+    }
 }
 
 /// Describes a run of only this case.

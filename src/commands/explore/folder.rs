@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
-use std::io;
+use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -11,12 +11,16 @@ use super::error::ExploreError;
 use super::explored_task::Subject;
 use super::images::ResolvedImages;
 use super::journal::{Entry, JOURNAL_FORMAT, Journal, other_baseline_name};
-use crate::pods::Outbox;
+use crate::pods::{IN_PROGRESS_FOLDER, Outbox};
+use crate::runner::check_names_are_free;
 use joinder_system::append_log::{AppendLog, LogCursor};
-use joinder_system::file::write_atomic;
+use joinder_system::file::{open_regular, write_atomic};
 use joinder_system::random;
 
+pub(crate) const PAGE_FILE: &str = "explore.html";
 const JOURNAL_FILE: &str = "search.jsonl";
+/// How each line of a journal begins.
+const ENTRY_START: &[u8] = br#"{"type":""#;
 const RUNS_FOLDER: &str = "runs";
 /// In the folder of each run.
 pub(super) const WORKFLOW_FILE: &str = "workflow.yaml";
@@ -46,6 +50,7 @@ impl SearchFolder {
     /// If another process uses the folder, or its results have another fingerprint.
     pub fn open(path: &Path, fingerprint: &str) -> Result<Self, ExploreError> {
         fs::create_dir_all(path).map_err(ExploreError::file(path))?;
+        check_for_foreign_files(path).map_err(ExploreError::file(path))?;
         let mut folder = Self {
             path: path.to_owned(),
             journal_file: Arc::new(open_and_lock_journal(path)?),
@@ -293,6 +298,19 @@ impl SearchFolder {
     }
 }
 
+/// Fails if a search in this folder would change a file that joinder has not written.
+fn check_for_foreign_files(folder: &Path) -> io::Result<()> {
+    let has_journal = open_regular(&folder.join(JOURNAL_FILE))
+        .and_then(|file| BufReader::new(file).split(b'\n').collect())
+        .is_ok_and(|lines: Vec<Vec<u8>>| {
+            lines.is_empty() || lines.iter().any(|line| line.starts_with(ENTRY_START))
+        });
+    if has_journal {
+        return Ok(());
+    }
+    check_names_are_free(folder, &[JOURNAL_FILE, PAGE_FILE, IN_PROGRESS_FOLDER])
+}
+
 fn open_and_lock_journal(folder: &Path) -> Result<AppendLog, ExploreError> {
     let path = folder.join(JOURNAL_FILE);
     AppendLog::open_exclusively(&path)
@@ -311,4 +329,21 @@ fn is_result_line(line: &str) -> bool {
 fn parse_run_number(folder_name: &OsStr) -> Option<u64> {
     let number = folder_name.to_str()?.split('-').next()?;
     number.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_search_changes_no_foreign_file() {
+        for name in [JOURNAL_FILE, PAGE_FILE] {
+            let dir = tempfile::tempdir().expect("a folder");
+            let path = dir.path().join(name);
+            fs::write(&path, "mine").expect("written");
+
+            assert!(SearchFolder::open(dir.path(), "id").is_err(), "{name}");
+            assert_eq!(fs::read_to_string(path).expect("read"), "mine");
+        }
+    }
 }

@@ -55,4 +55,4 @@ pub use progress::{ListedPoint, SearchResult};
 pub use search::Search;
 
 pub(crate) use case_runner::NoExecutor;
-pub(crate) use page::PAGE_FILE;
+pub(crate) use folder::PAGE_FILE;

@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use super::error::ExploreError;
 use super::fault_trials::{FaultKind, Trial};
 use super::finding::Finding;
+use super::folder::PAGE_FILE;
 use super::progress::{Novelty, Progress, RecordedSubject, Status};
 use joinder_report::{GridCell, GridRow, PageFinding, SearchPage, read_account};
-
-pub(crate) const PAGE_FILE: &str = "explore.html";
 
 impl Progress<'_> {
     /// Writes `explore.html`: the bugs that were found, and a grid of all trials. The grid has a row for each call or

@@ -61,6 +61,8 @@ pub(crate) struct Collected {
     pub(crate) is_complete: bool,
     /// The last output of a part whose command has exited with the code for a failed test.
     pub(crate) output_of_failure: Option<String>,
+    /// Whether the Job could not be deleted.
+    pub(crate) has_leftovers: bool,
 }
 
 impl Collected {
@@ -68,6 +70,7 @@ impl Collected {
         Self {
             is_complete: true,
             output_of_failure: None,
+            has_leftovers: false,
         }
     }
 }
@@ -532,6 +535,7 @@ impl<'a> Collector<'a> {
         Ok(Collected {
             is_complete,
             output_of_failure,
+            has_leftovers: false,
         })
     }
 }

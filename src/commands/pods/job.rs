@@ -157,7 +157,7 @@ impl PodJob {
         receiver.show(&self.describe_start(&inbox));
 
         let collector = Collector::new(&self.watched, &mut inbox, receiver);
-        let result = collector.run(stop).await;
+        let mut result = collector.run(stop).await;
         match &result {
             // This error's own message already tells the user that the Job goes on.
             Err(PodsError::ConnectionLost { .. }) => {}
@@ -171,9 +171,14 @@ impl PodJob {
                     receiver.show(&format!("deleted the Job {name}"));
                     inbox.discard_progress();
                 }
-                Err(reason) => receiver.warn(&format!(
-                    "the Job may still exist ({reason}); to remove it: kubectl delete job {name}"
-                )),
+                Err(reason) => {
+                    receiver.warn(&format!(
+                        "the Job may still exist ({reason}); to remove it: kubectl delete job {name}"
+                    ));
+                    if let Ok(collected) = &mut result {
+                        collected.has_leftovers = true;
+                    }
+                }
             },
         }
         result

@@ -1,6 +1,7 @@
 //! The folder of a comparison: its ledger, its page, and the logs of each round.
 
 use std::fs::{File, TryLockError};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,13 +14,17 @@ use super::kubeadm_diff::StepRecorder;
 use super::kubeadm_result::KUBEADM_DIFF_FILE;
 use super::page::Page;
 use super::test_definition::Test;
-use crate::runner::ARTIFACTS_ROOT;
+use crate::pods::IN_PROGRESS_FOLDER;
+use crate::runner::{ARTIFACTS_ROOT, check_names_are_free};
 use joinder_model::event::UsedImage;
 use joinder_system::file::write_atomic;
+use joinder_system::input;
 use joinder_system::stop::Stop;
 use joinder_system::wait::{Attempt, FOREVER, WaitError, WaitOptions, wait};
 
 const DEFAULT_NAME_PREFIX: &str = "qualify-v";
+const PAGE_FILE: &str = "qualify.md";
+const MAX_PAGE_BYTES: u64 = 64 << 20;
 const LOCK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The folder in which a comparison keeps its files. It need not exist yet.
@@ -62,7 +67,22 @@ impl ComparisonFolder {
     }
 
     pub(crate) fn page_path(&self) -> PathBuf {
-        self.path.join("qualify.md")
+        self.path.join(PAGE_FILE)
+    }
+
+    /// Fails if a qualification in this folder would replace a file that joinder has not written.
+    pub(crate) fn check_for_foreign_files(&self) -> io::Result<()> {
+        let page = input::read_to_string(&self.page_path(), MAX_PAGE_BYTES);
+        if page.is_ok_and(|text| Page::is_start_of_page(&text)) {
+            return Ok(());
+        }
+        check_names_are_free(&self.path, &[PAGE_FILE])?;
+
+        // A qualification that was killed may have a ledger, but no page yet.
+        if self.ledger_path().exists() {
+            return Ok(());
+        }
+        check_names_are_free(&self.path, &[KUBEADM_DIFF_FILE, IN_PROGRESS_FOLDER])
     }
 
     /// Stores the comparison of kubeadm for later calls and for `--merge`. Returns the path of the file.

@@ -35,6 +35,12 @@ pub(crate) struct Page {
 }
 
 impl Page {
+    /// Whether a file that begins with this text is such a page.
+    pub(super) fn is_start_of_page(text: &str) -> bool {
+        let title = text.lines().next().unwrap_or_default();
+        title.starts_with("# ") && title.contains(" compared with ")
+    }
+
     pub(crate) fn render(comparison: &Comparison) -> Self {
         let writer = PageWriter::new(comparison);
         let performance = Performance::compare(comparison);

@@ -65,8 +65,9 @@ impl ChildExecutor<'_> {
     }
 
     async fn run_with_log(&self, program: &Program, path: &Path) -> anyhow::Result<ProcessExit> {
-        let mut log =
-            File::create(path).with_context(|| format!("cannot write {}", path.display()))?;
+        // An earlier attempt that left no result has the same path.
+        let log = File::options().create(true).append(true).open(path);
+        let mut log = log.with_context(|| format!("cannot write {}", path.display()))?;
 
         let result = process::run(
             program,

@@ -279,7 +279,7 @@ impl SharedState<'_> {
         }
         let engine = self.run.engine.map(|engine| &engine.info);
         Ok(Recording::start(
-            Reporter::quiet(artifacts),
+            Reporter::quiet(artifacts).stopping_with(&self.run.stop.abort),
             events,
             self.run.id,
             engine,

@@ -36,7 +36,8 @@ impl Run<'_> {
         // own.
         let artifacts = ArtifactsWriter::create(folder.path())?;
         let reporter = Reporter::new(Some(artifacts), self.options.display)
-            .for_merged_cases(activities.clone());
+            .for_merged_cases(activities.clone())
+            .stopping_with(&self.stop.abort);
 
         let engine = match self.engine {
             Some(engine) => engine.info.describe(),

@@ -40,6 +40,7 @@ impl Run<'_> {
     ) -> Result<EndedRun, RunError> {
         let folder = RunFolder::choose(self.options.artifacts.as_deref(), self.id);
         folder.create_root()?;
+        folder.claim(schedule)?;
         let ledger = folder.ledger_path(&self.options.rounds);
         // The inbox stores what the pods deliver: their files in the folder, and their lines of results in the ledger.
         let inbox = Inbox::open(folder.path(), self.id, ledger.as_deref())?;
@@ -56,13 +57,16 @@ impl Run<'_> {
             summary: RunSummary::requiring(schedule),
         };
 
-        let setup_error = job.collect(inbox, &mut merger, self.stop).await.err();
-        if setup_error.is_none() {
+        let result = job.collect(inbox, &mut merger, self.stop).await;
+        if let Ok(collected) = &result {
             merger.warn_of_missing_cases();
+            if collected.has_leftovers {
+                merger.summary.add_leftovers();
+            }
         }
         Ok(EndedRun {
             summary: merger.summary,
-            setup_error: setup_error.map(SetupError::Pods),
+            setup_error: result.err().map(SetupError::Pods),
             ledger,
             recording,
         })

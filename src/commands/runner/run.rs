@@ -90,6 +90,10 @@ impl RunSummary {
         self.missing_count += 1;
     }
 
+    pub(super) fn add_leftovers(&mut self) {
+        self.worst = self.worst.max(ResultCode::Leftovers);
+    }
+
     pub(super) fn add(&mut self, result: &CaseResult, policy: InconclusivePolicy) {
         self.worst = self
             .worst
@@ -135,16 +139,35 @@ impl Run<'_> {
         })
     }
 
-    /// Chooses the run's artifacts folder, and creates `_artifacts` if the folder is in there. Cases in kinder's
-    /// language that need a subfolder are planned again, which changes `schedule`.
+    /// Chooses the run's artifacts folder, and claims it. Cases in kinder's language that get another folder than they
+    /// were planned with are planned again, which changes `schedule`.
     pub(super) fn prepare_folder(
         &self,
         schedule: &mut [ScheduledCase],
     ) -> Result<RunFolder, RunError> {
-        let folder = self.choose_folder(schedule);
+        let mut folder = self.choose_folder(schedule);
         folder.create_root()?;
-        self.give_kinder_cases_their_folders(schedule, &folder)?;
+
+        let claim = folder.claim(schedule);
+        let is_in_use = matches!(&claim, Err(error) if error.kind() == io::ErrorKind::ResourceBusy);
+        let uses_subfolder = is_in_use && self.may_use_subfolder();
+        if uses_subfolder {
+            folder = folder.subfolder();
+            folder.claim(schedule)?;
+        } else {
+            claim?;
+        }
+
+        if uses_subfolder || schedule.len() > 1 {
+            self.give_kinder_cases_their_folders(schedule, &folder)?;
+        }
         Ok(folder)
+    }
+
+    /// Whoever names a folder with `--artifacts` would take the other run's results there for these. kinder's
+    /// `test workflow` accepts a folder that is in use.
+    fn may_use_subfolder(&self) -> bool {
+        self.options.artifacts.is_none() || self.options.layout == FolderLayout::Kinder
     }
 
     fn choose_folder(&self, schedule: &[ScheduledCase]) -> RunFolder {
@@ -175,17 +198,18 @@ impl Run<'_> {
         }
     }
 
-    /// In a run with several cases, each case has its own subfolder. A workflow in kinder's
-    /// language has that path expanded into its commands, so it is planned again with its subfolder.
+    /// A workflow in kinder's language has the path of its folder expanded into its commands, so it is planned again.
     fn give_kinder_cases_their_folders(
         &self,
         schedule: &mut [ScheduledCase],
         folder: &RunFolder,
     ) -> Result<(), RunError> {
         for case in schedule {
-            let has_subfolder = !case.is_only_case();
-            if has_subfolder && is_kinder_workflow(&case.plan) {
-                let case_folder = folder.path().join(case.folder_name());
+            if is_kinder_workflow(&case.plan) {
+                let mut case_folder = folder.path().to_owned();
+                if !case.is_only_case() {
+                    case_folder.push(case.folder_name());
+                }
                 self.replan_with_artifacts_in(case_folder, case)?;
             }
         }
@@ -227,6 +251,7 @@ impl Run<'_> {
             Reporter::new(Some(artifacts), self.options.display)
         };
         let engine = self.engine.map(|engine| &engine.info);
+        let reporter = reporter.stopping_with(&self.stop.abort);
         Ok(Recording::start(reporter, self.events, self.id, engine))
     }
 
@@ -328,6 +353,7 @@ impl Run<'_> {
         let paths = CasePaths::in_folder(&folder.path().join(case.folder_name()));
         let mut context = builder.build(case, paths).await?;
 
+        let _case_folder = folder.claim_for_case(case);
         let started = self.start_case(case, folder, &context.images);
         builder.warn_of_low_capacity(&context);
         // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
@@ -359,6 +385,7 @@ impl Run<'_> {
     }
 
     async fn run_kinder_workflow(&self, case: &ScheduledCase, folder: &RunFolder) -> CaseResult {
+        let _case_folder = folder.claim_for_case(case);
         let started = self.start_case(case, folder, &ClusterImages::default());
         let context = WatchContext {
             plan: &case.plan,
@@ -383,9 +410,6 @@ impl Run<'_> {
         // `_artifacts/latest` moves only now, so that a run in which no case starts does not hide
         // the previous run.
         folder.update_latest_link();
-        // Tasks write into the case's folder, and may start before the writer of the logs has created it. An error is
-        // ignored here, because that writer reports it.
-        let _ = std::fs::create_dir_all(folder.path().join(case.folder_name()));
 
         let start = CaseStart {
             case,

@@ -1,10 +1,15 @@
 //! The folder with the artifacts of a run.
 
+use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use super::options::RoundOptions;
+use super::run_files::make_room;
+use super::schedule::ScheduledCase;
 use joinder_model::record::RecordWriter;
+use joinder_report::ArtifactsWriter;
 use joinder_system::env;
 
 /// By default, each run has a folder in here.
@@ -21,6 +26,8 @@ pub(crate) struct CreateRootError(#[source] io::Error);
 pub(crate) struct RunFolder {
     path: PathBuf,
     run_id: String,
+    /// Held from [`Self::claim`] on. At the end of the run, the lock on its record takes over.
+    lock: OnceLock<File>,
 }
 
 impl RunFolder {
@@ -28,6 +35,7 @@ impl RunFolder {
         Self {
             path,
             run_id: run_id.to_owned(),
+            lock: OnceLock::new(),
         }
     }
 
@@ -38,7 +46,7 @@ impl RunFolder {
         } else if let Some(from_environment) = env::var("ARTIFACTS") {
             // A joinder that a task calls inherits the folder of that task's run.
             let folder = PathBuf::from(from_environment);
-            if RecordWriter::is_writing_in(&folder) {
+            if is_in_use(&folder) {
                 folder.join(run_id)
             } else {
                 folder
@@ -64,16 +72,55 @@ impl RunFolder {
     /// Creates `_artifacts` if the run uses its default folder, which is inside it.
     pub(crate) fn create_root(&self) -> Result<(), CreateRootError> {
         if self.is_default() {
-            std::fs::create_dir_all(ARTIFACTS_ROOT).map_err(CreateRootError)?;
+            fs::create_dir_all(ARTIFACTS_ROOT).map_err(CreateRootError)?;
         }
         Ok(())
+    }
+
+    /// Creates the folder if needed, and takes it for the run of `schedule`. An earlier run in it moves into a subfolder.
+    ///
+    /// # Errors
+    /// With [`io::ErrorKind::ResourceBusy`] if another run uses it. Also if the run would replace a foreign file.
+    pub(crate) fn claim(&self, schedule: &[ScheduledCase]) -> io::Result<()> {
+        ArtifactsWriter::check_folder(&self.path)?;
+        let folder = File::open(&self.path)?;
+        if is_held_by_another(&folder.try_lock()) || RecordWriter::is_writing_in(&self.path) {
+            let message = format!(
+                "another joinder is writing to {}; wait for it, or name another directory with --artifacts",
+                self.path.display()
+            );
+            return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
+        }
+        self.lock.get_or_init(|| folder);
+
+        make_room(&self.path, &self.run_id, schedule)
+    }
+
+    /// The folder to use instead if this one is in use.
+    pub(super) fn subfolder(&self) -> Self {
+        Self::new(self.path.join(&self.run_id), &self.run_id)
+    }
+
+    /// Creates the folder of a case, which is in use until the returned file is closed. Errors are left to the writer of
+    /// the logs, which reports them.
+    pub(super) fn claim_for_case(&self, case: &ScheduledCase) -> Option<File> {
+        if case.is_only_case() {
+            return None;
+        }
+        let path = self.path.join(case.folder_name());
+        fs::create_dir_all(&path).ok()?;
+        let folder = File::open(path).ok()?;
+        folder.try_lock().ok()?;
+        Some(folder)
     }
 
     /// Points `_artifacts/latest` at this run, if the run uses its default folder. The link is only
     /// a convenience, so errors are ignored.
     pub(crate) fn update_latest_link(&self) {
         if self.is_default() {
-            let _ = std::fs::remove_file(LATEST_LINK);
+            if Path::new(LATEST_LINK).is_symlink() {
+                let _ = fs::remove_file(LATEST_LINK);
+            }
             let _ = std::os::unix::fs::symlink(&self.run_id, LATEST_LINK);
         }
     }
@@ -95,4 +142,15 @@ impl RunFolder {
         };
         Some(folder.join("rounds.jsonl"))
     }
+}
+
+fn is_in_use(path: &Path) -> bool {
+    let is_claimed = path.is_dir()
+        && File::open(path).is_ok_and(|folder| is_held_by_another(&folder.try_lock_shared()));
+    is_claimed || RecordWriter::is_writing_in(path)
+}
+
+/// Other errors do not count, so that a file system without locks can be used.
+fn is_held_by_another(attempt: &Result<(), TryLockError>) -> bool {
+    matches!(attempt, Err(TryLockError::WouldBlock))
 }
