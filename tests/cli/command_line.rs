@@ -152,12 +152,6 @@ fn cases_are_listed_and_chosen() {
         );
     }
 
-    let partition_sizes: Vec<usize> = (1..=7)
-        .map(|number| list_cases(MATRIX, &["--partition", &format!("{number}/7")]).len())
-        .collect();
-    assert_eq!(partition_sizes.iter().sum::<usize>(), 60);
-    assert_eq!(partition_sizes[0], 9);
-
     let all_axes = "order=serial,controlPlanes=3,discovery=file,workers=0";
     let case = &list_cases(MATRIX, &["--case", all_axes])[0];
     assert_eq!(
@@ -193,7 +187,6 @@ fn choosing_what_is_not_there_is_a_bad_command_line() {
         ),
         (&["--case", "serial"], "write it as in order=parallel"),
         (&["--var", "x"], "write it as NAME=VALUE"),
-        (&["--partition", "3/2"], "write it as PART/PARTS"),
     ] {
         let output = joinder(&[&["run", "--list", MATRIX], args].concat());
 

@@ -1,8 +1,6 @@
 //! Option values that need their own parser.
 
-use std::fmt;
 use std::num::NonZeroU32;
-use std::str::FromStr;
 
 use anyhow::{anyhow, bail};
 
@@ -12,47 +10,6 @@ use joinder_model::workflow::is_release_label;
 use joinder_model::workflow::limits::ROUNDS_LIMIT;
 use joinder_model::workflow::{DurationSpec, ErrorWithHelp, NodeVersion, Selector, SelectorTerm};
 use joinder_tasks::step::kubernetes_minor;
-
-/// `2/6`: the second of six parts of all cases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Partition {
-    /// Counted from 1.
-    part: usize,
-    part_count: usize,
-}
-
-impl Partition {
-    /// Keeps the items of this part. The items are dealt out in turn, so that neighbours, which take about equally long, go to
-    /// different parts.
-    pub(super) fn select<T>(self, items: Vec<T>) -> Vec<T> {
-        items
-            .into_iter()
-            .skip(self.part - 1)
-            .step_by(self.part_count)
-            .collect()
-    }
-}
-
-impl FromStr for Partition {
-    type Err = anyhow::Error;
-
-    fn from_str(text: &str) -> anyhow::Result<Self> {
-        if let Some((part, part_count)) = text.split_once('/')
-            && let Ok(part) = part.parse()
-            && let Ok(part_count) = part_count.parse()
-            && (1..=part_count).contains(&part)
-        {
-            return Ok(Self { part, part_count });
-        }
-        bail!("write it as PART/PARTS, as in 2/6")
-    }
-}
-
-impl fmt::Display for Partition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.part, self.part_count)
-    }
-}
 
 pub(super) fn parse_rounds(text: &str) -> anyhow::Result<NonZeroU32> {
     match text.parse::<NonZeroU32>() {

@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args, ColorChoice, ValueEnum};
 
 use super::UsageError;
 use super::arg_parsers::{
-    Partition, parse_assignment, parse_etcd_version, parse_rounds, parse_seed, parse_version,
+    parse_assignment, parse_etcd_version, parse_rounds, parse_seed, parse_version,
 };
 use super::placement::PlacementArgs;
 use super::refused_flags::refused_flags;
@@ -286,9 +286,6 @@ pub(super) struct SelectArgs {
     /// Leave out the cases whose file or name contains this text, as in 'join/parallel'; can be repeated
     #[arg(long, value_name = "TEXT", conflicts_with = "rerun_failed")]
     pub(super) skip: Vec<String>,
-    /// Run only this part of the cases, as in 2/6, chosen by position; --part balances the parts, and also splits rounds
-    #[arg(long, value_name = "PART/PARTS", conflicts_with = "part", hide = true)]
-    pub(super) partition: Option<Partition>,
 }
 
 /// How many rounds, and from which seed.
@@ -308,7 +305,7 @@ pub(super) struct RoundArgs {
     #[arg(long, allow_negative_numbers = true, value_parser = parse_seed)]
     pub(super) seed: Option<u64>,
     /// Run the failed, inconclusive and stopped cases of an earlier run again, with the same seeds and cluster options; DIR is that run's artifacts directory
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["files", "cases", "partition", "seed", "on"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["files", "cases", "seed", "on"])]
     pub(super) rerun_failed: Option<PathBuf>,
 }
 

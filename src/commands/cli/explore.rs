@@ -676,7 +676,6 @@ impl ExploreArgs {
         let selection = SelectArgs {
             skip: Vec::new(),
             cases: options.cases.clone(),
-            partition: None,
         };
         let mut plans = load_selected_cases(&[workflow.to_owned()], options, &selection)
             .map_err(|error| self.explain_missing_version_variable(error))?;

@@ -126,7 +126,7 @@ fn new_comparison(
     comparison.gate = args.quick.read_gate(versions)?;
     if !versions.can_compare_kubeadm() {
         comparison.kubeadm_exemption = Some(Exemption::OldKubernetes);
-    } else if !args.is_first_part(placement) {
+    } else if !is_first_part(placement) {
         comparison.kubeadm_exemption = Some(Exemption::OtherPart);
     }
     Ok(comparison)
@@ -210,7 +210,7 @@ async fn run_missing_tests(
         let has_time = comparison.is_quick || started.elapsed() < args.time_limit();
         if !has_time {
             comparison.record_kubeadm_gap(Gap::BudgetEnded);
-        } else if args.is_first_part(placement) {
+        } else if is_first_part(placement) {
             kubeadm.run(&mut comparison).await?;
             folder.write_page(&comparison)?;
         }
@@ -451,4 +451,9 @@ fn describe_next_round(comparison: &Comparison) -> String {
         test.name(),
         comparison.candidate(round.side).label()
     )
+}
+
+/// Of the processes that share the tests, only the first compares kubeadm without a cluster.
+fn is_first_part(placement: &Placement) -> bool {
+    placement.part().is_none_or(|part| part.number() == 1)
 }

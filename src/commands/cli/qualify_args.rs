@@ -120,11 +120,6 @@ impl QualifyArgs {
             .chain(self.against_kubeadm.as_deref())
     }
 
-    /// Of the processes that share the tests, only the first compares kubeadm without a cluster.
-    pub(super) fn is_first_part(&self, placement: &Placement) -> bool {
-        placement.part().is_none_or(|part| part.number() == 1)
-    }
-
     /// Each test reads these files again, in a process of its own.
     pub(super) fn check_input_files(&self) -> Result<(), Failure> {
         if let Some(path) = self.input_files().find(|path| is_stream(path)) {

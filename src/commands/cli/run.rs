@@ -429,8 +429,6 @@ fn explain_empty_selection(args: &RunArgs, placement: &Placement) -> String {
         format!("part {part} has no cases left; nothing to run")
     } else if let Some(dir) = &args.rounds.rerun_failed {
         format!("no case of {} failed; nothing to run", dir.display())
-    } else if let Some(partition) = args.select.partition {
-        format!("partition {partition} contains no cases; nothing to run")
     } else {
         "nothing to run".to_owned()
     }

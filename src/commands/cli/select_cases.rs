@@ -1,4 +1,4 @@
-//! `--case`, `--skip` and `--partition`: which cases of the given files run.
+//! `--case` and `--skip`: which cases of the given files run.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use crate::runner::{WorkflowFile, load_workflows, suggest_name};
 use joinder_model::workflow::{AxisValue, CaseFilter};
 use joinder_tasks::plan::{Plan, PlanOptions};
 
-/// Plans the cases of the workflows that `--case` selects, and keeps those of `--partition`. Fails if a `--case` names an axis or
+/// Plans the cases of the workflows that `--case` and `--skip` select. Fails if a `--case` names an axis or
 /// a value that no matrix has, or if no case matches.
 pub(super) fn load_selected_cases(
     paths: &[PathBuf],
@@ -46,10 +46,7 @@ pub(super) fn load_selected_cases(
     if plans.is_empty() {
         return Err(UsageError("--skip leaves no case to run".to_owned()).into());
     }
-    match selection.partition {
-        Some(partition) => Ok(partition.select(plans)),
-        None => Ok(plans),
-    }
+    Ok(plans)
 }
 
 fn has_file_or_case_with(file: &WorkflowFile, text: &str) -> bool {
