@@ -7,6 +7,6 @@ pub mod action;
 mod language;
 mod migrate;
 
-pub use language::parse_go_duration;
+pub use crate::step::go_duration::parse_go_duration;
 pub use language::{plan_workflow_file, plan_workflow_text};
 pub use migrate::{Migration, migrate_workflow};

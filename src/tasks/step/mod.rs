@@ -21,6 +21,7 @@ mod etcd_image_tag;
 mod etcdctl;
 mod exec;
 mod export;
+pub(crate) mod go_duration;
 mod image_need;
 mod init;
 mod install;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::duration::{DurationError, parse_go_duration};
 use super::tree::scalar_text;
+use crate::step::go_duration::{DurationError, parse_go_duration};
 use joinder_model::workflow::expand::RawText;
 use joinder_model::workflow::file::{
     MapEntry, PlainScalar, Position, Problem, ScalarStyle, YamlNode, YamlValue,

@@ -2,7 +2,6 @@
 //! accepts, and reports all errors together with their places, as in version 2.
 
 mod decode;
-mod duration;
 mod imports;
 mod merge_keys;
 mod misread_values;
@@ -10,5 +9,4 @@ mod planning;
 pub(super) mod tree;
 
 pub(super) use decode::timeout_in_version_1;
-pub use duration::parse_go_duration;
 pub use planning::{plan_workflow_file, plan_workflow_text};

@@ -25,7 +25,7 @@ pub enum DurationError {
 }
 
 impl DurationError {
-    pub(super) fn invalid(text: &str) -> Self {
+    pub(crate) fn invalid(text: &str) -> Self {
         Self::Invalid {
             text: text.to_owned(),
         }
