@@ -7,7 +7,7 @@ pub(crate) const V1BETA3: &str = "kubeadm.k8s.io/v1beta3";
 pub(crate) const V1BETA4: &str = "kubeadm.k8s.io/v1beta4";
 
 /// Where kubeadm's documents have flags, as JSON pointers.
-pub(crate) const FLAG_LISTS: [&str; 5] = [
+pub const FLAG_LISTS: [&str; 5] = [
     "/apiServer/extraArgs",
     "/controllerManager/extraArgs",
     "/scheduler/extraArgs",
@@ -82,14 +82,14 @@ pub(crate) fn write_flags_as_maps(document: &mut Value) {
 }
 
 /// Removes the key at a JSON pointer, and returns its value.
-pub(crate) fn remove_value(document: &mut Value, pointer: &str) -> Option<Value> {
+pub fn remove_value(document: &mut Value, pointer: &str) -> Option<Value> {
     let (parent, key) = pointer.rsplit_once('/')?;
     document.pointer_mut(parent)?.as_object_mut()?.remove(key)
 }
 
 /// Sets the value at a JSON pointer such as `/timeouts/discovery`. Each parent on the way that is missing, or is not an
 /// object, is replaced with an empty object first.
-pub(crate) fn set_value(document: &mut Value, pointer: &str, value: Value) {
+pub fn set_value(document: &mut Value, pointer: &str, value: Value) {
     // the pointer begins with a slash, so its first part is empty
     let keys = pointer.split('/').skip(1);
 

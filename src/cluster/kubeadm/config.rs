@@ -138,7 +138,10 @@ pub fn component_documents(
 }
 
 /// Builds kubeadm's `ClusterConfiguration`, before the user's patches are applied.
-fn cluster_configuration(cluster_settings: &ClusterSettings, rules: &VersionRules) -> Value {
+pub(super) fn cluster_configuration(
+    cluster_settings: &ClusterSettings,
+    rules: &VersionRules,
+) -> Value {
     let network = cluster_settings.network;
     let subnets = PodSubnets::default_for(network.ip_family);
     let mut cluster = json!({
@@ -236,7 +239,7 @@ fn init_configuration(
 }
 
 /// Builds the `KubeletConfiguration` for kubelets that run in containers.
-fn kubelet_configuration(rules: &VersionRules) -> Value {
+pub(super) fn kubelet_configuration(rules: &VersionRules) -> Value {
     let mut kubelet = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -256,7 +259,7 @@ fn kubelet_configuration(rules: &VersionRules) -> Value {
     kubelet
 }
 
-fn kube_proxy_configuration() -> Value {
+pub(super) fn kube_proxy_configuration() -> Value {
     json!({
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "kind": "KubeProxyConfiguration",
@@ -343,7 +346,7 @@ pub fn upgrade_document(
 
 /// On a slow machine, points kubeadm to the folder with joinder's patches for the static pods (`slow_machine_patches`).
 /// On other machines there are no such patches, and the document is not changed.
-fn set_patches_dir(document: &mut Value, cluster_settings: &ClusterSettings) {
+pub(super) fn set_patches_dir(document: &mut Value, cluster_settings: &ClusterSettings) {
     if cluster_settings.is_slow_machine() {
         document["patches"] = json!({"directory": path::PATCHES_DIR});
     }
@@ -355,7 +358,7 @@ fn set_patches_dir(document: &mut Value, cluster_settings: &ClusterSettings) {
 ///
 /// # Errors
 /// If the workflow sets a timeout, and this version of kubeadm has no `timeouts`.
-fn set_timeouts(
+pub(super) fn set_timeouts(
     document: &mut Value,
     cluster_settings: &ClusterSettings,
     rules: &VersionRules,

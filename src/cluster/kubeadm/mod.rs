@@ -1,6 +1,6 @@
 //! Running kubeadm on a node: its configuration by version, its phases, and how joins will end.
 
-pub(crate) mod api_versions;
+pub mod api_versions;
 pub mod config;
 pub mod discovery;
 mod execution;
@@ -11,6 +11,7 @@ pub mod phases;
 mod pod_settings;
 pub mod predict;
 mod recording;
+pub mod shared_documents;
 mod transcript;
 mod unavailable_components;
 pub mod version_rules;

@@ -179,7 +179,7 @@ pub(super) fn plan_case(
         workflow.cluster.name.as_ref(),
         inputs.cluster.options,
     );
-    check_supported_by_kubernetes(&plan, &mut findings);
+    check_supported_by_kubernetes(&plan, inputs.cluster.options.is_recorded, &mut findings);
     Ok(plan)
 }
 
@@ -424,7 +424,7 @@ impl TaskNumbering {
 }
 
 /// If the file names a version of Kubernetes, checks that the oldest release that fits it can carry out the plan.
-fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
+fn check_supported_by_kubernetes(plan: &Plan, is_recorded: bool, findings: &mut Findings<'_>) {
     let Some(version) = &plan.cluster.kubernetes else {
         return;
     };
@@ -441,6 +441,8 @@ fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
             cause: VersionError::HiddenEtcdJoinPhase(_),
             ..
         }) if matches!(request, VersionRequest::Minor(_)) => {}
+        // The record of such a run has the failure of its step.
+        Err(UnsupportedPlan::ClusterApi(_)) if is_recorded => {}
         Err(error) => findings.report(&locate_unsupported(&error, plan), error.to_string()),
     }
 }
@@ -467,7 +469,7 @@ fn locate_unsupported(error: &UnsupportedPlan, plan: &Plan) -> KeyPath {
                 None => cluster.key("kubernetes"),
             }
         }
-        UnsupportedPlan::Version(_) => cluster.key("kubernetes"),
+        UnsupportedPlan::Version(_) | UnsupportedPlan::ClusterApi(_) => cluster.key("kubernetes"),
     }
 }
 

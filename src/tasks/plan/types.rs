@@ -47,6 +47,9 @@ pub enum UnsupportedPlan {
     Version(#[from] VersionError),
     #[error(transparent)]
     Setting(#[from] MissingSetting),
+    /// Cluster API's fields are those of kubeadm's API v1beta4.
+    #[error("`capi` needs Kubernetes 1.31 or newer, not {0}")]
+    ClusterApi(String),
     #[error("task {task_name:?}: {cause}")]
     StagedJoin {
         task_name: String,
@@ -185,6 +188,13 @@ impl Plan {
         let overrides = KubeadmOverrides::from_documents(self.cluster.kubeadm.as_deref())?;
         let rules = overrides.version_rules(kubernetes)?;
 
+        if self
+            .all_tasks()
+            .any(|task| matches!(task.step, Step::Capi(_)))
+            && !rules.uses_v1beta4()
+        {
+            return Err(UnsupportedPlan::ClusterApi(kubernetes.to_owned()));
+        }
         if self.cluster.timeouts != Timeouts::default() {
             rules.check_has_timeouts()?;
         }

@@ -13,6 +13,7 @@ use super::management::{ManagementCluster, ObjectKind};
 use super::new_version::{check_new_version, switch_to_version};
 use super::objects::{ControlPlaneSettings, cluster_objects, provisioned_status};
 use super::provider::{Progress, Provider};
+use super::settings_check::check_kubeadm_settings;
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::{StepActivity, StepDriver};
 use crate::step::planned_cluster::Stage;
@@ -28,6 +29,9 @@ use joinder_system::stop::Stop;
 use joinder_system::wait::{WaitOptions, sample_until};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The first with the API v1beta2, which all of joinder's objects use.
+const OLDEST_CLUSTER_API: (u64, u64) = (1, 11);
 
 /// Time for the last pass, and for saving the logs.
 const WRAP_UP_TIME: Duration = Duration::from_secs(5);
@@ -155,6 +159,13 @@ impl RunStep for Capi {
 
         if let Some(target) = self.new_version() {
             check_new_version(target, &path.key("kubernetes"), cluster, findings);
+        }
+        if !cluster.is_managed_by_cluster_api() {
+            let version = cluster
+                .cluster_api_version
+                .as_deref()
+                .and_then(parse_release);
+            check_kubeadm_settings(&cluster.topology, version.as_ref(), path, findings);
         }
         cluster.advance_to(Stage::ManagedByClusterApi);
         if cluster.topology.count_nodes(Role::Worker) > 0 {
@@ -301,7 +312,16 @@ impl Capi {
             );
         }
 
-        if !is_cluster_api_version(version) {
+        if let Some(release) = parse_release(version) {
+            if (release.major, release.minor) < OLDEST_CLUSTER_API {
+                let (major, minor) = OLDEST_CLUSTER_API;
+                findings.report_with_help(
+                    path,
+                    format!("Cluster API {version} lacks the API v1beta2, which `capi` uses"),
+                    format!("use v{major}.{minor}.0 or newer"),
+                );
+            }
+        } else if version != "dev" {
             findings.report_with_help(
                 path,
                 format!("{version:?} is not a version of Cluster API"),
@@ -473,9 +493,9 @@ fn check_network_is_supported(path: &KeyPath, topology: &Topology, findings: &mu
     }
 }
 
-/// Accepts a version such as `v1.12.0`, and `dev`, which stands for a build from a folder.
-fn is_cluster_api_version(text: &str) -> bool {
-    text == "dev" || Version::parse(text.trim_start_matches('v')).is_ok()
+/// Parses a version such as `v1.12.0`. `dev`, which stands for a build from a directory, is none.
+fn parse_release(text: &str) -> Option<Version> {
+    Version::parse(text.trim_start_matches('v')).ok()
 }
 
 /// Adds control planes to the planned `topology` until it has at least `needed_count`.

@@ -6,10 +6,12 @@
 
 mod capi_step;
 mod cloud_init;
+mod kubeadm_settings;
 mod machine_deletion;
 mod management;
 mod new_version;
 mod objects;
 mod provider;
+mod settings_check;
 
 pub(crate) use capi_step::Capi;

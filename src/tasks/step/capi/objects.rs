@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use crate::step::{CaseContext, Result, StepError, kubeadm_init_config};
+use super::kubeadm_settings::{ClusterApiSettings, translate};
+use crate::step::{CaseContext, KubeadmContext, Result, StepError};
 use joinder_cluster::{Cluster, PodSubnets};
 use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
@@ -15,18 +16,6 @@ pub(super) const CORE_API: &str = "cluster.x-k8s.io/v1beta2";
 const BOOTSTRAP_API: &str = "bootstrap.cluster.x-k8s.io/v1beta2";
 pub(super) const CONTROL_PLANE_API: &str = "controlplane.cluster.x-k8s.io/v1beta2";
 const DEFAULT_API_SERVER_PORT: u16 = 6443;
-/// Documents that Cluster API's kubeadm configuration has no place for. They are added to the file for `kubeadm init`.
-const EXTRA_DOCUMENTS_FILE: &str = "/etc/joinder/kubeadm.yaml";
-const APPEND_EXTRA_DOCUMENTS: &str = "[ ! -e /run/kubeadm/kubeadm.yaml ] || cat /etc/joinder/kubeadm.yaml >>/run/kubeadm/kubeadm.yaml";
-
-/// The keys of kubeadm's `ClusterConfiguration` that are passed on to Cluster API.
-const COPIED_CLUSTER_KEYS: [&str; 5] = [
-    "apiServer",
-    "controllerManager",
-    "scheduler",
-    "etcd",
-    "featureGates",
-];
 
 /// What is asked of the `KubeadmControlPlane`.
 pub(super) struct ControlPlaneSettings {
@@ -44,9 +33,8 @@ pub(super) fn cluster_objects(
     settings: &ControlPlaneSettings,
     stop: &Stop,
 ) -> Result<Value> {
-    let init_documents = kubeadm_init_config(context, cluster, cluster.first_node(), stop)?;
-    let kubeadm_config = kubeadm_config_spec(&init_documents)?;
-    let control_plane = control_plane_spec(cluster, settings, &kubeadm_config);
+    let kubeadm = kubeadm_settings(context, cluster, stop)?;
+    let control_plane = control_plane_spec(cluster, settings, &kubeadm.kubeadm_config_spec);
 
     let name = &cluster.name;
     let mut objects = vec![
@@ -72,7 +60,7 @@ pub(super) fn cluster_objects(
             CORE_API,
             "Cluster",
             name,
-            &cluster_spec(name, &context.topology.pod_subnets),
+            &cluster_spec(name, &context.topology.pod_subnets, kubeadm.service_domain),
         ),
     ];
     if let Some(timeout) = settings.remediate_after {
@@ -80,6 +68,20 @@ pub(super) fn cluster_objects(
         objects.push(object(CORE_API, "MachineHealthCheck", name, &spec));
     }
     Ok(object_list(&objects))
+}
+
+fn kubeadm_settings(
+    context: &CaseContext,
+    cluster: &Cluster,
+    stop: &Stop,
+) -> Result<ClusterApiSettings> {
+    let settings = KubeadmContext::new(context, cluster, stop)?.settings;
+    // Planning has compared the settings with the version of Cluster API.
+    let any_cluster_api = None;
+    translate(&settings, &context.topology.spec.nodes, any_cluster_api).map_err(|problems| {
+        let messages: Vec<String> = problems.iter().map(ToString::to_string).collect();
+        StepError::Failed(messages.join("; "))
+    })
 }
 
 fn object(api_version: &str, kind: &str, name: &str, spec: &Value) -> Value {
@@ -136,8 +138,8 @@ fn control_plane_spec(
     spec
 }
 
-fn cluster_spec(name: &str, subnets: &PodSubnets) -> Value {
-    json!({
+fn cluster_spec(name: &str, subnets: &PodSubnets, service_domain: Option<Value>) -> Value {
+    let mut spec = json!({
         "paused": false,
         "clusterNetwork": {
             "pods": {"cidrBlocks": [subnets.list_pods()]},
@@ -145,7 +147,11 @@ fn cluster_spec(name: &str, subnets: &PodSubnets) -> Value {
         },
         "controlPlaneRef": reference(CONTROL_PLANE_API, "KubeadmControlPlane", name),
         "infrastructureRef": reference(INFRASTRUCTURE_API, "JoinderCluster", name),
-    })
+    });
+    if let Some(domain) = service_domain {
+        spec["clusterNetwork"]["serviceDomain"] = domain;
+    }
+    spec
 }
 
 /// The `spec` of a `MachineHealthCheck` that replaces control planes whose Node has not been Ready for `timeout`.
@@ -184,7 +190,10 @@ pub(super) fn copy_machine(control_plane: &Value, original: &Value, names: &[Str
 fn join_config_spec(control_plane: &Value) -> Value {
     let template = &control_plane["spec"]["kubeadmConfigSpec"];
     let mut spec = without_key(template, "initConfiguration");
-    spec["joinConfiguration"]["controlPlane"] = json!({});
+    let control_plane = &mut spec["joinConfiguration"]["controlPlane"];
+    if control_plane.is_null() {
+        *control_plane = json!({});
+    }
     spec
 }
 
@@ -223,128 +232,15 @@ pub(super) fn provisioned_status() -> Value {
     json!({"status": {"initialization": {"provisioned": true}}})
 }
 
-/// Translates the YAML documents for `kubeadm init` into Cluster API's `KubeadmConfigSpec`. Documents that it has no field for,
-/// such as the kubelet's, go into a file that a command appends to kubeadm's configuration.
-fn kubeadm_config_spec(init_yaml: &str) -> Result<Value> {
-    let documents = parse_documents(init_yaml)?;
-    let cluster_config = find_document(&documents, "ClusterConfiguration");
-    let init_config = find_document(&documents, "InitConfiguration");
-
-    // Cluster API's fields are those of kubeadm's API v1beta4, which came with Kubernetes 1.31.
-    if !is_v1beta4_or_newer(cluster_config) {
-        return Err(StepError::Failed(
-            "`capi` needs Kubernetes 1.31 or newer".into(),
-        ));
-    }
-
-    // The nodes that join get the same settings as the first.
-    let node_settings = node_settings(init_config);
-    Ok(json!({
-        "format": "cloud-config",
-        "files": [{"path": EXTRA_DOCUMENTS_FILE, "content": extra_documents(&documents)?}],
-        "preKubeadmCommands": [APPEND_EXTRA_DOCUMENTS],
-        "clusterConfiguration": cluster_settings(cluster_config),
-        "initConfiguration": node_settings,
-        "joinConfiguration": node_settings,
-    }))
-}
-
-fn is_v1beta4_or_newer(document: &Value) -> bool {
-    let api_version = document["apiVersion"].as_str();
-    api_version.is_some_and(|version| !version.ends_with("v1beta3"))
-}
-
-/// The part of kubeadm's `ClusterConfiguration` that is passed on to Cluster API.
-fn cluster_settings(cluster_config: &Value) -> Map<String, Value> {
-    let mut settings = Map::new();
-    for key in COPIED_CLUSTER_KEYS {
-        if let Some(value) = cluster_config.get(key) {
-            settings.insert(key.to_owned(), value.clone());
-        }
-    }
-    settings
-}
-
-/// The settings of each node in a `KubeadmConfigSpec`, for `kubeadm init` and `kubeadm join` alike. They are taken from kubeadm's
-/// `InitConfiguration`.
-fn node_settings(init_config: &Value) -> Value {
-    // Cluster API matches a Node with its Machine by the provider ID. The part in braces is a placeholder of cloud-init, which is
-    // replaced by the node's name.
-    let provider_id = "joinder:///{{ ds.meta_data.instance_id }}";
-    json!({
-        "nodeRegistration": {
-            "criSocket": init_config["nodeRegistration"]["criSocket"],
-            "ignorePreflightErrors": init_config["nodeRegistration"]["ignorePreflightErrors"],
-            "kubeletExtraArgs": [{"name": "provider-id", "value": provider_id}],
-        },
-    })
-}
-
-fn parse_documents(yaml: &str) -> Result<Vec<Value>> {
-    let documents: Result<Vec<Value>, _> =
-        yaml.split("---\n").map(serde_saphyr::from_str).collect();
-    documents.map_err(|error| StepError::Failed(error.to_string()))
-}
-
-/// The first document of this kind, or JSON's `null` if there is no such document.
-fn find_document<'a>(documents: &'a [Value], kind: &str) -> &'a Value {
-    documents
-        .iter()
-        .find(|document| document["kind"] == kind)
-        .unwrap_or(&Value::Null)
-}
-
-/// All documents except kubeadm's `ClusterConfiguration` and `InitConfiguration`, as one YAML text.
-fn extra_documents(documents: &[Value]) -> Result<String> {
-    let mut texts = Vec::new();
-    for document in documents {
-        let kind = &document["kind"];
-        if kind == "ClusterConfiguration" || kind == "InitConfiguration" {
-            continue;
-        }
-
-        let text = serde_saphyr::to_string(document)
-            .map_err(|error| StepError::Failed(error.to_string()))?;
-        texts.push(text);
-    }
-    Ok(format!("---\n{}", texts.join("---\n")))
-}
-
 #[cfg(test)]
 mod tests {
+    use super::super::kubeadm_settings::tests::translated;
     use super::*;
-
-    const DOCUMENTS: &str = "apiVersion: kubeadm.k8s.io/v1beta4
-kind: ClusterConfiguration
-clusterName: one
-kubernetesVersion: v1.36.3
-apiServer: {certSANs: [localhost]}
----
-apiVersion: kubeadm.k8s.io/v1beta4
-kind: InitConfiguration
-nodeRegistration: {name: cp-1, criSocket: unix:///x, ignorePreflightErrors: [Swap], kubeletExtraArgs: [{name: node-ip, value: 10.0.0.1}]}
----
-kind: KubeletConfiguration
-failSwapOn: false
-";
-
-    #[test]
-    fn kubeadm_gets_the_same_settings_as_without_cluster_api() {
-        insta::assert_json_snapshot!(
-            "kubeadm_config_spec",
-            kubeadm_config_spec(DOCUMENTS).expect("made")
-        );
-
-        let v1beta3 = DOCUMENTS.replace("v1beta4", "v1beta3");
-        assert!(
-            kubeadm_config_spec(&v1beta3).is_err_and(|error| error.to_string().contains("1.31"))
-        );
-    }
 
     #[test]
     fn copies_of_a_machine_lack_its_identity() {
         let control_plane =
-            json!({"spec": {"kubeadmConfigSpec": kubeadm_config_spec(DOCUMENTS).expect("made")}});
+            json!({"spec": {"kubeadmConfigSpec": translated("{}").kubeadm_config_spec}});
         let machine = json!({
             "metadata": {"name": "one-x", "uid": "1", "labels": {"cluster.x-k8s.io/control-plane": ""}, "ownerReferences": [{"uid": "0"}]},
             "spec": {"version": "v1.36.3", "providerID": "joinder:///cp1", "infrastructureRef": {"kind": "JoinderMachine", "name": "one-x"}},
